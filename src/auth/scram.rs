@@ -17,19 +17,26 @@ pub(crate) const SALT_BYTES: usize = 26;
 /// The maximum size of a message. The first two messages are kept until the proof arrives.
 const MESSAGE_BYTES: usize = 4096;
 
-fn algorithms(mechanism: ScramMechanism) -> (hmac::Algorithm, pbkdf2::Algorithm) {
+fn hmac_of(mechanism: ScramMechanism) -> hmac::Algorithm {
     match mechanism {
-        ScramMechanism::Sha256 => (hmac::HMAC_SHA256, pbkdf2::PBKDF2_HMAC_SHA256),
-        ScramMechanism::Sha512 => (hmac::HMAC_SHA512, pbkdf2::PBKDF2_HMAC_SHA512),
+        ScramMechanism::Sha256 => hmac::HMAC_SHA256,
+        ScramMechanism::Sha512 => hmac::HMAC_SHA512,
+    }
+}
+
+fn derivation_of(mechanism: ScramMechanism) -> pbkdf2::Algorithm {
+    match mechanism {
+        ScramMechanism::Sha256 => pbkdf2::PBKDF2_HMAC_SHA256,
+        ScramMechanism::Sha512 => pbkdf2::PBKDF2_HMAC_SHA512,
     }
 }
 
 pub(super) fn sign(mechanism: ScramMechanism, key: &[u8], text: &str) -> Vec<u8> {
-    hmac::sign(&hmac::Key::new(algorithms(mechanism).0, key), text.as_bytes()).as_ref().to_vec()
+    hmac::sign(&hmac::Key::new(hmac_of(mechanism), key), text.as_bytes()).as_ref().to_vec()
 }
 
 fn hash(mechanism: ScramMechanism, bytes: &[u8]) -> Vec<u8> {
-    digest::digest(algorithms(mechanism).0.digest_algorithm(), bytes).as_ref().to_vec()
+    digest::digest(hmac_of(mechanism).digest_algorithm(), bytes).as_ref().to_vec()
 }
 
 fn xor(a: &[u8], b: &[u8]) -> Vec<u8> {
@@ -53,7 +60,7 @@ pub fn new_salt() -> Vec<u8> {
 pub fn salted_password(mechanism: ScramMechanism, password: &[u8], salt: &[u8], iterations: u32) -> Vec<u8> {
     let mut salted = vec![0; mechanism.key_bytes()];
     let iterations = NonZeroU32::new(iterations).unwrap_or(NonZeroU32::MIN);
-    pbkdf2::derive(algorithms(mechanism).1, iterations, salt, password, &mut salted);
+    pbkdf2::derive(derivation_of(mechanism), iterations, salt, password, &mut salted);
     salted
 }
 

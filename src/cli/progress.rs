@@ -28,8 +28,8 @@ impl Display {
     }
 
     /// `whole` describes the total.
-    pub(super) fn share(&self, doing: &str, (done, total): (u64, u64), whole: &str) {
-        self.show(&share(doing, (done, total), whole, self.is_terminal), self.is_terminal, done == total);
+    pub(super) fn share(&self, doing: &str, done: u64, total: u64, whole: &str) {
+        self.show(&share(doing, done, total, whole, self.is_terminal), self.is_terminal, done == total);
     }
 
     fn show(&self, text: &str, is_bar: bool, is_last: bool) {
@@ -60,7 +60,7 @@ impl Drop for Display {
     }
 }
 
-fn share(doing: &str, (done, total): (u64, u64), whole: &str, with_bar: bool) -> String {
+fn share(doing: &str, done: u64, total: u64, whole: &str, with_bar: bool) -> String {
     let of = |full: u64| done.saturating_mul(full).checked_div(total).unwrap_or(full);
     let cells = || (0..BAR_WIDTH).map(|cell| if cell < of(BAR_WIDTH) { '#' } else { '-' }).collect::<String>();
     let bar = if with_bar { format!("[{}] ", cells()) } else { String::new() };
@@ -73,8 +73,8 @@ mod tests {
 
     #[test]
     fn a_share_is_shown_with_and_without_a_bar() {
-        assert_eq!(share("uploading", (500, 2_000), "2.0 kB", false), "uploading: 25 % of 2.0 kB");
-        assert_eq!(share("uploading", (0, 0), "0 bytes", false), "uploading: 100 % of 0 bytes");
-        assert_eq!(share("up", (1, 3), "3 bytes", true), "up: [##########--------------------] 33 % of 3 bytes");
+        assert_eq!(share("uploading", 500, 2_000, "2.0 kB", false), "uploading: 25 % of 2.0 kB");
+        assert_eq!(share("uploading", 0, 0, "0 bytes", false), "uploading: 100 % of 0 bytes");
+        assert_eq!(share("up", 1, 3, "3 bytes", true), "up: [##########--------------------] 33 % of 3 bytes");
     }
 }

@@ -7,6 +7,7 @@ use kafka_protocol::messages::consumer_protocol_assignment::TopicPartition;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
+use kafka_protocol::messages::offset_fetch_response::OffsetFetchResponsePartition;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::{
     ConsumerProtocolAssignment, ConsumerProtocolSubscription, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse,
@@ -205,14 +206,16 @@ impl Cluster {
             .with_group_id(text(group).into())
             .with_topics(Some(vec![topic]))
             .with_require_stable(true);
-        let result = |response: &OffsetFetchResponse| {
-            let partition = response.topics.first().and_then(|topic| topic.partitions.first());
-            let partition = partition.map_or((-1, -1), |partition| (partition.error_code, partition.committed_offset));
-            if response.error_code == 0 { partition } else { (response.error_code, -1) }
+        fn answer(response: &OffsetFetchResponse) -> Option<&OffsetFetchResponsePartition> {
+            response.topics.first()?.partitions.first()
+        }
+        let code = |response: &OffsetFetchResponse| match response.error_code {
+            0 => answer(response).map_or(-1, |partition| partition.error_code),
+            code => code,
         };
         let recipient = Recipient::Group(group.to_owned());
-        let response = self.call_with_retry(&recipient, 7..=7, &request, |response| result(response).0).await?;
-        Ok(Some(result(&response).1).filter(|offset| *offset >= 0))
+        let response = self.call_with_retry(&recipient, 7..=7, &request, code).await?;
+        Ok(answer(&response).map(|partition| partition.committed_offset).filter(|offset| *offset >= 0))
     }
 }
 

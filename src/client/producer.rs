@@ -2,6 +2,7 @@
 
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
@@ -26,7 +27,7 @@ pub struct Producer {
     clock: Clock,
     id: Option<String>,
     /// The producer id and epoch. Both are -1 for a plain producer.
-    identity: (i64, i16),
+    identity: oncelog_engine::Producer,
     /// The sequence of the next batch.
     sequences: SortedMap<PartitionName, i32>,
     /// Partitions of the open transaction.
@@ -40,7 +41,7 @@ impl Producer {
             cluster,
             clock: Clock::system(),
             id: None,
-            identity: (-1, -1),
+            identity: oncelog_engine::Producer { id: -1, epoch: -1 },
             sequences: SortedMap::new(),
             added: SortedSet::new(),
         }
@@ -66,7 +67,7 @@ impl Producer {
         let recipient = self.id.clone().map_or(Recipient::AnyBroker, Recipient::Transactions);
         let response =
             self.cluster.call_with_retry(&recipient, 0..=4, &request, |response| response.error_code).await?;
-        self.identity = (response.producer_id.0, response.producer_epoch);
+        self.identity = oncelog_engine::Producer { id: response.producer_id.0, epoch: response.producer_epoch };
         Ok(())
     }
 
@@ -105,7 +106,7 @@ impl Producer {
 
     /// Returns the producer epoch, or -1 for a plain producer.
     pub fn epoch(&self) -> i16 {
-        self.identity.1
+        self.identity.epoch
     }
 
     /// Advances the next sequence number by `by`, which may be negative.
@@ -115,7 +116,7 @@ impl Producer {
     }
 
     fn batch(&self, part: &PartitionName, values: Vec<impl Into<Record>>) -> Batch {
-        let (id, epoch) = self.identity;
+        let oncelog_engine::Producer { id, epoch } = self.identity;
         let sequence = if id < 0 { -1 } else { self.sequences.get(part).copied().unwrap_or(0) };
         let transactional = self.id.is_some();
         let wall_ms = self.clock.now().wall_ms;
@@ -136,20 +137,20 @@ impl Producer {
             .with_acks(-1)
             .with_timeout_ms(10_000)
             .with_topic_data(vec![topic]);
-        let result = |response: &ProduceResponse| {
-            let partition = response.responses.first().and_then(|topic| topic.partition_responses.first());
-            partition.map_or((UNKNOWN_SERVER_ERROR, -1), |partition| (partition.error_code, partition.base_offset))
-        };
+        fn answer(response: &ProduceResponse) -> Option<&PartitionProduceResponse> {
+            response.responses.first()?.partition_responses.first()
+        }
+        let code = |response: &ProduceResponse| answer(response).map_or(UNKNOWN_SERVER_ERROR, |it| it.error_code);
         let recipient = Recipient::Leader(part.clone());
-        let response = self.cluster.call_with_retry(&recipient, 3..=9, &request, |response| result(response).0).await?;
+        let response = self.cluster.call_with_retry(&recipient, 3..=9, &request, code).await?;
         let leader = self.cluster.find(&recipient).await?;
         self.cluster.mute(leader, response.throttle_time_ms);
-        Ok(result(&response).1)
+        Ok(answer(&response).map_or(-1, |partition| partition.base_offset))
     }
 
     async fn add(&mut self, part: &PartitionName) -> Result<(), ClientError> {
         let recipient = self.coordinator()?;
-        let (id, epoch) = self.identity;
+        let oncelog_engine::Producer { id, epoch } = self.identity;
         let topic =
             AddPartitionsToTxnTopic::default().with_name(text(&part.topic).into()).with_partitions(vec![part.index]);
         let request = AddPartitionsToTxnRequest::default()
@@ -174,7 +175,7 @@ impl Producer {
         offsets: &[(PartitionName, i64)],
     ) -> Result<(), ClientError> {
         let recipient = self.coordinator()?;
-        let (id, epoch) = self.identity;
+        let oncelog_engine::Producer { id, epoch } = self.identity;
         let transactional_id = text(self.id.as_deref().unwrap_or_default());
         let request = AddOffsetsToTxnRequest::default()
             .with_transactional_id(transactional_id.clone().into())
@@ -213,7 +214,7 @@ impl Producer {
     /// Commits or aborts the transaction.
     pub async fn end(&mut self, commit: bool) -> Result<(), ClientError> {
         let recipient = self.coordinator()?;
-        let (id, epoch) = self.identity;
+        let oncelog_engine::Producer { id, epoch } = self.identity;
         let request = EndTxnRequest::default()
             .with_transactional_id(text(self.id.as_deref().unwrap_or_default()).into())
             .with_producer_id(ProducerId(id))

@@ -115,8 +115,8 @@ struct Run<'a> {
     /// The letters whose records are not sent yet, by the partition of those records.
     letters: SortedMap<PartitionName, Vec<Letter>>,
     letter_bytes: usize,
-    /// How many letters the pass has, and may have.
-    pass: (usize, usize),
+    letters_in_pass: usize,
+    max_letters_in_pass: usize,
     /// `None` for a partition that does not exist.
     targets: SortedMap<PartitionName, Option<Target>>,
     taken: u64,
@@ -148,7 +148,8 @@ impl Redrive<'_> {
             done,
             letters,
             letter_bytes: 0,
-            pass: (0, FIRST_PASS),
+            letters_in_pass: 0,
+            max_letters_in_pass: FIRST_PASS,
             targets: SortedMap::new(),
             taken: 0,
             batch: Vec::new(),
@@ -217,7 +218,7 @@ impl Run<'_> {
                 return Ok(Some(record.offset));
             }
             self.take(&record);
-            if self.letter_bytes >= LETTER_BYTES || self.pass.0 >= self.pass.1 {
+            if self.letter_bytes >= LETTER_BYTES || self.letters_in_pass >= self.max_letters_in_pass {
                 self.send_letters().await?;
             }
         }
@@ -246,7 +247,7 @@ impl Run<'_> {
         });
         let letter =
             Letter { offset, written_ms: record.timestamp, topic_id: header(TOPIC_ID_HEADER).map(str::to_owned), copy };
-        self.pass.0 += 1;
+        self.letters_in_pass += 1;
         self.letters.entry(PartitionName::new(topic, index)).or_default().push(letter);
         self.taken += 1;
         self.letter_bytes += record.size;
@@ -261,8 +262,9 @@ impl Run<'_> {
                 None => letters.iter().try_for_each(|letter| self.lose(&part, letter.offset))?,
             }
         }
-        let (taken, limit) = self.pass;
-        self.pass = (0, if began.elapsed() < QUICK_PASS { limit.max(2 * taken) } else { limit.div_ceil(2) });
+        let taken = std::mem::take(&mut self.letters_in_pass);
+        let limit = self.max_letters_in_pass;
+        self.max_letters_in_pass = if began.elapsed() < QUICK_PASS { limit.max(2 * taken) } else { limit.div_ceil(2) };
         self.letter_bytes = 0;
         Ok(())
     }

@@ -190,7 +190,8 @@ fn read(disk: &dyn Disk, path: &str, range: &Range<u64>, into: &mut Vec<u8>) -> 
     let start = into.len();
     let wanted = as_usize(length(range));
     into.resize(start + wanted, 0);
-    let read = disk.open(Path::new(path)).and_then(|file| file.read_at(into.split_at_mut(start).1, range.start));
+    let (_, added) = into.split_at_mut(start);
+    let read = disk.open(Path::new(path)).and_then(|file| file.read_at(added, range.start));
     match read.map_err(|error| StoreError::from_read(path, &error))? {
         count if count == wanted => Ok(()),
         _ => refused(format!("{path} has become shorter during the adoption")),
@@ -217,7 +218,8 @@ impl Uploader<'_> {
                 Some(path) => read(self.adoption.disk, path, &part.range, &mut bytes)?,
                 None => read(&*self.setup.cache, META, &part.range, &mut bytes)?,
             }
-            let is_same = |it: &&Piece| it.range() == part.range && it.crc == crc32c::crc32c(bytes.split_at(start).1);
+            let (_, added) = bytes.split_at(start);
+            let is_same = |it: &&Piece| it.range() == part.range && it.crc == crc32c::crc32c(added);
             match path.and_then(|path| self.drafted.get(&(path.clone(), part.range.start))).filter(is_same) {
                 Some(piece) => {
                     pieces.push((part.file, *piece));

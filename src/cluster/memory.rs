@@ -310,8 +310,8 @@ impl SharedJournal for MemJournal {
     fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable> {
         let mut database = self.call()?;
         let expired_ms = database.now_ms - MEMBER_MS;
-        if let Some(row) = database.members.get_mut(&node).filter(|(it, _)| it.writer == writer) {
-            row.1 = expired_ms;
+        if let Some((_, seen_ms)) = database.members.get_mut(&node).filter(|(it, _)| it.writer == writer) {
+            *seen_ms = expired_ms;
         }
         Ok(())
     }

@@ -56,8 +56,13 @@ pub struct View {
     files: Mutex<SortedMap<PathBuf, Arc<ViewedFile>>>,
     /// The segments as it found them, oldest first.
     segments: Vec<Arc<ViewedFile>>,
-    /// The last comparison, and the mirror's count of reshapes then.
-    compared: Mutex<(Freshness, u64)>,
+    compared: Mutex<Comparison>,
+}
+
+struct Comparison {
+    freshness: Freshness,
+    /// The mirror's count at that time.
+    reshapes: u64,
 }
 
 struct ViewedFile {
@@ -114,7 +119,8 @@ impl View {
         let viewed: SortedMap<PathBuf, _> = files.iter().map(file).collect();
         let segments =
             segments(files).filter_map(|(name, _)| viewed.get(&Path::new(dir).join(name))).cloned().collect();
-        let compared = Mutex::new((Freshness::Current, mirror.counters.reshapes.load(Ordering::Relaxed)));
+        let reshapes = mirror.counters.reshapes.load(Ordering::Relaxed);
+        let compared = Mutex::new(Comparison { freshness: Freshness::Current, reshapes });
         Self { mirror: Arc::clone(mirror), purpose, dir: dir.to_owned(), files: Mutex::new(viewed), segments, compared }
     }
 
@@ -137,10 +143,10 @@ impl View {
     pub fn freshness(&self) -> Freshness {
         let mut compared = self.compared.lock();
         let reshapes = self.mirror.counters.reshapes.load(Ordering::Relaxed);
-        if compared.1 != reshapes {
-            *compared = (self.compare(), reshapes);
+        if compared.reshapes != reshapes {
+            *compared = Comparison { freshness: self.compare(), reshapes };
         }
-        compared.0
+        compared.freshness
     }
 
     fn compare(&self) -> Freshness {

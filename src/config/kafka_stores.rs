@@ -16,7 +16,8 @@ pub(super) struct StoreKind {
     pub(super) parts: &'static [(&'static str, &'static str)],
     password_key: &'static str,
     /// The beginnings of the properties with its password, for PKCS#12 and for PEM.
-    passwords: (&'static [&'static str], &'static [&'static str]),
+    pkcs12_passwords: &'static [&'static str],
+    pem_passwords: &'static [&'static str],
 }
 
 pub(super) const STORES: [StoreKind; 2] = [
@@ -24,13 +25,15 @@ pub(super) const STORES: [StoreKind; 2] = [
         prefix: "ssl.keystore",
         parts: &[("tls.cert_file", "ssl.keystore.certificate.chain"), ("tls.key_file", "ssl.keystore.key")],
         password_key: "tls.key_password",
-        passwords: (&["ssl.keystore", "ssl.key"], &["ssl.key"]),
+        pkcs12_passwords: &["ssl.keystore", "ssl.key"],
+        pem_passwords: &["ssl.key"],
     },
     StoreKind {
         prefix: "ssl.truststore",
         parts: &[("tls.client_ca_file", "ssl.truststore.certificates")],
         password_key: "tls.client_ca_password",
-        passwords: (&["ssl.truststore"], &[]),
+        pkcs12_passwords: &["ssl.truststore"],
+        pem_passwords: &[],
     },
 ];
 
@@ -64,7 +67,8 @@ impl StoreKind {
     #[cfg(test)]
     pub(super) fn properties_of(&self, key: &str) -> Vec<String> {
         let parts = self.parts.iter().filter(|(own, _)| *own == key);
-        let passwords = self.passwords.0.iter().filter(|_| key == self.password_key).map(|it| format!("{it}.password"));
+        let passwords =
+            self.pkcs12_passwords.iter().filter(|_| key == self.password_key).map(|it| format!("{it}.password"));
         parts.flat_map(|(_, text)| [format!("{}.location", self.prefix), (*text).to_owned()]).chain(passwords).collect()
     }
 
@@ -104,7 +108,7 @@ impl StoreKind {
             return Some(found).filter(|found| !found.is_empty());
         }
         let mut passwords = Vec::new();
-        for prefix in if is_pem || file.is_none() { self.passwords.1 } else { self.passwords.0 } {
+        for prefix in if is_pem || file.is_none() { self.pem_passwords } else { self.pkcs12_passwords } {
             let text = scoped.take_nearest(listener, &format!("{prefix}.password"));
             passwords.extend(text.map(|it| (self.password_key.to_owned(), it.value.to_owned(), it)));
             let in_file = scoped.take_nearest(listener, &format!("{prefix}.credentials"));

@@ -52,7 +52,8 @@ pub(super) fn setting(wrong: &str) -> Option<&'static str> {
     let wrong = wrong.to_lowercase();
     let (stem, quantity) = measured(&wrong);
     let keys = SETTINGS.iter().map(|setting| setting.key);
-    let keys = keys.filter(|key| quantity.is_none() || measured(key).1 == quantity).collect::<Vec<_>>();
+    let is_alike = |key: &&str| matches!(measured(key), (_, other) if quantity.is_none() || other == quantity);
+    let keys = keys.filter(is_alike).collect::<Vec<_>>();
     let distance = |key: &str| {
         let without_unit = levenshtein(stem, measured(key).0);
         if quantity.is_some() { without_unit } else { without_unit.min(levenshtein(&wrong, key)) }

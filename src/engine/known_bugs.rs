@@ -41,7 +41,7 @@ pub enum Bug {
     SmallOvertakesLarge,
     /// Startup replays commits that `meta.db` already has.
     OldRowsOverNew,
-    /// A journal group from an earlier incarnation is accepted because its checksum is valid.
+    /// A journal frame from an earlier incarnation is accepted because its checksum is valid.
     OldGenerationRead,
     /// A new batch with the sequences of an aborted one is acknowledged as its duplicate.
     AbortedBatchRepeated,
@@ -81,31 +81,31 @@ pub enum Bug {
     AssignmentNotStored,
     /// Compaction removes an expired tombstone that is the log's last record.
     LastRecordRemoved,
-    /// The database appends a group although its predecessor is not in the journal.
+    /// The database appends a frame although its predecessor is not in the journal.
     AppendWithoutPredecessor,
     /// The database trims for a caller whose position it does not contain.
     TrimWithoutPosition,
-    /// The database trims a table that holds newer groups than the caller knows.
+    /// The database trims a table that holds newer frames than the caller knows.
     TrimOfLiveTable,
-    /// A group that raises the lap is appended again without the trim that a fail-over has lost.
+    /// A frame that raises the lap is appended again without the trim that a fail-over has lost.
     LapRaisedWithoutTrim,
-    /// A group that is found in the journal after an error counts as confirmed.
+    /// A frame that is found in the journal after an error counts as confirmed.
     FoundFrameConfirmed,
-    /// A group gets more entries when it is appended again.
+    /// A frame gets more entries when it is appended again.
     RetriedFrameGrows,
     /// A marker enters the cluster's journal before its decision.
     MarkerSentBeforeDecision,
-    /// A resync asks for the last group that was sent, not the last that was confirmed.
+    /// A resync asks for the last frame that was sent, not the last that was confirmed.
     ResyncFromLastSent,
-    /// A follower applies a group as soon as it has read it.
+    /// A follower applies a frame as soon as it has read it.
     UnconfirmedFrameApplied,
     /// Group commit releases its waiters without a confirm.
     ReplyBeforeConfirm,
-    /// A reply that stores nothing, such as that of OffsetFetch, waits for no new group.
+    /// A reply that stores nothing, such as that of OffsetFetch, waits for no new frame.
     ReadWithoutNewFrame,
     /// AddPartitionsToTxn is answered before its row is confirmed, as on a single node.
     AdditionNotConfirmed,
-    /// EndTxn is answered when its partitions have reported, although a deleted one reports without any group.
+    /// EndTxn is answered when its partitions have reported, although a deleted one reports without any frame.
     CompletedBeforeConfirmed,
     /// The commits of a cluster leave out the rows that a single node's journal omits.
     AccessRowsLeftOut,
@@ -115,7 +115,7 @@ pub enum Bug {
     StoredBeforeUpload,
     /// The same for a piece of an append.
     BulkStoredBeforeUpload,
-    /// A lax follower claims the lead although the last group that it has read makes the cluster stricter.
+    /// A lax follower claims the lead although the last frame that it has read makes the cluster stricter.
     UnappliedStrictnessIgnored,
     /// A follower that is behind tells a consumer that its offset is out of range.
     FollowerSaysOutOfRange,
@@ -139,11 +139,11 @@ pub enum Bug {
     DeletionLostInTakeOver,
     /// A checkpoint is dropped although the state before a deletion builds on it.
     BaseOfTailThinnedOut,
-    /// A checkpoint halts the cluster over lost groups that its own leader can append again.
+    /// A checkpoint halts the cluster over lost frames that its own leader can append again.
     HaltedBeforeRepair,
-    /// A broker halts the cluster over lost groups that another one is appending again.
+    /// A broker halts the cluster over lost frames that another one is appending again.
     HaltedDuringRepair,
-    /// A broker whose database was replaced compares its groups with the journal of the new cluster.
+    /// A broker whose database was replaced compares its frames with the journal of the new cluster.
     ResyncWithAnotherCluster,
     /// A rescue has entries that the database has not confirmed.
     UnconfirmedEntriesRescued,

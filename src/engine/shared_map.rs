@@ -1,4 +1,6 @@
 //! An ordered copy-on-write map. A clone shares all chunks, and a change copies only one chunk.
+//!
+//! It is for state that readers get as a snapshot after each change. A clone of a `SortedMap` would copy every entry.
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;

@@ -200,9 +200,13 @@ impl Metrics {
         self.cluster.iter().for_each(|cluster| cluster.bulk_fallbacks.inc());
     }
 
-    /// Returns the bytes of bulk appends, and how often they fell back to the database.
-    pub fn bulk_counts(&self) -> (u64, u64) {
-        self.cluster.as_ref().map_or((0, 0), |cluster| (cluster.bulk_bytes.get(), cluster.bulk_fallbacks.get()))
+    pub fn bulk_bytes(&self) -> u64 {
+        self.cluster.as_ref().map_or(0, |cluster| cluster.bulk_bytes.get())
+    }
+
+    /// How often a bulk append has fallen back to the database.
+    pub fn bulk_fallbacks(&self) -> u64 {
+        self.cluster.as_ref().map_or(0, |cluster| cluster.bulk_fallbacks.get())
     }
 
     pub fn tunnel_refused(&self) {

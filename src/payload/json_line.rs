@@ -82,7 +82,8 @@ impl Payload {
 
 /// Appends the record to `out`, without a line break.
 pub fn write(
-    (topic, partition): (&str, i32),
+    topic: &str,
+    partition: i32,
     Shown { record, key, value }: &Shown<'_>,
     transaction: Option<&Transaction>,
     out: &mut Vec<u8>,

@@ -7,7 +7,7 @@ use oncelog_engine::catalog::{
 };
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::broker::declared::{invalid_topic, topic_spec};
-use oncelog_runtime::cluster::View;
+use oncelog_runtime::cluster::KnownMembers;
 
 use super::settings::defaults;
 use super::{StartError, declared_access};
@@ -35,7 +35,7 @@ pub(super) fn check_as_new(config: &Config) -> Result<(), StartError> {
 /// Applies the declared topics, users and ACLs.
 pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), StartError> {
     // Every member may have the same declarations. If each one stopped when it took over, none would be left.
-    let is_among_others = |view: View| view.is_open || view.members.len() > 1;
+    let is_among_others = |view: KnownMembers| view.is_open || view.members.len() > 1;
     let member = broker.leadership().filter(|leadership| is_among_others(leadership.membership.view()));
     let skip = |what: &str, StartError(why)| match member {
         Some(leadership) => {

@@ -30,7 +30,8 @@ impl Observer for ConnectionObserver {
 
     fn closed(&self, peer: &Peer, end: &CloseReason) {
         if let CloseReason::Denied(denial) = end {
-            self.metrics.connection_refused(denial.labels().1);
+            let (_, reason) = denial.labels();
+            self.metrics.connection_refused(reason);
         }
         self.metrics.connection_closed(&peer.listener);
         self.connected.closed(peer.address);

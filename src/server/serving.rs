@@ -49,8 +49,10 @@ impl Serving {
     pub(super) fn single_node(
         OpenPorts { clients, admin }: OpenPorts,
         listening: Vec<(ListenerName, SocketAddr)>,
-        (keys, http_tls): (Keys, HttpTls),
-        (ops, handlers): (&Arc<Ops>, Arc<dyn Service>),
+        keys: Keys,
+        http_tls: HttpTls,
+        ops: &Arc<Ops>,
+        handlers: Arc<dyn Service>,
         Shared { metrics, connected, .. }: Shared,
     ) -> Result<Self, StartError> {
         let mut serving = Self::new(listening, &admin)?;

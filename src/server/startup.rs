@@ -187,7 +187,7 @@ fn accept(
         Waiting::Member(ports, leadership) => ports.lead(&ops, handlers, leadership)?,
         Waiting::Single(parts) => {
             let (ports, keys, http_tls) = *parts;
-            Serving::single_node(ports.open()?, listening, (keys, http_tls), (&ops, handlers), shared)?
+            Serving::single_node(ports.open()?, listening, keys, http_tls, &ops, handlers, shared)?
         }
     };
     serving.spawn(|stopping| admin::watch_open_transactions(Arc::clone(&ops), stopping));

@@ -1,7 +1,7 @@
 //! Storage: partition logs in files ([`log`]), all other state in SQLite ([`meta`]), and the [`journal`] that lets them
 //! share a flush. All calls are synchronous, and [`StoreError`] defines what each kind of failure means.
 //!
-//! This crate must not be async, read a clock, or know requests or cluster mode.
+//! This crate must not be async, read a clock, or know requests, a database or a bucket.
 //!
 //! Data that is *written* survives a kill of the process. Data that is *durable* also survives a power failure. A
 //! *flush*, called `sync` in method names, makes written data durable.

@@ -24,6 +24,12 @@ pub struct OsDisk {
     sync_all: SyncAll,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FileOwner {
+    pub user: u32,
+    pub group: u32,
+}
+
 impl OsDisk {
     /// Opens the directory at `root`, creating it if necessary.
     pub fn new(root: &Path) -> io::Result<Self> {
@@ -63,16 +69,15 @@ impl OsDisk {
         Ok(rustix::fs::ioctl_ficlone(to, from)?)
     }
 
-    /// Returns the user id and group id of a file.
-    pub fn owner(&self, path: &Path) -> io::Result<(u32, u32)> {
+    pub fn owner(&self, path: &Path) -> io::Result<FileOwner> {
         let stat = self.stat(path)?;
-        Ok((stat.st_uid, stat.st_gid))
+        Ok(FileOwner { user: stat.st_uid, group: stat.st_gid })
     }
 
     /// Changes the owner of a file or directory, which requires root.
-    pub fn set_owner(&self, path: &Path, (user, group): (u32, u32)) -> io::Result<()> {
-        let user = rustix::fs::Uid::from_raw(user);
-        let group = rustix::fs::Gid::from_raw(group);
+    pub fn set_owner(&self, path: &Path, owner: FileOwner) -> io::Result<()> {
+        let user = rustix::fs::Uid::from_raw(owner.user);
+        let group = rustix::fs::Gid::from_raw(owner.group);
         Ok(rustix::fs::chownat(&self.root_fd, within(path), Some(user), Some(group), AtFlags::empty())?)
     }
 
@@ -89,8 +94,8 @@ impl OsDisk {
     fn identity_of(&self, path: &Path) -> io::Result<String> {
         let stat = self.stat(path)?;
         let born = rustix::fs::statx(&self.root_fd, within(path), AtFlags::empty(), StatxFlags::BTIME);
-        let born = born.map_or((0, 0), |found| (found.stx_btime.tv_sec, found.stx_btime.tv_nsec));
-        Ok(format!("{}.{}.{}.{}", stat.st_dev, stat.st_ino, born.0, born.1))
+        let (seconds, nanos) = born.map_or((0, 0), |found| (found.stx_btime.tv_sec, found.stx_btime.tv_nsec));
+        Ok(format!("{}.{}.{seconds}.{nanos}", stat.st_dev, stat.st_ino))
     }
 
     fn open_with(&self, path: &Path, flags: OFlags) -> io::Result<Arc<dyn File>> {

@@ -156,7 +156,7 @@ pub(super) fn promoted_standby(cluster: &mut Cluster<'_>) {
     database.standby().promote();
     busy.expect_same_leader(cluster);
     cluster.nodes[0].await_saying("no synchronous standby");
-    assert_eq!(cluster.nodes[0].metric("resent_groups_total"), 0.0, "the standby lacked confirmed groups");
+    assert_eq!(cluster.nodes[0].metric("resent_groups_total"), 0.0, "the standby lacked confirmed frames");
 }
 
 /// From here on the primary commits alone, as it does under a manager that falls back to asynchronous commits.
@@ -165,19 +165,19 @@ pub(super) fn leave_standby_behind(database: &mut Postgres) {
     database.standby().stop();
 }
 
-/// Stops the primary, and promotes the standby that was left behind. Returns how many groups it lacks.
+/// Stops the primary, and promotes the standby that was left behind. Returns how many frames it lacks.
 pub(super) fn fail_over_with_loss(database: &mut Postgres) -> i64 {
     let last = format!("SELECT max(number) FROM {JOURNAL}");
     let before: i64 = database.primary.sql(&last).parse().unwrap();
     database.primary.stop();
     database.standby().start();
     let lost = before - database.standby().sql(&last).parse::<i64>().unwrap();
-    assert!(lost > 0, "the standby has every group");
+    assert!(lost > 0, "the standby has every frame");
     database.standby().promote();
     lost
 }
 
-/// The lost groups span a checkpoint and a trim.
+/// The lost frames span a checkpoint and a trim.
 pub(super) fn loss_repaired(cluster: &mut Cluster<'_>) {
     let mut database = cluster.own_database();
     cluster.start_both();
@@ -189,9 +189,9 @@ pub(super) fn loss_repaired(cluster: &mut Cluster<'_>) {
     let lost = fail_over_with_loss(&mut database);
     let resent =
         |cluster: &Cluster<'_>| cluster.nodes.iter().map(|node| node.metric("resent_groups_total")).sum::<f64>();
-    wait("groups that are sent again", || resent(cluster) > 0.0);
+    wait("frames that are sent again", || resent(cluster) > 0.0);
     let leader = cluster.leader();
-    cluster.say(&format!("the standby lacked {lost} groups, and {} were counted as sent again", resent(cluster)));
+    cluster.say(&format!("the standby lacked {lost} frames, and {} were counted as sent again", resent(cluster)));
     assert_eq!(cluster.nodes[leader].metric("halted"), 0.0);
     // A new process knows only what the database and the bucket have.
     cluster.nodes.iter_mut().for_each(|node| node.destroy());
@@ -252,7 +252,7 @@ pub(super) fn held_table(cluster: &mut Cluster<'_>) {
         assert!(grown.0 == held.0 && grown.1 > held.1, "the journal was {held:?}, and is {grown:?}");
         grown
     });
-    wait("a journal without the groups that were held", || cluster.journal().0 > held.1);
+    wait("a journal without the frames that were held", || cluster.journal().0 > held.1);
     assert_eq!(cluster.nodes[0].metric("failed_appends_total"), 0.0);
     busy.expect_same_leader(cluster);
 }

@@ -28,24 +28,33 @@ struct Ecdsa {
 type Verify = fn(&[u8], &[u8], &[u8]) -> Option<()>;
 
 #[derive(Debug)]
-struct Curve(AlgorithmIdentifier, Verify);
+struct Curve {
+    id: AlgorithmIdentifier,
+    verify: Verify,
+}
 
 #[derive(Debug)]
-struct Hash(AlgorithmIdentifier, &'static Algorithm);
+struct Hash {
+    signature_id: AlgorithmIdentifier,
+    digest: &'static Algorithm,
+}
 
 macro_rules! curve {
     ($id:ident, $curve:ident) => {
-        Curve(alg_id::$id, |key, hash, signature| {
-            let signature = $curve::ecdsa::Signature::from_der(signature).ok()?;
-            $curve::ecdsa::VerifyingKey::from_sec1_bytes(key).ok()?.verify_prehash(hash, &signature).ok()
-        })
+        Curve {
+            id: alg_id::$id,
+            verify: |key, hash, signature| {
+                let signature = $curve::ecdsa::Signature::from_der(signature).ok()?;
+                $curve::ecdsa::VerifyingKey::from_sec1_bytes(key).ok()?.verify_prehash(hash, &signature).ok()
+            },
+        }
     };
 }
 
 const P256: Curve = curve!(ECDSA_P256, p256);
 const P384: Curve = curve!(ECDSA_P384, p384);
 const P521: Curve = curve!(ECDSA_P521, p521);
-const WITH_SHA512: Hash = Hash(alg_id::ECDSA_SHA512, &SHA512);
+const WITH_SHA512: Hash = Hash { signature_id: alg_id::ECDSA_SHA512, digest: &SHA512 };
 
 /// In TLS 1.3 the scheme names the curve, and rustls then uses only the first of these.
 static SHA512_SCHEME: [Verification; 3] = [
@@ -54,8 +63,14 @@ static SHA512_SCHEME: [Verification; 3] = [
     &Ecdsa { curve: P256, hash: WITH_SHA512 },
 ];
 static SHORTER_HASHES: [(SignatureScheme, Verification); 2] = [
-    (SignatureScheme::ECDSA_NISTP256_SHA256, &Ecdsa { curve: P521, hash: Hash(alg_id::ECDSA_SHA256, &SHA256) }),
-    (SignatureScheme::ECDSA_NISTP384_SHA384, &Ecdsa { curve: P521, hash: Hash(alg_id::ECDSA_SHA384, &SHA384) }),
+    (
+        SignatureScheme::ECDSA_NISTP256_SHA256,
+        &Ecdsa { curve: P521, hash: Hash { signature_id: alg_id::ECDSA_SHA256, digest: &SHA256 } },
+    ),
+    (
+        SignatureScheme::ECDSA_NISTP384_SHA384,
+        &Ecdsa { curve: P521, hash: Hash { signature_id: alg_id::ECDSA_SHA384, digest: &SHA384 } },
+    ),
 ];
 
 /// All algorithms that certificates and handshakes may be signed with.
@@ -75,17 +90,17 @@ pub(super) static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::ne
 impl SignatureVerificationAlgorithm for Ecdsa {
     fn verify_signature(&self, key: &[u8], message: &[u8], signature: &[u8]) -> Result<(), InvalidSignature> {
         // P-521 takes no hash below half of its size. Leading zeros leave the hash's number as it is.
-        let hash = digest::digest(self.hash.1, message);
+        let hash = digest::digest(self.hash.digest, message);
         let padding = vec![0; SHA512.output_len() - hash.as_ref().len()];
-        (self.curve.1)(key, &[&padding, hash.as_ref()].concat(), signature).ok_or(InvalidSignature)
+        (self.curve.verify)(key, &[&padding, hash.as_ref()].concat(), signature).ok_or(InvalidSignature)
     }
 
     fn public_key_alg_id(&self) -> AlgorithmIdentifier {
-        self.curve.0
+        self.curve.id
     }
 
     fn signature_alg_id(&self) -> AlgorithmIdentifier {
-        self.hash.0
+        self.hash.signature_id
     }
 }
 

@@ -60,7 +60,8 @@ impl MemberKey {
         S: AsyncRead + AsyncWrite + Unpin,
     {
         let stream = connect(Arc::clone(&self.client), NAME, socket).await?;
-        if fingerprint(stream.get_ref().1)? == *expected { Ok(stream) } else { Err(stranger()) }
+        let (_, connection) = stream.get_ref();
+        if fingerprint(connection)? == *expected { Ok(stream) } else { Err(stranger()) }
     }
 
     /// Fails with `InvalidData` unless the other side has the key of a certificate for which `is_member` holds.
@@ -70,7 +71,8 @@ impl MemberKey {
         F: Future<Output = bool>,
     {
         let mut stream = self.server.accept(Metered::new(socket)).await?;
-        let found = fingerprint(stream.get_ref().1)?;
+        let (_, connection) = stream.get_ref();
+        let found = fingerprint(connection)?;
         if !is_member(found).await {
             return Err(stranger());
         }

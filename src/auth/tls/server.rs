@@ -116,7 +116,8 @@ impl Acceptor {
     /// Returns the user that the client's certificate names, or `None` without a certificate. Fails with `InvalidData`
     /// if no mapping rule matches.
     pub fn principal<S>(&self, stream: &ServerStream<S>) -> io::Result<Option<Principal>> {
-        let Some([leaf, ..]) = stream.get_ref().1.peer_certificates() else { return Ok(None) };
+        let (_, connection) = stream.get_ref();
+        let Some([leaf, ..]) = connection.peer_certificates() else { return Ok(None) };
         let subject = certificate::parse(leaf).map_err(|failure| refusal(failure.to_string()))?.subject;
         let unnamed = || refusal(format!("tls.principal_rules give no user name for the subject {subject:?}"));
         Ok(Some(Principal::user(&self.rules.apply(&subject).ok_or_else(unnamed)?)))

@@ -65,7 +65,7 @@ async fn accept(ctx: &Ctx, call: &Call, request: PushTelemetryRequest) -> Result
     let principal = call.peer.principal();
     let requested = ctx.broker.access().subscriptions.requested(&client);
     let now = ctx.broker.clock().now();
-    ctx.broker.client_reports().admit((&client.id, principal), &requested, request.terminating, now)?;
+    ctx.broker.client_reports().admit(&client.id, principal, &requested, request.terminating, now)?;
     if request.subscription_id != requested.subscription_id {
         return Err(Refusal::UnknownSubscriptionId);
     }

@@ -100,7 +100,11 @@ impl Rights<'_> {
         let mut last: Option<(&str, Verdict)> = None;
         move |name| match last {
             Some((known, verdict)) if std::ptr::eq(known, name) || known == name => verdict,
-            Some(_) | None => last.insert((name, self.topic(operation, name))).1,
+            Some(_) | None => {
+                let verdict = self.topic(operation, name);
+                last = Some((name, verdict));
+                verdict
+            }
         }
     }
 

@@ -4,6 +4,7 @@ mod take;
 
 use oncelog_engine::access::Operation;
 use oncelog_engine::coordinator::share_fetches::{Begun, SessionRequest};
+use oncelog_engine::group::share::SessionKey;
 use oncelog_engine::group::share::{AckBatch, SessionEpoch, is_valid_id};
 use oncelog_engine::{PartitionId, Refusal, SortedMap, TopicId};
 use oncelog_wire::Api;
@@ -104,7 +105,7 @@ fn session_request(
     let part_of = |id: TopicId, index: i32| catalog.topic_by_id(id)?.part(index);
     let forgotten = request.forgotten.iter().flat_map(|(id, indexes)| indexes.iter().map(move |index| (*id, *index)));
     let mut session = SessionRequest {
-        key: (request.group.into(), request.member.into()),
+        key: SessionKey { group: request.group.into(), member: request.member.into() },
         epoch: SessionEpoch::of(request.epoch),
         connection: call.peer.connection,
         added: Vec::new(),

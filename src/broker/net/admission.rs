@@ -22,7 +22,10 @@ const GRACE: Duration = Duration::from_millis(250);
 pub(super) struct AddressCounts(Mutex<SortedMap<IpAddr, usize>>);
 
 /// Counts one connection against its address until it is dropped.
-pub(super) struct AddressPermit(Arc<AddressCounts>, IpAddr);
+pub(super) struct AddressPermit {
+    counts: Arc<AddressCounts>,
+    address: IpAddr,
+}
 
 impl AddressCounts {
     /// Counts a connection, or returns `None` if the address already has `limit` of them.
@@ -32,16 +35,16 @@ impl AddressCounts {
         let open = all.entry(address).or_default();
         (*open < limit).then(|| {
             *open += 1;
-            AddressPermit(Arc::clone(self), address)
+            AddressPermit { counts: Arc::clone(self), address }
         })
     }
 }
 
 impl Drop for AddressPermit {
     fn drop(&mut self) {
-        let mut all = self.0.0.lock();
-        if let Some(open @ 2..) = all.remove(&self.1) {
-            all.insert(self.1, open - 1);
+        let mut all = self.counts.0.lock();
+        if let Some(open @ 2..) = all.remove(&self.address) {
+            all.insert(self.address, open - 1);
         }
     }
 }
@@ -129,7 +132,7 @@ impl LoginSlots {
         if numbers.len() <= self.spared {
             return now + GRACE;
         }
-        let first = *numbers.select_nth_unstable(self.spared).1;
+        let (_, &mut first, _) = numbers.select_nth_unstable(self.spared);
         let candidates = waiting.values_mut().filter_map(|logins| {
             let (&number, oldest) = logins.range(first..).next()?;
             Some((number, oldest.since + GRACE, logins))

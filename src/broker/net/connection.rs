@@ -115,7 +115,10 @@ struct Woken {
     task: Option<Waker>,
 }
 
-struct PartWaker(Arc<Mutex<Woken>>, u8);
+struct PartWaker {
+    woken: Arc<Mutex<Woken>>,
+    bit: u8,
+}
 
 impl Wake for PartWaker {
     fn wake(self: Arc<Self>) {
@@ -124,11 +127,13 @@ impl Wake for PartWaker {
 
     fn wake_by_ref(self: &Arc<Self>) {
         let task = {
-            let mut woken = self.0.lock();
-            woken.parts |= self.1;
+            let mut woken = self.woken.lock();
+            woken.parts |= self.bit;
             woken.task.take()
         };
-        task.into_iter().for_each(Waker::wake);
+        if let Some(task) = task {
+            task.wake();
+        }
     }
 }
 
@@ -139,7 +144,7 @@ impl Wake for PartWaker {
 /// or make Tokio wake a second worker thread.
 async fn first_of<T>(mut parts: [Pin<&mut (dyn Future<Output = T> + Send)>; 3]) -> (usize, T) {
     let woken = Arc::new(Mutex::new(Woken { parts: u8::MAX, task: None }));
-    let wakers = [1, 2, 4].map(|bit| Waker::from(Arc::new(PartWaker(Arc::clone(&woken), bit))));
+    let wakers = [1, 2, 4].map(|bit| Waker::from(Arc::new(PartWaker { woken: Arc::clone(&woken), bit })));
     poll_fn(|task| {
         for _ in 0..MAX_POLLS {
             let due = {
@@ -188,7 +193,7 @@ mod tests {
                 })
             };
             let task = Arc::new(Mutex::new(Woken { parts: 0, task: None }));
-            let waker = Waker::from(Arc::new(PartWaker(Arc::clone(&task), 1)));
+            let waker = Waker::from(Arc::new(PartWaker { woken: Arc::clone(&task), bit: 1 }));
             let polled =
                 pin!(first_of([pin!(other()), pin!(busy), pin!(other())])).poll(&mut Context::from_waker(&waker));
             let seen = (polled.is_ready(), task.lock().parts == 1, others.load(Ordering::Relaxed));

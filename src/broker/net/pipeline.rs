@@ -119,6 +119,8 @@ impl Pipeline {
     pub(super) fn release(&self, api: Api) {
         let mut state = self.state.lock();
         state.taken -= self.places_of(api);
-        state.reader.take().into_iter().for_each(Waker::wake);
+        if let Some(reader) = state.reader.take() {
+            reader.wake();
+        }
     }
 }

@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use oncelog_store::os_disk::FileOwner;
 
 use oncelog_store::dir_lock::DirLock;
 use oncelog_store::disk::Disk;
@@ -148,7 +149,7 @@ fn restore_file(
     from: &OsDisk,
     to: &OsDisk,
     file: &BackupFile,
-    owner: (u32, u32),
+    owner: FileOwner,
     check_active: &dyn Fn() -> Result<(), String>,
 ) -> Result<(), String> {
     let path = Path::new(&file.path);
@@ -185,7 +186,7 @@ pub(crate) fn give_to_owner(data_dir: &Path) -> Result<(), String> {
         };
         let files = disk.list(dir).map_err(failed)?.into_iter().filter(is_ours);
         for path in files.map(|name| dir.join(name)).chain((dir != root).then(|| dir.to_path_buf())) {
-            if disk.owner(&path).map_err(failed)?.0 == 0 {
+            if disk.owner(&path).map_err(failed)?.user == 0 {
                 set_owner(&disk, &path, owner).map_err(failed)?;
             }
         }
@@ -194,6 +195,6 @@ pub(crate) fn give_to_owner(data_dir: &Path) -> Result<(), String> {
 }
 
 /// Only root can change a file's owner. Any other user who restores is assumed to run the broker too.
-fn set_owner(to: &OsDisk, path: &Path, owner: (u32, u32)) -> io::Result<()> {
+fn set_owner(to: &OsDisk, path: &Path, owner: FileOwner) -> io::Result<()> {
     if !rustix::process::geteuid().is_root() || to.owner(path)? == owner { Ok(()) } else { to.set_owner(path, owner) }
 }

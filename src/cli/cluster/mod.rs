@@ -118,7 +118,7 @@ fn with_cache<T>(
     let display = Display::new(Clock::system());
     let show = |progress: Progress<'_>| match progress {
         Progress::Stage(text) => display.stage(text),
-        Progress::Bytes { doing, done, total } => display.share(doing, (done, total), &super::size::decimal(total)),
+        Progress::Bytes { doing, done, total } => display.share(doing, done, total, &super::size::decimal(total)),
     };
     let outcome = back_ends.setup(config, &dir, &clock).and_then(|setup| work(&patience::waiting(setup), &show));
     drop(display);

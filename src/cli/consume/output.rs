@@ -189,7 +189,7 @@ impl Output {
     fn format(&mut self, Piece { part, grouping, .. }: &Piece, shown: &Shown<'_>) -> io::Result<()> {
         let transaction = if let Grouping::In(transaction) = grouping { Some(transaction) } else { None };
         let Form::Text { key_separator } = &self.form else {
-            json_line::write((&part.topic, part.index), shown, transaction, &mut self.text)?;
+            json_line::write(&part.topic, part.index, shown, transaction, &mut self.text)?;
             return writeln!(self.text);
         };
         if *grouping != Grouping::None

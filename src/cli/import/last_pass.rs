@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use oncelog_client::{Isolation, OffsetSpec, PartitionName, TransactionDetails};
 use oncelog_config::Config;
+use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
 use oncelog_engine::{Offset, SortedMap, SortedSet};
 
@@ -136,7 +137,7 @@ fn store(copier: &mut Copier<'_>, state: &State) -> Result<Rows, Failure> {
 async fn differences(copier: &mut Copier<'_>, rows: &Rows) -> Result<Vec<String>, Failure> {
     let stored = copier.target.stored()?;
     let written = rows.changes().filter(|(key, value)| value.is_some() && !matches!(key, RowKey::Part(_)));
-    let is_same = |((group, part), offset): &((_, _), _)| matches!(rows.get(&RowKey::Offset(Clone::clone(group), *part)), Some(RowValue::Offset(it)) if it == offset);
+    let is_same = |(OffsetKey { group, part }, offset): &(OffsetKey, _)| matches!(rows.get(&RowKey::Offset(group.clone(), *part)), Some(RowValue::Offset(it)) if it == offset);
     if !written.map(|(key, _)| key).eq(&source_rows::keys(&stored).collect::<SortedSet<_>>())
         || !stored.offsets.iter().all(is_same)
     {
@@ -165,8 +166,12 @@ fn difference(copy: Option<Offset>, source: Option<Offset>) -> Option<String> {
 
 fn report(copier: &Copier<'_>, state: &State, config: &Config) -> Result<String, Failure> {
     let stored = copier.target.stored()?;
-    let groups: SortedSet<_> =
-        stored.offsets.iter().map(|((id, _), _)| id).chain(stored.windows.iter().map(|((id, _), _)| id)).collect();
+    let groups: SortedSet<_> = stored
+        .offsets
+        .iter()
+        .map(|(key, _)| &key.group)
+        .chain(stored.windows.iter().map(|(key, _)| &key.group))
+        .collect();
     let mut report = format!(
         "imported into {}, {} of it in this run:\n{}",
         copier.target.root.display(),

@@ -140,7 +140,7 @@ impl<'a> Copier<'a> {
     fn show_progress(&self, left_in_log: Offset) {
         let (later, total) = self.progress;
         let done = total.saturating_sub(later + u64::try_from(left_in_log).unwrap_or(0));
-        self.display.share("copying", (done, total), &format!("{total} offsets, {} so far", size::decimal(self.bytes)));
+        self.display.share("copying", done, total, &format!("{total} offsets, {} so far", size::decimal(self.bytes)));
     }
 
     /// One broker's word is enough for a quick pass that removes nothing.

@@ -69,7 +69,7 @@ impl State {
             });
         }
         for overview in groups.into_values().filter(|group| selection.has_group(&group.name)) {
-            state.read_group(source, overview, (selection, config)).await?;
+            state.read_group(source, overview, selection, config).await?;
         }
         match source.transactions().await? {
             Some(all) => state.transactions = all,
@@ -99,7 +99,8 @@ impl State {
         &mut self,
         source: &mut Cluster,
         GroupOverview { name, state, protocol_type, .. }: GroupOverview,
-        (selection, config): (&Selection, &Config),
+        selection: &Selection,
+        config: &Config,
     ) -> Result<(), Failure> {
         let denied = || Failure::needing(format!("Describe on the group {name}"));
         let mut positions = SortedMap::new();
@@ -251,8 +252,8 @@ pub(super) fn keys(stored: &LoadedRows) -> impl Iterator<Item = RowKey> {
     let groups = stored.groups.iter().map(|(id, _)| RowKey::Group(id.clone()));
     groups
         .chain(stored.group_configs.iter().map(|(id, _)| RowKey::GroupConfigs(id.clone())))
-        .chain(stored.offsets.iter().map(|((id, part), _)| RowKey::Offset(id.clone(), *part)))
-        .chain(stored.windows.iter().map(|((id, part), _)| RowKey::Window(id.clone(), *part)))
+        .chain(stored.offsets.iter().map(|(key, _)| RowKey::Offset(key.group.clone(), key.part)))
+        .chain(stored.windows.iter().map(|(key, _)| RowKey::Window(key.group.clone(), key.part)))
         .chain(stored.txns.iter().map(|(id, _)| RowKey::Txn(id.clone())))
         .chain(stored.acls.iter().map(|acl| RowKey::Acl(Arc::new(acl.clone()))))
         .chain(stored.quotas.iter().map(|(entity, _)| RowKey::Quota(entity.clone())))

@@ -80,7 +80,7 @@ impl Verifier<'_> {
         let clock = self.clock.clone();
         let mut progress = checker.progress(&clock);
         for (done, part) in parts.iter().enumerate() {
-            display.share("comparing", (done as u64, parts.len() as u64), &format!("{} partitions", parts.len()));
+            display.share("comparing", done as u64, parts.len() as u64, &format!("{} partitions", parts.len()));
             let Some(row) = part.row else { continue };
             let name = PartitionName::new(part.topic.name.as_str(), row.index);
             if !topics.get(&*name.topic).is_some_and(|listed| listed.topic.parts().any(|it| it == name)) {

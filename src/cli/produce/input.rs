@@ -61,7 +61,8 @@ impl LineFormat {
             Some(separator) => {
                 let at = memmem::find(line, separator.as_bytes());
                 let (key, rest) = line.split_at(at.ok_or_else(|| format!("it lacks the key separator {separator:?}"))?);
-                record(Some(key), rest.split_at(separator.len()).1)
+                let (_, value) = rest.split_at(separator.len());
+                record(Some(key), value)
             }
         };
         record
@@ -137,6 +138,6 @@ impl Lines<'_> {
 
 fn memory_bytes(record: &Record) -> usize {
     let length = |field: &Option<Vec<u8>>| field.as_ref().map_or(0, Vec::len);
-    let headers = record.headers.iter().map(|header| size_of_val(header) + header.0.len() + length(&header.1));
+    let headers = record.headers.iter().map(|header @ (name, value)| size_of_val(header) + name.len() + length(value));
     size_of::<Record>() + length(&record.key) + length(&record.value) + headers.sum::<usize>()
 }

@@ -48,7 +48,8 @@ impl Reports {
     /// start over like that after every error.
     pub fn admit(
         &self,
-        (id, principal): (&str, &Principal),
+        id: &str,
+        principal: &Principal,
         requested: &Requested,
         is_terminating: bool,
         now: Now,

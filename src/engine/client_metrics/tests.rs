@@ -123,7 +123,7 @@ fn pushes_are_checked_against_the_previous_one() {
         reports.insert(Report { is_terminating: was_terminating, ..report(7, 0, 0) });
         let requested = Requested { subscription_id, metrics: SortedSet::new(), interval_ms: 30_000 };
         assert_eq!(
-            reports.admit(("7", &Principal::user(user)), &requested, is_terminating, at(now_ms)),
+            reports.admit("7", &Principal::user(user), &requested, is_terminating, at(now_ms)),
             expected,
             "{why}"
         );

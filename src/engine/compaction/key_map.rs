@@ -25,6 +25,12 @@ pub struct KeyMap {
     keys: usize,
 }
 
+/// A key's slot and the position of its entry, or the free slot that it would get.
+struct Found {
+    slot: usize,
+    entry: Option<usize>,
+}
+
 impl KeyMap {
     /// Creates a map that grows to at most `max_bytes`. With a random `seed`, a producer cannot choose keys that collide.
     pub fn new(max_bytes: usize, seed: u64) -> Self {
@@ -39,7 +45,7 @@ impl KeyMap {
     /// Sets a key's offset. Returns false, and changes nothing, if the key is new and the map is full.
     pub fn insert(&mut self, key: &KeyId, offset: Offset) -> bool {
         let key = key.bytes();
-        if let Some(stored) = self.find(key).1.and_then(|at| self.entries.get_mut(at..)?.first_chunk_mut()) {
+        if let Some(stored) = self.find(key).entry.and_then(|at| self.entries.get_mut(at..)?.first_chunk_mut()) {
             *stored = offset.to_ne_bytes();
             return true;
         }
@@ -61,7 +67,7 @@ impl KeyMap {
     }
 
     pub fn get(&self, key: &KeyId) -> Option<Offset> {
-        self.offset_at(self.find(key.bytes()).1?)
+        self.offset_at(self.find(key.bytes()).entry?)
     }
 
     /// Passes the encoded keys and their offsets to `take` in the order of the keys, and empties the map.
@@ -85,8 +91,7 @@ impl KeyMap {
         self.entries.len().saturating_add(self.slots.len().saturating_mul(SLOT_BYTES))
     }
 
-    /// Returns the key's slot and the position of its entry, or the free slot that it would get.
-    fn find(&self, key: &[u8]) -> (usize, Option<usize>) {
+    fn find(&self, key: &[u8]) -> Found {
         let mut hasher = DefaultHasher::new();
         hasher.write_u64(self.seed);
         hasher.write(key);
@@ -95,7 +100,7 @@ impl KeyMap {
         loop {
             match self.slots.get(slot).and_then(|stored| usize::try_from(*stored).ok()?.checked_sub(1)) {
                 Some(at) if self.key_at(at) != key => slot = slot.wrapping_add(1) & mask,
-                found => return (slot, found),
+                entry => return Found { slot, entry },
             }
         }
     }
@@ -105,7 +110,7 @@ impl KeyMap {
     }
 
     fn link(&mut self, at: usize) {
-        let (slot, _) = self.find(self.key_at(at));
+        let slot = self.find(self.key_at(at)).slot;
         if let Some(slot) = self.slots.get_mut(slot) {
             *slot = u32::try_from(at.saturating_add(1)).unwrap_or_default();
         }

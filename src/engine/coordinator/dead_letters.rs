@@ -61,7 +61,7 @@ impl CoordinatorState {
         let from = after.cloned().map_or(Bound::Unbounded, Bound::Excluded);
         self.owing.range((from, Bound::Unbounded)).find_map(|key| {
             let window = self.windows.get(key)?;
-            let (topic, partition) = self.catalog().part(key.1)?;
+            let (topic, partition) = self.catalog().part(key.part)?;
             let mut room = self.portions().letters_per_batch;
             let within = |run: DeadRun| {
                 let end = run.offsets.end.min(run.offsets.start.saturating_add(room));
@@ -70,8 +70,8 @@ impl CoordinatorState {
             };
             Some(Owed {
                 key: key.clone(),
-                origin: Origin { group: key.0.clone(), topic: topic.name.clone(), topic_id: topic.id, partition },
-                config: self.group_configs(&key.0).dead_letters(),
+                origin: Origin { group: key.group.clone(), topic: topic.name.clone(), topic_id: topic.id, partition },
+                config: self.group_configs(&key.group).dead_letters(),
                 catalog: Arc::clone(self.catalog()),
                 pending_batch: window.pending_batch().cloned(),
                 runs: window.dead().take(MAX_RUNS).map_while(within).collect(),
@@ -112,7 +112,7 @@ impl CoordinatorState {
     pub(super) fn drop_unaddressed(&self, key: &OffsetKey, window: &mut Window, turn: &mut ShareTurn<'_>) {
         if window.owes_letters()
             && window.pending_batch().is_none()
-            && self.group_configs(&key.0).dead_letters().is_none()
+            && self.group_configs(&key.group).dead_letters().is_none()
         {
             let runs = window.dead().collect();
             bury(key, window, Buried { runs, dropped: Some(NoTopic::NotNamed) }, turn);

@@ -1,5 +1,6 @@
 //! Group membership. Each request looks up its group, runs the step from `engine::group`, and applies the result.
 
+use super::offsets::OffsetKey;
 use super::rows::{RowKey, RowValue};
 use super::{CoordinatorState, ReachedLimit};
 use crate::group::{
@@ -184,7 +185,9 @@ impl CoordinatorState {
     /// them stays open, and its commit does not restore them.
     pub fn delete_group(&mut self, id: &GroupId) -> Result<(), Refusal> {
         self.groups.get(id).ok_or(Refusal::GroupIdNotFound)?.may_delete()?;
-        self.remove_offsets(self.parts_with_offsets(id).into_iter().map(|part| (id.clone(), part)).collect());
+        self.remove_offsets(
+            self.parts_with_offsets(id).into_iter().map(|part| OffsetKey { group: id.clone(), part }).collect(),
+        );
         self.remove_group(id);
         Ok(())
     }
@@ -192,7 +195,7 @@ impl CoordinatorState {
     pub(super) fn remove_group(&mut self, id: &GroupId) {
         self.put_member_rows(id, None);
         for part in self.windows_of(id).map(|(part, _)| part).collect::<Vec<_>>() {
-            self.remove_window((id.clone(), part));
+            self.remove_window(OffsetKey { group: id.clone(), part });
         }
         self.groups.remove(id.clone());
         self.rows.put(RowKey::Group(id.clone()), None);

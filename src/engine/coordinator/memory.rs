@@ -4,6 +4,7 @@
 //! commit adds up what has changed. Until then, the growth that each step of the turn was allowed counts instead. Only
 //! growth is ever refused, so state that is above the limit already keeps working.
 
+use super::offsets::OffsetKey;
 use super::{CoordinatorState, LimitKind, ReachedLimit};
 use crate::catalog::{CatalogError, TopicSettings, name_bytes};
 use crate::group::AnyGroup;
@@ -103,7 +104,7 @@ pub(super) fn staged_bytes(id: &TransactionalId, group: &GroupId, position: &Con
 pub(super) fn open_bytes(id: &TransactionalId, txn: &Txn) -> usize {
     let Some(open) = txn.ongoing() else { return 0 };
     let groups = open.groups.iter().map(|group| ADDED_BYTES.saturating_add(group.as_str().len().saturating_mul(2)));
-    let staged = open.staged.iter().map(|((group, _), staged)| staged_bytes(id, group, &staged.position));
+    let staged = open.staged.iter().map(|(OffsetKey { group, .. }, staged)| staged_bytes(id, group, &staged.position));
     groups.chain(staged).fold(open.parts.len().saturating_mul(ADDED_BYTES), usize::saturating_add)
 }
 
@@ -204,10 +205,12 @@ impl CoordinatorState {
         id: &GroupId,
         offsets: &[(PartitionId, ConsumerOffset)],
     ) -> Result<(), Refusal> {
-        let growth = offsets.iter().map(|(part, position)| match self.offsets.get(&(id.clone(), *part)) {
-            Some(_) if position.metadata.len() <= SHORT_METADATA_BYTES => 0,
-            Some(stored) => offset_bytes(id, position).saturating_sub(offset_bytes(id, &stored.position)),
-            None => offset_bytes(id, position),
+        let growth = offsets.iter().map(|(part, position)| {
+            match self.offsets.get(&OffsetKey { group: id.clone(), part: *part }) {
+                Some(_) if position.metadata.len() <= SHORT_METADATA_BYTES => 0,
+                Some(stored) => offset_bytes(id, position).saturating_sub(offset_bytes(id, &stored.position)),
+                None => offset_bytes(id, position),
+            }
         });
         let growth = growth.fold(0, usize::saturating_add);
         self.admit(StateKind::Offsets, growth, id.as_str())

@@ -42,7 +42,8 @@ use crate::txn::end::PendingMarkers;
 use crate::{GroupId, PartitionId, Refusal, SortedSet, TransactionalId};
 use clients::LastClient;
 use memory::{StateKind, Usage, group_bytes, offset_bytes, window_bytes};
-use offsets::{OffsetKey, OffsetMask, StoredOffset};
+pub use offsets::OffsetKey;
+use offsets::{OffsetMask, StoredOffset};
 use rows::{IdCounters, PartitionRow, RowKey, RowValue, Rows};
 use share_wakeups::Wakeups;
 pub use timers::Timer;
@@ -279,14 +280,14 @@ impl CoordinatorState {
         let mut added_or_removed = Vec::new();
         for RowChange { key, before, exists } in self.offsets.commit_changes() {
             let sizes = [before.as_ref(), self.offsets.get(&key)];
-            let [old, new] = sizes.map(|stored| stored.map_or(0, |stored| offset_bytes(&key.0, &stored.position)));
+            let [old, new] = sizes.map(|stored| stored.map_or(0, |stored| offset_bytes(&key.group, &stored.position)));
             self.usage.change(StateKind::Offsets, old, new);
             added_or_removed.extend((before.is_some() != exists).then_some(key));
         }
         for RowChange { key, before, exists } in self.windows.commit_changes() {
-            let [old, new] = [before.is_some(), exists].map(|exists| if exists { window_bytes(&key.0) } else { 0 });
+            let [old, new] = [before.is_some(), exists].map(|exists| if exists { window_bytes(&key.group) } else { 0 });
             self.usage.change(StateKind::Offsets, old, new);
-            self.note_for_wakeups(&key.0, Some(key.1));
+            self.note_for_wakeups(&key.group, Some(key.part));
             added_or_removed.extend((before.is_some() != exists).then(|| key.clone()));
             if self.windows.get(&key).is_some_and(Window::owes_letters) {
                 self.owing.insert(key.clone());
@@ -298,9 +299,9 @@ impl CoordinatorState {
         }
         for key in added_or_removed {
             if self.offsets.get(&key).is_some() || self.windows.get(&key).is_some() {
-                self.by_part.insert((key.1, key.0));
+                self.by_part.insert((key.part, key.group));
             } else {
-                self.by_part.remove(&(key.1, key.0));
+                self.by_part.remove(&(key.part, key.group));
             }
         }
         if self.fragments.commit_changes().iter().any(|change| change.before > Some(self.fragments_of(&change.key))) {

@@ -14,7 +14,11 @@ use crate::group::{AnyGroup, GroupConfig, GroupDescription, GroupType, OffsetAge
 use crate::txn::ConsumerOffset;
 use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, SortedMap, SortedSet, TransactionalId};
 
-pub type OffsetKey = (GroupId, PartitionId);
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct OffsetKey {
+    pub group: GroupId,
+    pub part: PartitionId,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredOffset {
@@ -118,7 +122,7 @@ impl CoordinatorState {
         }
         let expires = retention_ms.map(|retention| now.wall_ms.saturating_add(retention));
         for (part, position) in offsets {
-            self.commit_offset((id.clone(), *part), position.clone(), expires, now);
+            self.commit_offset(OffsetKey { group: id.clone(), part: *part }, position.clone(), expires, now);
         }
         Ok(())
     }
@@ -143,7 +147,7 @@ impl CoordinatorState {
         }
         for reset in resets {
             let position = ConsumerOffset { offset: reset.offset, leader_epoch: -1, metadata: String::new() };
-            self.commit_offset((id.clone(), reset.part), position, None, now);
+            self.commit_offset(OffsetKey { group: id.clone(), part: reset.part }, position, None, now);
         }
         Ok(())
     }
@@ -165,7 +169,7 @@ impl CoordinatorState {
     }
 
     pub(super) fn store_offset(&mut self, key: OffsetKey, committed: StoredOffset) {
-        self.rows.put(RowKey::Offset(key.0.clone(), key.1), Some(RowValue::Offset(committed.clone())));
+        self.rows.put(RowKey::Offset(key.group.clone(), key.part), Some(RowValue::Offset(committed.clone())));
         self.offsets.put(key, committed);
     }
 }
@@ -196,7 +200,7 @@ impl CoordinatorState {
         limit: usize,
         broker: &GroupConfig,
     ) -> Vec<(OffsetKey, VisibleOffset)> {
-        let first = || (GroupId::from(""), PartitionId(i64::MIN));
+        let first = || OffsetKey { group: GroupId::from(""), part: PartitionId(i64::MIN) };
         let visible = |(key, stored): (&OffsetKey, &StoredOffset)| {
             let offset = match self.masks.get(key) {
                 Some(mask) => mask.visible.as_ref().map_or(-1, |visible| visible.position.offset),
@@ -205,14 +209,18 @@ impl CoordinatorState {
             (key.clone(), VisibleOffset { offset, at_wall_ms: stored.at_wall_ms, share: None })
         };
         let from = from.cloned().unwrap_or_else(first);
-        let committed =
-            self.offsets.range(from.clone(), |_| true).filter(|(key, _)| self.has_part(key.1)).take(limit).map(visible);
+        let committed = self
+            .offsets
+            .range(from.clone(), |_| true)
+            .filter(|(key, _)| self.has_part(key.part))
+            .take(limit)
+            .map(visible);
         let starts = self
             .windows
             .range(from, |_| true)
-            .filter(|(key, _)| self.has_part(key.1))
+            .filter(|(key, _)| self.has_part(key.part))
             .take(limit)
-            .map(|(key, window)| (key.clone(), self.start_of(&key.0, window, broker)));
+            .map(|(key, window)| (key.clone(), self.start_of(&key.group, window, broker)));
         let mut all: Vec<_> = committed.chain(starts).collect();
         all.sort_by(|(one, _), (other, _)| one.cmp(other));
         all.truncate(limit);
@@ -221,7 +229,7 @@ impl CoordinatorState {
 
     /// Returns the committed offset as consumers see it, or the start offset of a share group.
     pub fn committed(&self, id: &GroupId, part: PartitionId) -> Option<Offset> {
-        let key = (id.clone(), part);
+        let key = OffsetKey { group: id.clone(), part };
         match self.visible_offset(&key, false) {
             OffsetLookup::At(position) => (position.offset >= 0).then_some(position.offset),
             OffsetLookup::Absent | OffsetLookup::Unstable => self.windows.get(&key).map(Window::start),
@@ -237,7 +245,7 @@ impl CoordinatorState {
     pub fn group_progress(&self, ids: &[GroupId], broker: &GroupConfig, now: Now) -> Vec<GroupProgress> {
         let mut pending: SortedMap<&GroupId, SortedMap<PartitionId, TransactionalId>> = SortedMap::new();
         for (txn, _, open) in self.open_transactions() {
-            for (group, part) in open.staged.keys().filter(|(group, _)| ids.contains(group)) {
+            for OffsetKey { group, part } in open.staged.keys().filter(|OffsetKey { group, .. }| ids.contains(group)) {
                 pending.entry(group).or_default().insert(*part, txn.clone());
             }
         }
@@ -268,9 +276,9 @@ impl CoordinatorState {
 
     /// Returns the partitions for which `group` has a committed or pending offset (T-822 R).
     pub fn parts_with_offsets(&self, group: &GroupId) -> Vec<PartitionId> {
-        let from = (group.clone(), PartitionId(i64::MIN));
-        let stored = self.offsets.range(from.clone(), |key| key.0 == *group).map(|(key, _)| key.1);
-        let pending = self.pending.range(from, |key| key.0 == *group).map(|(key, _)| key.1);
+        let from = OffsetKey { group: group.clone(), part: PartitionId(i64::MIN) };
+        let stored = self.offsets.range(from.clone(), |key| key.group == *group).map(|(key, _)| key.part);
+        let pending = self.pending.range(from, |key| key.group == *group).map(|(key, _)| key.part);
         let mut parts: Vec<PartitionId> = stored.chain(pending).collect();
         parts.sort_unstable();
         parts.dedup();
@@ -278,15 +286,15 @@ impl CoordinatorState {
     }
 
     pub(crate) fn offset_keys(&self, matches: impl Fn(&PartitionId) -> bool) -> Vec<OffsetKey> {
-        self.offsets.iter().filter(|(key, _)| matches(&key.1)).map(|(key, _)| key.clone()).collect()
+        self.offsets.iter().filter(|(key, _)| matches(&key.part)).map(|(key, _)| key.clone()).collect()
     }
 
     pub(crate) fn stored_offsets<'a>(
         &'a self,
         group: &'a GroupId,
     ) -> impl Iterator<Item = (PartitionId, &'a StoredOffset)> + 'a {
-        let from = (group.clone(), PartitionId(i64::MIN));
-        self.offsets.range(from, move |key| key.0 == *group).map(|(key, committed)| (key.1, committed))
+        let from = OffsetKey { group: group.clone(), part: PartitionId(i64::MIN) };
+        self.offsets.range(from, move |key| key.group == *group).map(|(key, committed)| (key.part, committed))
     }
 
     /// Returns the number of offsets that wait for a decision or for its markers.
@@ -317,7 +325,7 @@ impl CoordinatorState {
             })
             .collect();
         let allowed = parts.iter().zip(&results).filter(|(_, check)| check.is_ok());
-        self.remove_offsets(allowed.map(|(part, _)| (id.clone(), *part)).collect());
+        self.remove_offsets(allowed.map(|(part, _)| OffsetKey { group: id.clone(), part: *part }).collect());
         Ok(results)
     }
 
@@ -353,9 +361,10 @@ impl CoordinatorState {
                 return false;
             }
             let age = OffsetAge { committed_ms: committed.at_wall_ms, expires_ms: committed.expires_wall_ms };
-            group.is_offset_expired(&topic.name, age, retention_ms, now) && !self.is_pending(&(id.clone(), *part))
+            group.is_offset_expired(&topic.name, age, retention_ms, now)
+                && !self.is_pending(&OffsetKey { group: id.clone(), part: *part })
         });
-        old.map(|(part, _)| (id.clone(), part)).collect()
+        old.map(|(part, _)| OffsetKey { group: id.clone(), part }).collect()
     }
 
     /// Deletes offsets, including values that are staged (T-824) or decided but not visible yet.
@@ -366,7 +375,7 @@ impl CoordinatorState {
                 let deleted_at = Some(self.next_order());
                 self.masks.put(key.clone(), OffsetMask { visible: None, deleted_at, ..mask });
             }
-            self.rows.put(RowKey::Offset(key.0.clone(), key.1), None);
+            self.rows.put(RowKey::Offset(key.group.clone(), key.part), None);
             pending.extend(self.is_pending(&key).then(|| key.clone()));
             self.offsets.remove(key);
         }

@@ -144,11 +144,11 @@ impl CoordinatorState {
         self.advance_order_past(staged.order);
         let open = self.txns.get(&id).cloned().filter(|txn| txn.ongoing().is_some());
         let Some(mut txn) = open else {
-            self.rows.put(RowKey::Pending(id, key.0, key.1), None);
+            self.rows.put(RowKey::Pending(id, key.group, key.part), None);
             return;
         };
         if let TxnState::Ongoing(ongoing) = &mut txn.state {
-            Arc::make_mut(&mut ongoing.groups).insert(key.0.clone());
+            Arc::make_mut(&mut ongoing.groups).insert(key.group.clone());
             Arc::make_mut(&mut ongoing.staged).insert(key.clone(), staged);
         }
         self.add_pending(&key);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::CoordinatorState;
+use super::offsets::OffsetKey;
 use super::rows::RowKey;
 use crate::catalog::{Catalog, Topic};
 use crate::txn::Txn;
@@ -50,9 +51,9 @@ impl CoordinatorState {
 
     fn remove_all_groups(&mut self) -> usize {
         let offsets = self.offset_keys(|_| true);
-        for (group, part) in offsets {
+        for OffsetKey { group, part } in offsets {
             self.rows.put(RowKey::Offset(group.clone(), part), None);
-            self.offsets.remove((group, part));
+            self.offsets.remove(OffsetKey { group, part });
         }
         // A pending offset of a removed group must not become visible later.
         let masked: Vec<_> = self.masks.iter().map(|(key, _)| key.clone()).collect();

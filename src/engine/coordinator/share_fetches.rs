@@ -118,12 +118,12 @@ impl CoordinatorState {
 
     fn acknowledge(
         &mut self,
-        (group, member): &SessionKey,
+        SessionKey { group, member }: &SessionKey,
         part: PartitionId,
         batches: &[AckBatch],
         turn: &mut ShareTurn<'_>,
     ) -> Result<(), Refusal> {
-        let key = (group.clone(), part);
+        let key = OffsetKey { group: group.clone(), part };
         let mut window = self.windows.get(&key).ok_or(Refusal::InvalidRecordState)?.clone();
         let tally = window.acknowledge(batches, member, &self.group_settings(group, turn.broker), turn.now)?;
         if !self.has_room(&key, window.fragments(), Growth::Acknowledgment) {
@@ -136,7 +136,7 @@ impl CoordinatorState {
     /// Takes back the records whose lock has timed out.
     pub fn expire_locks(&mut self, key: &OffsetKey, turn: &mut ShareTurn<'_>) {
         let Some(mut window) = self.windows.get(key).cloned() else { return };
-        let tally = window.expire(&self.group_settings(&key.0, turn.broker), turn.now);
+        let tally = window.expire(&self.group_settings(&key.group, turn.broker), turn.now);
         if tally != Tally::default() {
             self.finish_deliveries(key.clone(), window, tally, turn);
         }
@@ -164,11 +164,11 @@ impl CoordinatorState {
         let Some(session) = self.share_sessions.get(key) else { return };
         turn.effects.woken.extend(session.parked.as_ref().map(|parked| parked.to));
         self.share_sessions.remove(key.clone());
-        let (group, member) = key;
+        let SessionKey { group, member } = key;
         let locked = self.windows_of(group).filter(|(_, window)| window.has_locks_of(member));
         for (part, mut window) in locked.map(|(part, window)| (part, window.clone())).collect::<Vec<_>>() {
             window.end_locks_of(member, turn.now);
-            self.put_window((group.clone(), part), Some(window));
+            self.put_window(OffsetKey { group: group.clone(), part }, Some(window));
         }
     }
 
@@ -179,10 +179,12 @@ impl CoordinatorState {
     /// A request that has lost its session gets no positions.
     pub fn session_view(&self, ticket: &Ticket, broker: &GroupConfig) -> SessionView {
         let key = &ticket.key;
-        let settings = self.group_settings(&key.0, broker);
+        let settings = self.group_settings(&key.group, broker);
         let parts = self.session_of(ticket).into_iter().flat_map(|session| session.parts.iter());
         let existing = parts.filter(|part| self.parts.get(part).is_some());
-        let positions = existing.map(|part| (*part, self.position(&(key.0.clone(), *part), &settings))).collect();
+        let positions = existing
+            .map(|part| (*part, self.position(&OffsetKey { group: key.group.clone(), part: *part }, &settings)))
+            .collect();
         SessionView { settings, positions }
     }
 
@@ -190,7 +192,7 @@ impl CoordinatorState {
         match self.windows.get(key) {
             Some(window) if self.is_cramped(key, window) => Position::Blocked,
             Some(window) => window.position(settings),
-            None if self.share_group(&key.0).is_ok() => Position::Unstarted,
+            None if self.share_group(&key.group).is_ok() => Position::Unstarted,
             None => Position::Blocked,
         }
     }
@@ -203,11 +205,11 @@ impl CoordinatorState {
         mut allowance: Allowance,
         turn: &mut ShareTurn<'_>,
     ) -> Vec<Vec<Acquired>> {
-        let (group, member) = &ticket.key;
+        let SessionKey { group, member } = &ticket.key;
         let settings = self.group_settings(group, turn.broker);
         let has_session = self.session_of(ticket).is_some();
         let acquire = |(part, offer): &(PartitionId, Offer)| {
-            let key = (group.clone(), *part);
+            let key = OffsetKey { group: group.clone(), part: *part };
             let Some(known) = self.windows.get(&key).filter(|_| has_session) else { return Vec::new() };
             let start = known.start();
             let mut offer = Cow::Borrowed(offer);

@@ -125,14 +125,17 @@ impl CoordinatorState {
         } else if !is_valid_id(id.as_str()) {
             return Err(Refusal::InvalidGroupId);
         }
-        let added = starts.iter().filter(|(part, _)| self.windows.get(&(id.clone(), *part)).is_none()).count();
+        let added = starts
+            .iter()
+            .filter(|(part, _)| self.windows.get(&OffsetKey { group: id.clone(), part: *part }).is_none())
+            .count();
         self.admit(StateKind::Offsets, added.saturating_mul(window_bytes(id)), id.as_str())?;
         if is_new {
             self.admit_group(id, 0)?;
             self.groups.put(id.clone(), AnyGroup::Share(ShareGroup::new(now)));
         }
         for (part, start) in starts {
-            self.store_window((id.clone(), *part), Window::starting_at(*start), now);
+            self.store_window(OffsetKey { group: id.clone(), part: *part }, Window::starting_at(*start), now);
         }
         Ok(())
     }
@@ -142,7 +145,7 @@ impl CoordinatorState {
     pub fn place_windows(&mut self, id: &GroupId, placements: &[Placement], broker: &GroupConfig, now: Now) {
         let settings = self.group_settings(id, broker);
         for Placement { part, seen, offset } in placements {
-            let key = (id.clone(), *part);
+            let key = OffsetKey { group: id.clone(), part: *part };
             if self.position(&key, &settings) == *seen {
                 let known = self.windows.get(&key).map(|window| window.cut_at(*offset));
                 if known.is_none() && self.admit(StateKind::Offsets, window_bytes(id), id.as_str()).is_err() {
@@ -156,7 +159,7 @@ impl CoordinatorState {
     /// Handles DeleteShareGroupOffsets.
     pub fn delete_start_offsets(&mut self, id: &GroupId, parts: &[PartitionId]) -> Result<(), Refusal> {
         self.check_vacant(id)?;
-        parts.iter().for_each(|part| self.remove_window((id.clone(), *part)));
+        parts.iter().for_each(|part| self.remove_window(OffsetKey { group: id.clone(), part: *part }));
         Ok(())
     }
 
@@ -165,14 +168,16 @@ impl CoordinatorState {
     }
 
     pub(super) fn windows_of<'a>(&'a self, id: &'a GroupId) -> impl Iterator<Item = (PartitionId, &'a Window)> {
-        let windows = self.windows.range((id.clone(), PartitionId(i64::MIN)), move |key| key.0 == *id);
-        windows.map(|(key, window)| (key.1, window))
+        let windows = self
+            .windows
+            .range(OffsetKey { group: id.clone(), part: PartitionId(i64::MIN) }, move |key| key.group == *id);
+        windows.map(|(key, window)| (key.part, window))
     }
 
     /// A partition that was deleted since the request looked it up gets no window, and loses one that is left.
     pub(super) fn store_window(&mut self, key: OffsetKey, mut window: Window, now: Now) {
-        if self.has_part(key.1) {
-            self.rows.put(RowKey::Window(key.0.clone(), key.1), Some(RowValue::Window(window.store(now))));
+        if self.has_part(key.part) {
+            self.rows.put(RowKey::Window(key.group.clone(), key.part), Some(RowValue::Window(window.store(now))));
             self.put_window(key, Some(window));
         } else {
             self.remove_window(key);
@@ -181,7 +186,7 @@ impl CoordinatorState {
 
     pub(super) fn remove_window(&mut self, key: OffsetKey) {
         if self.windows.get(&key).is_some() {
-            self.rows.put(RowKey::Window(key.0.clone(), key.1), None);
+            self.rows.put(RowKey::Window(key.group.clone(), key.part), None);
             self.put_window(key, None);
         }
     }
@@ -196,20 +201,20 @@ impl CoordinatorState {
         let is_over = |window: &Window| is_old(window.stored_wall_ms()) && !window.owes_letters();
         let old = self.windows_of(id).filter(|(part, window)| is_over(window) || !self.has_part(*part));
         for part in old.map(|(part, _)| part).collect::<Vec<_>>() {
-            self.remove_window((id.clone(), part));
+            self.remove_window(OffsetKey { group: id.clone(), part });
         }
     }
 
     /// Restores the share groups. It deletes the windows whose partition is deleted, or whose id it
     /// has given to another group. Partitions and the other groups must be loaded.
     pub(super) fn load_windows(&mut self, rows: Vec<(OffsetKey, WindowRow)>, now: Now) {
-        for ((id, part), row) in rows {
+        for (OffsetKey { group: id, part }, row) in rows {
             if !self.has_part(part) || self.groups.get(&id).is_some_and(|group| group.share().is_none()) {
                 self.rows.put(RowKey::Window(id, part), None);
                 continue;
             }
             self.groups.put(id.clone(), AnyGroup::Share(ShareGroup::new(now)));
-            self.put_window((id, part), Some(Window::from_row(row)));
+            self.put_window(OffsetKey { group: id, part }, Some(Window::from_row(row)));
         }
     }
 }

@@ -30,7 +30,7 @@ impl CoordinatorState {
     pub(super) fn put_window(&mut self, key: OffsetKey, window: Option<Window>) {
         let before = self.windows.get(&key).map_or(0, Window::fragments);
         let after = window.as_ref().map_or(0, Window::fragments);
-        for owner in [None, Some(key.0.clone())].into_iter().filter(|_| before != after) {
+        for owner in [None, Some(key.group.clone())].into_iter().filter(|_| before != after) {
             match self.fragments_of(&owner).saturating_sub(before).saturating_add(after) {
                 0 => self.fragments.remove(owner),
                 count => self.fragments.put(owner, count),
@@ -48,7 +48,7 @@ impl CoordinatorState {
         if more == 0 {
             return true;
         }
-        let [all, own] = [None, Some(key.0.clone())].map(|owner| self.fragments_of(&owner).saturating_add(more));
+        let [all, own] = [None, Some(key.group.clone())].map(|owner| self.fragments_of(&owner).saturating_add(more));
         let free = FRAGMENTS.saturating_mul(self.share_limit_factor()).saturating_sub(all);
         match growth {
             Growth::Fetch => own <= free,

@@ -6,8 +6,10 @@
 use std::sync::Arc;
 
 use super::CoordinatorState;
+use super::offsets::OffsetKey;
 use super::share_fetches::ShareTurn;
 use crate::group::GroupConfig;
+use crate::group::share::SessionKey;
 use crate::group::share::{Parked, Position, SessionView, ShareSession, Ticket};
 use crate::known_bugs::{Bug, is_in};
 use crate::{GroupId, PartitionId, ReplyTo, SortedSet};
@@ -37,7 +39,7 @@ impl CoordinatorState {
         self.share_sessions.put(ticket.key.clone(), session);
         // A window that is blocked by its locks may lack ranges by the time that they end.
         if seen.positions.iter().any(|(_, position)| *position == Position::Blocked) {
-            self.wakeups.cramped.insert(ticket.key.0.clone());
+            self.wakeups.cramped.insert(ticket.key.group.clone());
         }
     }
 
@@ -53,14 +55,17 @@ impl CoordinatorState {
         let mut woken = Vec::new();
         for (group, part) in std::mem::take(&mut self.wakeups.changed) {
             let settings = self.group_settings(&group, broker);
-            let sessions = self.share_sessions.range((group.clone(), "".into()), |key| key.0 == group);
+            let sessions = self
+                .share_sessions
+                .range(SessionKey { group: group.clone(), member: "".into() }, |key| key.group == group);
             let mut outdated = Vec::new();
             let mut position = None;
             for (key, session) in sessions {
                 let Some(Parked { to, seen }) = &session.parked else { continue };
                 let is_current = match part {
                     Some(part) => seen.position(part).is_none_or(|seen| {
-                        seen == *position.get_or_insert_with(|| self.position(&(group.clone(), part), &settings))
+                        seen == *position
+                            .get_or_insert_with(|| self.position(&OffsetKey { group: group.clone(), part }, &settings))
                     }),
                     None => self.session_view(&Ticket { key: key.clone(), number: session.ticket }, broker) == **seen,
                 };
@@ -80,7 +85,9 @@ impl CoordinatorState {
     pub(super) fn note_free_ranges(&mut self) {
         for group in std::mem::take(&mut self.wakeups.cramped) {
             self.note_for_wakeups(&group, None);
-            let mut sessions = self.share_sessions.range((group.clone(), "".into()), |key| key.0 == group);
+            let mut sessions = self
+                .share_sessions
+                .range(SessionKey { group: group.clone(), member: "".into() }, |key| key.group == group);
             if sessions.any(|(_, session)| session.parked.is_some()) {
                 self.wakeups.cramped.insert(group.clone());
             }

@@ -163,11 +163,11 @@ impl Bench {
     }
 
     fn seen(&self, group: &str, part: PartitionId) -> OffsetLookup {
-        self.coordinator.visible_offset(&(group.into(), part), false)
+        self.coordinator.visible_offset(&OffsetKey { group: group.into(), part }, false)
     }
 
     fn is_unstable(&self, group: &str, part: PartitionId) -> bool {
-        self.coordinator.visible_offset(&(group.into(), part), true) == OffsetLookup::Unstable
+        self.coordinator.visible_offset(&OffsetKey { group: group.into(), part }, true) == OffsetLookup::Unstable
     }
 }
 

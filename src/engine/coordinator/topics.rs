@@ -68,8 +68,10 @@ impl CoordinatorState {
     pub fn delete_topics(&mut self, topics: &[Arc<Topic>]) {
         let gone: SortedSet<PartitionId> = topics.iter().flat_map(|topic| topic.parts.iter().copied()).collect();
         let unindexed = self.offsets.uncommitted_keys().chain(self.windows.uncommitted_keys());
-        let unindexed = unindexed.chain(self.pending.iter().map(|(key, _)| key)).filter(|key| gone.contains(&key.1));
-        let mut indexed = gone.iter().flat_map(|part| self.groups_in(*part).map(|group| (group.clone(), *part)));
+        let unindexed = unindexed.chain(self.pending.iter().map(|(key, _)| key)).filter(|key| gone.contains(&key.part));
+        let mut indexed = gone
+            .iter()
+            .flat_map(|part| self.groups_in(*part).map(|group| OffsetKey { group: group.clone(), part: *part }));
         let mut keys: Vec<OffsetKey> =
             indexed.by_ref().take(self.portions().visits_per_turn).chain(unindexed.cloned()).collect();
         if { indexed }.next().is_some() {
@@ -93,7 +95,7 @@ impl CoordinatorState {
 
     /// Iterates over the groups with a committed offset or a window in the partition, as of the last commit.
     fn groups_in(&self, part: PartitionId) -> impl Iterator<Item = &GroupId> {
-        self.by_part.range((part, GroupId::from(""))..).take_while(move |key| key.0 == part).map(|(_, group)| group)
+        self.by_part.range((part, GroupId::from(""))..).take_while(move |(of, _)| *of == part).map(|(_, group)| group)
     }
 
     /// Raises the leader epoch of the topics that are created from now on. This follows a deletion, so that a consumer

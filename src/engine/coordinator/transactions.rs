@@ -235,7 +235,7 @@ impl CoordinatorState {
         let mut staged = Vec::with_capacity(offsets.len());
         for (part, position) in offsets {
             let offset = StagedOffset { order: self.next_order(), position };
-            let key: OffsetKey = (group.clone(), part);
+            let key: OffsetKey = OffsetKey { group: group.clone(), part };
             if !txn.ongoing().is_some_and(|ongoing| ongoing.staged.contains_key(&key)) {
                 self.add_pending(&key);
             }
@@ -255,7 +255,7 @@ impl CoordinatorState {
             let TxnState::Ongoing(ongoing) = &mut txn.state else { continue };
             for (key, _) in Arc::make_mut(&mut ongoing.staged).take_where(|key, _| keys.contains(key)) {
                 self.drop_pending(&key);
-                self.rows.put(RowKey::Pending(id.clone(), key.0, key.1), None);
+                self.rows.put(RowKey::Pending(id.clone(), key.group, key.part), None);
             }
             self.txns.put(id, txn);
         }

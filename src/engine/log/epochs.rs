@@ -77,11 +77,12 @@ impl LeaderEpochs {
         let mut entries: Vec<(i32, Offset)> = Vec::new();
         for line in lines {
             let (epoch, start) = line.split_once(' ')?;
-            let entry = (epoch.parse().ok()?, start.parse().ok()?);
-            if entries.last().is_some_and(|last| last.0 >= entry.0 || last.1 >= entry.1) {
+            let epoch = epoch.parse().ok()?;
+            let start = start.parse().ok()?;
+            if entries.last().is_some_and(|(last_epoch, last_start)| *last_epoch >= epoch || *last_start >= start) {
                 return None;
             }
-            entries.push(entry);
+            entries.push((epoch, start));
         }
         (entries.len() == count).then_some(Self(entries))
     }

@@ -156,11 +156,12 @@ impl Quotas {
     pub fn applied<'a>(&self, direction: Direction, user: &'a str, client_id: &'a str) -> Option<Applied<'a>> {
         let by_precedence = |name| [Name::Exactly(name), Name::Default, Name::Absent].into_iter();
         let mut candidates = by_precedence(user).flat_map(|user| by_precedence(client_id).map(move |id| (user, id)));
-        candidates.find_map(|wanted| {
+        candidates.find_map(|wanted @ (by_user, by_client)| {
             let order = |entity: &Entity| (entity.user.borrowed(), entity.client_id.borrowed()).cmp(&wanted);
-            let bytes_per_second = self.rates.equal_range(order).next()?.1.of(direction)?;
+            let (_, rates) = self.rates.equal_range(order).next()?;
+            let bytes_per_second = rates.of(direction)?;
             let shared_by =
-                ((wanted.0 != Name::Absent).then_some(user), (wanted.1 != Name::Absent).then_some(client_id));
+                ((by_user != Name::Absent).then_some(user), (by_client != Name::Absent).then_some(client_id));
             Some(Applied { bytes_per_second, shared_by })
         })
     }

@@ -15,6 +15,7 @@ pub mod init;
 
 use std::sync::{Arc, LazyLock};
 
+use crate::coordinator::OffsetKey;
 use crate::{
     Epoch, GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId,
 };
@@ -61,7 +62,7 @@ pub struct Ongoing {
     /// The groups that AddOffsetsToTxn has added.
     pub groups: Arc<SortedSet<GroupId>>,
     /// The offsets to commit. They are invisible until the markers are written (T-247).
-    pub staged: Arc<SortedMap<(GroupId, PartitionId), StagedOffset>>,
+    pub staged: Arc<SortedMap<OffsetKey, StagedOffset>>,
     /// When the first partition or group was added.
     pub started_wall_ms: i64,
     /// The start of the timeout. For a recovered transaction, this is the time of startup.
@@ -193,7 +194,7 @@ impl Txn {
         self.may_stage(claimed, group)?;
         let mut ongoing = self.ongoing().cloned().ok_or(Refusal::InvalidTxnState)?;
         let staged = Arc::make_mut(&mut ongoing.staged);
-        staged.extend(offsets.into_iter().map(|(part, offset)| ((group.clone(), part), offset)));
+        staged.extend(offsets.into_iter().map(|(part, offset)| (OffsetKey { group: group.clone(), part }, offset)));
         Ok(self.with(TxnState::Ongoing(ongoing), now))
     }
 

@@ -232,7 +232,11 @@ fn staging_offsets() {
     let once = open.stage(producer(3), &group, vec![(PartitionId(1), staged(7))], now(30)).unwrap();
     let twice = once.stage(producer(3), &group, vec![(PartitionId(1), staged(8))], now(30)).unwrap();
     let held = &twice.ongoing().unwrap().staged;
-    assert_eq!(held.get(&(group, PartitionId(1))).map(|staged| staged.order), Some(8), "T-247: the later one");
+    assert_eq!(
+        held.get(&OffsetKey { group, part: PartitionId(1) }).map(|staged| staged.order),
+        Some(8),
+        "T-247: the later one"
+    );
     assert_eq!(twice.deadline_mono_ms(), Some(60_010), "T-602: nothing prolongs it");
 }
 

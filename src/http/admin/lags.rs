@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use oncelog_engine::coordinator::OffsetKey;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -96,7 +97,7 @@ impl Ops {
             let group = GroupOffsets { topics, offsets: Vec::new(), is_active, assigned };
             groups.insert(id, group);
         }
-        for ((id, part), seen) in self.broker.visible_offsets().await.ok()? {
+        for (OffsetKey { group: id, part }, seen) in self.broker.visible_offsets().await.ok()? {
             let Some((topic, _)) = catalog.part(part) else { continue };
             let group = groups.entry(id).or_default();
             group.is_active |= now.wall_ms.saturating_sub(seen.at_wall_ms) < ACTIVE_MS;

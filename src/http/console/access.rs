@@ -94,7 +94,7 @@ impl Console {
         let mut rules = SortedMap::<_, Vec<&str>>::new();
         let mut counts = SortedMap::<&str, usize>::new();
         for acl in
-            access.acls().filter(|acl| acl.principal.split_once(':').is_some_and(|split| split.1.starts_with(prefix)))
+            access.acls().filter(|acl| acl.principal.split_once(':').is_some_and(|(_, name)| name.starts_with(prefix)))
         {
             let key = (&acl.principal, acl.resource_type, &acl.name, acl.pattern, acl.permission, &acl.host);
             let operations = rules.entry(key).or_default();

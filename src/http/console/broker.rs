@@ -1,6 +1,7 @@
 //! Describes the broker: listeners, storage, durability and versions.
 
 use hyper::StatusCode;
+use oncelog_metrics::Metrics;
 use serde_json::{Value, json};
 
 use oncelog_engine::access::{CLUSTER, Operation, ResourceType};
@@ -25,7 +26,7 @@ pub(super) const READS: &[ReadRoute] = &[
     }),
 ];
 
-fn back_ends(leadership: &Leadership, (bulk_bytes, bulk_fallbacks): (u64, u64)) -> Value {
+fn back_ends(leadership: &Leadership, metrics: &Metrics) -> Value {
     let writer = &leadership.writer;
     let counts = writer.mirror().counts();
     let limits = writer.mirror().limits();
@@ -37,8 +38,8 @@ fn back_ends(leadership: &Leadership, (bulk_bytes, bulk_fallbacks): (u64, u64)) 
         "journal_bytes": writer.journal_bytes(),
         "journal_limit_bytes": limits.journal_bytes,
         "database_bytes": writer.appended_bytes(),
-        "bulk_bytes": bulk_bytes,
-        "bulk_fallbacks": bulk_fallbacks,
+        "bulk_bytes": metrics.bulk_bytes(),
+        "bulk_fallbacks": metrics.bulk_fallbacks(),
         "cache_bytes": counts.cache_bytes,
         "cache_limit_bytes": limits.cache_bytes,
         "cache_misses": counts.misses,
@@ -120,7 +121,7 @@ impl Console {
             "scrub_enabled": self.ops.config.storage.scrub_interval_ms > 0,
             "scrub_finished_unix_ms": self.broker.metrics().scrub_finished_seconds().map(|seconds| (seconds * 1e3).round()),
             "records_refused": self.broker.is_disk_low(),
-            "cluster": self.broker.leadership().map(|leadership| back_ends(leadership, self.broker.metrics().bulk_counts())),
+            "cluster": self.broker.leadership().map(|leadership| back_ends(leadership, self.broker.metrics())),
         }))
     }
 

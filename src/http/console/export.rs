@@ -221,7 +221,7 @@ impl Export {
                 _ if !self.search.decide(&shown).map_err(ApiError::unavailable)? => {}
                 Format::Csv => csv::write(left.index, &shown, abort.is_some(), &mut self.text),
                 Format::JsonLines => {
-                    json_line::write((&self.topic, left.index), &shown, transaction.as_ref(), &mut self.text)
+                    json_line::write(&self.topic, left.index, &shown, transaction.as_ref(), &mut self.text)
                         .map_err(ApiError::internal)?;
                     self.text.push(b'\n');
                 }

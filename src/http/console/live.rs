@@ -60,7 +60,9 @@ impl Console {
         resume: Option<Positions>,
         caller: &Caller,
     ) -> ApiResult {
-        let (topic, parts) = (self.topic(topic)?, self.parts(topic, partition)?);
+        let name = topic;
+        let topic = self.topic(name)?;
+        let parts = self.parts(name, partition)?;
         let permit = Arc::clone(&self.streams).try_acquire_owned();
         let permit = permit.map_err(|_| ApiError::unavailable("16 pages follow topics already. Close one of them."))?;
         let (logs, _) = self.open_logs(&parts).await?;

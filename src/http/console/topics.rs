@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use oncelog_engine::coordinator::OffsetKey;
 use serde::Serialize;
 use serde_json::json;
 use tokio::time::Instant;
@@ -168,8 +169,8 @@ impl Console {
         let indexes: SortedMap<PartitionId, i32> =
             self.parts(topic, partition)?.into_iter().map(|(index, part)| (part, index)).collect();
         let mut offsets = self.broker.visible_offsets().await?;
-        offsets.retain(|(group, part), _| indexes.contains_key(part) && caller.sees_group(group.as_str()));
-        let items = offsets.iter().take(MAX_LIMIT).map(|((group, part), seen)| {
+        offsets.retain(|OffsetKey { group, part }, _| indexes.contains_key(part) && caller.sees_group(group.as_str()));
+        let items = offsets.iter().take(MAX_LIMIT).map(|(OffsetKey { group, part }, seen)| {
             let offset = (seen.offset >= 0).then_some(seen.offset);
             json!({ "group_id": group.as_str(), "partition": indexes.get(part), "committed_offset": offset })
         });
@@ -214,7 +215,8 @@ impl Console {
         let offsets = self.broker.visible_offsets().await?;
         let reads = self.broker.group_topics().await?;
         let catalog = self.broker.catalog();
-        let committed = offsets.keys().filter_map(|(group, part)| Some((&catalog.part(*part)?.0.name, group)));
+        let committed =
+            offsets.keys().filter_map(|OffsetKey { group, part }| Some((&catalog.part(*part)?.0.name, group)));
         let subscribed = reads.iter().flat_map(|(group, reads)| reads.topics.iter().map(move |topic| (topic, group)));
         let mut groups = SortedMap::new();
         let readers: SortedSet<_> = committed.chain(subscribed).collect();

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 
 use oncelog_cluster::Mirror;
 
-use super::{BucketAccess, Description, Membership, Standing, View};
+use super::{BucketAccess, Description, KnownMembers, Membership, Standing};
 
 const POLL_MS: u64 = 100;
 const PROBE_MS: u64 = 1_000;
@@ -25,7 +25,7 @@ pub(super) enum BucketLoss {
 }
 
 /// Whether a follower of at least this standing has the bucket.
-pub(super) fn has_successor(view: &View, least: Standing) -> bool {
+pub(super) fn has_successor(view: &KnownMembers, least: Standing) -> bool {
     let is_able = |it: &Description| it.condition.standing >= least && it.condition.bucket == BucketAccess::Works;
     view.followers().any(|(member, _)| is_able(member))
 }

@@ -5,7 +5,7 @@ use oncelog_config::Config;
 use oncelog_engine::SortedSet;
 use oncelog_engine::access::{Access, Acl};
 
-use super::{Contact, Description, Fitness, Standing, Strictness, View};
+use super::{Contact, Description, Fitness, KnownMembers, Standing, Strictness};
 
 /// Why a follower is not ready.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,7 +15,12 @@ pub(super) struct Unfit {
     pub(super) why: String,
 }
 
-pub(super) fn assess(config: &Config, follower: &Follower, view: &View, access: Option<&Access>) -> Option<Unfit> {
+pub(super) fn assess(
+    config: &Config,
+    follower: &Follower,
+    view: &KnownMembers,
+    access: Option<&Access>,
+) -> Option<Unfit> {
     let contact = follower.mirror().contact()?;
     let lax =
         lax_acls(contact.settings.as_ref()?.strictness, follower.strictness()).filter(|_| !config.cluster.relax_acls);
@@ -55,7 +60,7 @@ fn lax_acls(own: Strictness, cluster: Strictness) -> Option<Unfit> {
     (own < cluster).then(|| Unfit { fitness: Fitness::LaxAcls, why: why() })
 }
 
-fn shared_address(node: i32, contact: &Contact, view: &View) -> Option<Unfit> {
+fn shared_address(node: i32, contact: &Contact, view: &KnownMembers) -> Option<Unfit> {
     // The address stays with the broker that has served it first. Between equals, the lower node id decides.
     let goes_first = |other: &&Description| match (other.condition.standing > Standing::Joining, view.is_open) {
         _ if other.leads => true,

@@ -18,7 +18,9 @@ use oncelog_store::StoreError;
 
 use super::applied_rules::AppliedRules;
 use super::bucket_watch::{BucketLoss, has_successor};
-use super::{BucketAccess, Description, LeaseAlarm, Membership, RESIGNING, Standing, View, announce_ms, report};
+use super::{
+    BucketAccess, Description, KnownMembers, LeaseAlarm, Membership, RESIGNING, Standing, announce_ms, report,
+};
 
 /// The pause between announcements while somebody waits for the roster.
 const URGENT_MS: u64 = 10;
@@ -202,7 +204,7 @@ impl Leadership {
 
     /// The cluster becomes stricter once all its live members are. It becomes less strict under a leader that is, which
     /// only `cluster.relax_acls` allows.
-    fn update_strictness(&self, roster: &Roster, view: &View) -> Result<(), StoreError> {
+    fn update_strictness(&self, roster: &Roster, view: &KnownMembers) -> Result<(), StoreError> {
         let stored = self.writer.mirror().strictness();
         let own = self.membership.settings().strictness;
         let of_members: Vec<_> = view.members.iter().filter_map(|member| Some(member.settings()?.strictness)).collect();
@@ -224,7 +226,7 @@ impl Leadership {
     }
 
     /// A stopped broker lingers first, is then only registered, and is forgotten in the end.
-    fn tidy_roster(&self, roster: &Roster, view: &View) -> Result<(), Unavailable> {
+    fn tidy_roster(&self, roster: &Roster, view: &KnownMembers) -> Result<(), Unavailable> {
         let requested = std::mem::take(&mut *self.to_unregister.lock());
         let wall_ms = self.writer.mirror().now().wall_ms;
         for row in &roster.absent {
@@ -243,7 +245,7 @@ impl Leadership {
     pub async fn unregister(&self, node: i32) -> bool {
         self.to_unregister.lock().insert(node);
         self.refresh_members();
-        let is_gone = |view: &View| !view.registered.contains(&node);
+        let is_gone = |view: &KnownMembers| !view.registered.contains(&node);
         tokio::time::timeout(UNREGISTER_WAIT, self.membership.view_when(is_gone)).await.is_ok()
     }
 
@@ -270,7 +272,7 @@ impl Leadership {
 
     /// Asks the process to resign and to start over as a follower. Returns the node ids that can take over at once.
     pub async fn request_handover(&self) -> Result<Vec<i32>, String> {
-        let warm = |view: &View| -> Vec<i32> {
+        let warm = |view: &KnownMembers| -> Vec<i32> {
             let warm = view.followers().filter(|(member, _)| member.condition.standing == Standing::Warm);
             warm.map(|(member, _)| member.node).collect()
         };

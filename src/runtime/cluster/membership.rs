@@ -43,7 +43,7 @@ pub enum Lead {
 }
 
 #[derive(Debug, Clone, Default)]
-pub struct View {
+pub struct KnownMembers {
     pub lead: Lead,
     /// By node id.
     pub members: Arc<[Description]>,
@@ -57,7 +57,7 @@ pub struct View {
     pub is_open: bool,
 }
 
-impl View {
+impl KnownMembers {
     /// The other broker that leads, if its row is known.
     pub fn leader(&self) -> Option<&Description> {
         self.members.iter().find(|member| Lead::Other(member.writer) == self.lead)
@@ -80,7 +80,7 @@ pub struct Membership {
     /// Those of this broker.
     settings: Arc<Settings>,
     unfit: Mutex<Option<Unfit>>,
-    view: watch::Sender<View>,
+    view: watch::Sender<KnownMembers>,
     pub logs: FollowedLogs,
     /// Since when each broker with a row has not served.
     away: Mutex<SortedMap<i32, i64>>,
@@ -147,7 +147,7 @@ impl Membership {
         }
     }
 
-    pub fn view(&self) -> View {
+    pub fn view(&self) -> KnownMembers {
         self.view.borrow().clone()
     }
 
@@ -156,7 +156,7 @@ impl Membership {
     }
 
     /// Waits for a view that `is_wanted`.
-    pub async fn view_when(&self, is_wanted: impl FnMut(&View) -> bool) -> View {
+    pub async fn view_when(&self, is_wanted: impl FnMut(&KnownMembers) -> bool) -> KnownMembers {
         // The sender lives as long as `self`.
         self.view.subscribe().wait_for(is_wanted).await.map(|view| view.clone()).unwrap_or_default()
     }
@@ -309,7 +309,7 @@ impl Membership {
             self.lease_alarm.ring();
         }
         // A broker that starts has no lease yet, and a new leader logs its own outages.
-        let follows = |view: &View| view.is_open && matches!(view.lead, Lead::Vacant | Lead::Other(_));
+        let follows = |view: &KnownMembers| view.is_open && matches!(view.lead, Lead::Vacant | Lead::Other(_));
         if follows(&self.view()) || self.has_lease() {
             self.lease_alarm.log(self.lapse());
         }

@@ -34,7 +34,7 @@ pub use checkpointer::{Checkpointer, Schedule};
 pub use followed::FollowedLogs;
 pub use leadership::{Leadership, REGISTERED_MS, Upkeep};
 pub use log_follower::{LogFollower, Opened, Opening};
-pub use membership::{HOLD_MS, LINGER_MS, Lead, Membership, RESIGNING, View};
+pub use membership::{HOLD_MS, KnownMembers, LINGER_MS, Lead, Membership, RESIGNING};
 pub use metered::{metered_journal, metered_objects};
 pub use rescuer::Rescuer;
 pub use signing::Signing;

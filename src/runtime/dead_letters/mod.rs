@@ -133,7 +133,7 @@ impl<P: BrokerCalls> DeadLetterWriter<P> {
         };
         let mut packing = Packing::new(owed.origin.clone(), runs, envelope);
         if owed.config.as_ref().is_some_and(|config| config.copies) {
-            return self.calls.pack(owed.key.1, packing).await;
+            return self.calls.pack(owed.key.part, packing).await;
         }
         while packing.wanted().is_some() {
             packing.add_from(None);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use oncelog_engine::coordinator::OffsetKey;
 use tokio::sync::watch;
 
 use oncelog_config::Config;
@@ -29,7 +30,7 @@ pub async fn run(broker: Arc<Broker>, config: Arc<Config>, mut stop: watch::Rece
         loop {
             // The coordinator refuses to answer only while the broker stops.
             let pass = dead_letter_writer.pass().await.unwrap_or_default();
-            if let Some(((group, part), refusal)) = pass.failure
+            if let Some((OffsetKey { group, part }, refusal)) = pass.failure
                 && let Some(silenced) = admitted(&broker, NOT_WRITTEN)
             {
                 tracing::warn!(group = ?group.as_str(), part = part.0, %refusal, silenced, "{NOT_WRITTEN}");

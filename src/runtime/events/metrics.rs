@@ -66,7 +66,7 @@ pub(super) fn record(metrics: &Metrics, timers: &PhaseTimers, event: &Event<'_>)
         }
         Event::DeliveriesEnded { tally } => metrics.deliveries_ended(tally),
         Event::GivenUp(ref given_up) => {
-            let Buried { runs, dropped } = &given_up.1;
+            let (_, Buried { runs, dropped }) = &**given_up;
             let fate = if dropped.is_some() { GivenUpFate::Dropped } else { GivenUpFate::DeadLetter };
             metrics.records_given_up(fate, DeadRun::records(runs).unsigned_abs());
         }

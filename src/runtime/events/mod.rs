@@ -274,7 +274,10 @@ impl Events {
                 tracing::info!(transactional_id = ?id.as_str(), "idle transactional id expired");
             }
             Event::MemberLost { group, departure } => log_member_lost(group, departure),
-            Event::GivenUp(given_up) => log_dropped(&given_up.0, &given_up.1),
+            Event::GivenUp(given_up) => {
+                let (origin, buried) = &**given_up;
+                log_dropped(origin, buried);
+            }
             _ => {}
         }
     }

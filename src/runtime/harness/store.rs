@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::coordinator::OffsetKey;
 use parking_lot::Mutex;
 
 use oncelog_engine::SortedMap;
@@ -115,13 +116,15 @@ fn take_row(loaded: &mut LoadedRows, key: RowKey, value: RowValue) {
         (RowKey::Member(group, id), RowValue::Member(body)) => {
             loaded.members.push((group, MemberRow::decode(id, &body).expect("a member")));
         }
-        (RowKey::Offset(group, part), RowValue::Offset(committed)) => loaded.offsets.push(((group, part), committed)),
-        (RowKey::Window(group, part), RowValue::Window(row)) => loaded.windows.push(((group, part), row)),
+        (RowKey::Offset(group, part), RowValue::Offset(committed)) => {
+            loaded.offsets.push((OffsetKey { group, part }, committed))
+        }
+        (RowKey::Window(group, part), RowValue::Window(row)) => loaded.windows.push((OffsetKey { group, part }, row)),
         (RowKey::GroupConfigs(group), RowValue::GroupConfigs(row)) => loaded.group_configs.push((group, row)),
         (RowKey::Txn(id), RowValue::Txn(txn)) => loaded.txns.push((id, bare(txn))),
         (RowKey::Client(id), RowValue::Client(client)) => loaded.clients.push((id, client)),
         (RowKey::Pending(txn, group, part), RowValue::Pending(staged)) => {
-            loaded.pending.push((txn, (group, part), staged));
+            loaded.pending.push((txn, OffsetKey { group, part }, staged));
         }
         (RowKey::PendingMarkers(decision_id), RowValue::PendingMarkers(pending)) => {
             loaded.pending_markers.push((decision_id, PendingMarkers { offsets: Vec::new(), ..pending }))

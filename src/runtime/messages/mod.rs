@@ -275,7 +275,7 @@ pub enum StateQuery {
     /// The transactional ids that own these producer ids.
     Owners(Vec<i64>),
     /// One page of visible committed offsets, starting at this key.
-    Offsets(Option<(GroupId, PartitionId)>),
+    Offsets(Option<OffsetKey>),
     /// One page of the topics that groups subscribe to, starting at this group.
     Reads(Option<GroupId>),
     /// DescribeGroups.

@@ -404,7 +404,10 @@ impl Partitions {
     /// Delivers a message to a partition. If the partition is deleted, the sender gets a reply that says so.
     pub fn send(&self, part: PartitionId, message: PartitionMessage, router: &Router) {
         let Some(slot) = self.slot(part) else {
-            return reply_gone(part, message).into_iter().for_each(|outgoing| router.deliver(outgoing));
+            if let Some(outgoing) = reply_gone(part, message) {
+                router.deliver(outgoing);
+            }
+            return;
         };
         if matches!(message, PartitionMessage::Grant(_)) && !slot.shared.is_unloaded() {
             // A grant has no effect before the next message, so it shares that one's turn.

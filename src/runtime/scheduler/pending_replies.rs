@@ -70,7 +70,9 @@ impl PendingReplies {
             let waker = waker.take();
             *place = Place::Answered(reply);
             drop(shard);
-            waker.into_iter().for_each(Waker::wake);
+            if let Some(waker) = waker {
+                waker.wake();
+            }
         }
     }
 

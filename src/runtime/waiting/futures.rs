@@ -27,17 +27,23 @@ enum Part<F: Future> {
 /// Up to this many futures are all polled whenever one is woken.
 const FEW: usize = 16;
 
-/// The positions of the futures that were woken, and the task that awaits them.
-type Woken = Mutex<(Vec<usize>, Waker)>;
+/// The futures that were woken, and the task that awaits them.
+struct Woken {
+    positions: Vec<usize>,
+    task: Waker,
+}
 
-struct PartWaker(Arc<Woken>, usize);
+struct PartWaker {
+    woken: Arc<Mutex<Woken>>,
+    position: usize,
+}
 
 impl Wake for PartWaker {
     fn wake(self: Arc<Self>) {
         let task = {
-            let mut woken = self.0.lock();
-            woken.0.push(self.1);
-            woken.1.clone()
+            let mut woken = self.woken.lock();
+            woken.positions.push(self.position);
+            woken.task.clone()
         };
         task.wake();
     }
@@ -62,12 +68,14 @@ pub async fn join_all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
 pub(crate) async fn join_unpinned<F: Future + Unpin>(futures: impl Iterator<Item = F>) -> Vec<F::Output> {
     let mut parts: Vec<Part<F>> = futures.map(Part::Running).collect();
     let mut running = parts.len();
-    let woken = (running > FEW).then(|| Arc::new(Woken::new(((0..running).collect(), Waker::noop().clone()))));
+    let all_woken = || Woken { positions: (0..running).collect(), task: Waker::noop().clone() };
+    let woken = (running > FEW).then(|| Arc::new(Mutex::new(all_woken())));
     poll_fn(|context| {
         if let Some(woken) = &woken {
-            let (due, _) = std::mem::replace(&mut *woken.lock(), (Vec::new(), context.waker().clone()));
-            for at in due {
-                let waker = Waker::from(Arc::new(PartWaker(Arc::clone(woken), at)));
+            let none_woken = Woken { positions: Vec::new(), task: context.waker().clone() };
+            let due = std::mem::replace(&mut *woken.lock(), none_woken);
+            for at in due.positions {
+                let waker = Waker::from(Arc::new(PartWaker { woken: Arc::clone(woken), position: at }));
                 running -=
                     usize::from(parts.get_mut(at).is_some_and(|part| part.poll(&mut Context::from_waker(&waker))));
             }
@@ -121,12 +129,15 @@ pub async fn unless<T>(mut end: Pin<&mut impl Future>, mut step: Pin<&mut impl F
 }
 
 /// Whether a future was woken since its last poll, and the task that awaits it.
-struct Flagged(AtomicBool, Mutex<Waker>);
+struct Flagged {
+    is_woken: AtomicBool,
+    task: Mutex<Waker>,
+}
 
 impl Wake for Flagged {
     fn wake(self: Arc<Self>) {
-        self.0.store(true, Ordering::Release);
-        let task = self.1.lock().clone();
+        self.is_woken.store(true, Ordering::Release);
+        let task = self.task.lock().clone();
         task.wake();
     }
 }
@@ -135,14 +146,14 @@ impl Wake for Flagged {
 pub async fn when_woken<T>(event: impl Future<Output = T>) -> T {
     let mut event = pin!(event);
     let mut task = Waker::noop().clone();
-    let flagged = Arc::new(Flagged(AtomicBool::new(true), Mutex::new(task.clone())));
+    let flagged = Arc::new(Flagged { is_woken: AtomicBool::new(true), task: Mutex::new(task.clone()) });
     let waker = Waker::from(Arc::clone(&flagged));
     poll_fn(|context| {
         if !task.will_wake(context.waker()) {
             task = context.waker().clone();
-            *flagged.1.lock() = task.clone();
+            *flagged.task.lock() = task.clone();
         }
-        let is_woken = flagged.0.load(Ordering::Acquire) && flagged.0.swap(false, Ordering::AcqRel);
+        let is_woken = flagged.is_woken.load(Ordering::Acquire) && flagged.is_woken.swap(false, Ordering::AcqRel);
         if is_woken { event.as_mut().poll(&mut Context::from_waker(&waker)) } else { Poll::Pending }
     })
     .await

@@ -156,10 +156,13 @@ pub(super) fn encode<'a, B: Content>(header: FrameHeader, entries: &[Entry<B>], 
     for entry in entries {
         entry.encode(buffer);
     }
-    let checksum = crc32c::crc32c(buffer.split_at(start + 8).1);
-    buffer.split_at_mut(start + 4).1.put_u32(checksum);
+    let (_, covered) = buffer.split_at(start + 8);
+    let checksum = crc32c::crc32c(covered);
+    let (_, mut field) = buffer.split_at_mut(start + 4);
+    field.put_u32(checksum);
     buffer.resize(start + frame_bytes(content_bytes), 0);
-    buffer.split_at(start).1
+    let (_, written) = buffer.split_at(start);
+    written
 }
 
 /// Reserves capacity for `bytes`, pads the buffer up to the first aligned address, and returns that index.

@@ -171,7 +171,7 @@ impl JournalFile {
             let wanted = usize::try_from(end - start).unwrap_or(CHUNK_BYTES).clamp(BLOCK_BYTES, CHUNK_BYTES);
             self.read(&mut chunk, start, wanted)?;
             for at in (0..chunk.len()).step_by(BLOCK_BYTES) {
-                let rest = chunk.split_at(at).1;
+                let (_, rest) = chunk.split_at(at);
                 let position = start + at as u64;
                 let ours = |(header, _): &(FrameHeader, usize)| header.id == id || is_in(Bug::OldGenerationRead);
                 let Some((header, content_bytes)) = format::decode_header(rest).filter(ours) else { continue };

@@ -30,8 +30,10 @@ pub(super) struct Chain {
     pub(super) end: Option<Offset>,
     log: Arc<SharedLog>,
     gaps: Gaps,
-    /// The leader epoch of the last batch, and the offsets that have it.
-    epoch: (i32, Range<Offset>),
+    /// The leader epoch of the last batch.
+    epoch: i32,
+    /// The offsets that have that epoch.
+    epoch_offsets: Range<Offset>,
 }
 
 /// What follows a [`Chain`]'s position.
@@ -84,7 +86,7 @@ impl Chain {
     ) -> Self {
         let log = Arc::clone(log);
         let reached = segment.base;
-        Self { segment: Arc::clone(segment), file, pos: 0, reached, end, log, gaps, epoch: (0, 0..0) }
+        Self { segment: Arc::clone(segment), file, pos: 0, reached, end, log, gaps, epoch: 0, epoch_offsets: 0..0 }
     }
 
     pub(super) fn window(&self, capacity: usize) -> Window {
@@ -120,13 +122,15 @@ impl Chain {
         if header.base_offset != base_offset || self.end.is_some_and(|end| header.next_offset() > end) {
             return Err(self.flawed(Flaw::WrongOffset));
         }
-        if header.leader_epoch != self.epoch.0 || !self.epoch.1.contains(&base_offset) {
+        if header.leader_epoch != self.epoch || !self.epoch_offsets.contains(&base_offset) {
             let unrecorded = (header.leader_epoch, base_offset..header.next_offset());
-            self.epoch = self.log.epochs.read().at(base_offset).unwrap_or(unrecorded);
+            let (epoch, offsets) = self.log.epochs.read().at(base_offset).unwrap_or(unrecorded);
+            self.epoch = epoch;
+            self.epoch_offsets = offsets;
         }
-        if header.leader_epoch != self.epoch.0 {
+        if header.leader_epoch != self.epoch {
             let found = header.leader_epoch;
-            let recorded = self.epoch.0;
+            let recorded = self.epoch;
             let why = format!(
                 "the batch at offset {base_offset} has leader epoch {found}, but {EPOCHS_FILE} has {recorded}; either may be damaged"
             );

@@ -7,6 +7,7 @@ use std::io;
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
+use super::reader::ColdBytes;
 use oncelog_engine::Offset;
 use oncelog_engine::batch::Header;
 
@@ -16,7 +17,7 @@ use crate::log::chain::{Chain, Next};
 use crate::log::checked::Generation;
 use crate::log::index_file::Lookup;
 use crate::log::segment::{Segment, path_text};
-use crate::log::window::{View, Walked, Window, as_u64};
+use crate::log::window::{Peeked, Walked, Window, as_u64};
 use crate::log::{LogRead, LogReader, ReadMode, ReadOutcome};
 
 /// Fewer bytes than this are copied, which is cheaper than handing them to another thread.
@@ -124,8 +125,8 @@ impl LogReader {
             }
             Run::Short => Ok(None),
             Run::Cold if file.supports_nowait() => {
-                let cold = pos..pos.saturating_add(COLD_BYTES).min(segment.bytes());
-                self.shared.hints.lock().cold = (segment.id(), cold);
+                let range = pos..pos.saturating_add(COLD_BYTES).min(segment.bytes());
+                self.shared.hints.lock().cold = ColdBytes { segment: segment.id(), range };
                 Ok(None)
             }
             Run::Cold | Run::Unverified => Ok(Some(ReadOutcome::WouldBlock.into())),
@@ -189,9 +190,9 @@ fn scan_run(chain: &mut Chain, window: &mut Window, checked_end: u64, request: &
         return Ok(Run::Short);
     }
     Ok(match window.view(chain.pos.saturating_sub(1), 1)? {
-        View::Bytes(_) => Run::Sound { bytes, headers_sum },
-        View::Short => Run::Short,
-        View::WouldBlock => Run::Cold,
+        Peeked::Bytes(_) => Run::Sound { bytes, headers_sum },
+        Peeked::Short => Run::Short,
+        Peeked::WouldBlock => Run::Cold,
     })
 }
 

@@ -47,7 +47,7 @@ use oncelog_engine::compaction::Progress;
 use oncelog_engine::log::{LeaderEpochs, SegmentSettings, SegmentStats};
 
 pub use append::{Appended, SyncJob};
-pub use compaction::{Change, PROGRESS_FILE, Pass, PassLimits, Step, estimate_need, is_swap_file};
+pub use compaction::{Change, PROGRESS_FILE, Pass, PassLimits, Step, SwapSizes, estimate_need, is_swap_file};
 pub use directory::{
     DirOwner, Leftovers, condemn_dir_of, delete_dir, delete_dir_of, dir_owner, dirs_with_records,
     is_from_unknown_start, is_partition, remove_condemned, remove_leftovers, write_topic_id,

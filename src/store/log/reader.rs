@@ -16,7 +16,7 @@ use crate::log::chain::{Chain, Next};
 use crate::log::index_file::Lookup;
 use crate::log::locate::Located;
 use crate::log::segment::{Segment, SegmentId, WALK_BYTES, path_text};
-use crate::log::window::{View, as_u64};
+use crate::log::window::{Peeked, as_u64};
 use crate::log::{ReadMode, SharedLog};
 
 /// The buffer size for collecting headers. It is small because most of a large batch is skipped.
@@ -259,8 +259,8 @@ impl LogReader {
                     chain.verify(&mut window, &header, size)?;
                 }
                 let marker = match header.is_control().then(|| window.view(chain.pos, size)).transpose()? {
-                    Some(View::Bytes(batch)) => marker::read(batch).and_then(|marker| marker.outcome),
-                    Some(View::Short | View::WouldBlock) | None => None,
+                    Some(Peeked::Bytes(batch)) => marker::read(batch).and_then(|marker| marker.outcome),
+                    Some(Peeked::Short | Peeked::WouldBlock) | None => None,
                 };
                 heads.extend((header.base_offset < limit).then_some(BatchHead { header, marker }));
                 chain.pass(&header, size);
@@ -372,28 +372,42 @@ fn empty_read(from: Offset) -> ReadOutcome {
 /// segment, so entries stay valid.
 #[derive(Default)]
 pub(super) struct Hints {
-    positions: [Option<(SegmentId, Offset, u64)>; HINTS],
+    positions: [Option<Hint>; HINTS],
     next: usize,
     /// A read of an extent has failed. Later reads are copied, because a response cannot report an error once it is
     /// being sent.
     pub(super) has_failed: bool,
-    /// A segment, and its bytes that were last found missing from the page cache.
-    pub(super) cold: (SegmentId, Range<u64>),
+    pub(super) cold: ColdBytes,
+}
+
+/// The bytes that were last found missing from the page cache.
+#[derive(Debug, Default)]
+pub(super) struct ColdBytes {
+    pub(super) segment: SegmentId,
+    pub(super) range: Range<u64>,
+}
+
+/// Where the batch with an offset begins.
+#[derive(Debug, Clone, Copy)]
+struct Hint {
+    segment: SegmentId,
+    offset: Offset,
+    pos: u64,
 }
 
 impl Hints {
     pub(super) fn must_copy(&mut self, segment: SegmentId, pos: u64) -> bool {
-        let is_cold = self.cold.0 == segment && self.cold.1.contains(&pos);
+        let is_cold = self.cold.segment == segment && self.cold.range.contains(&pos);
         if is_cold {
             // The reader has brought the earlier bytes into the cache.
-            self.cold.1.start = pos;
+            self.cold.range.start = pos;
         }
         self.has_failed || is_cold
     }
 
     pub(super) fn find(&self, segment: SegmentId, offset: Offset) -> Option<u64> {
-        let known = |hint: &&(SegmentId, Offset, u64)| hint.0 == segment && hint.1 == offset;
-        self.positions.iter().flatten().find(known).map(|(_, _, pos)| *pos)
+        let known = |hint: &&Hint| hint.segment == segment && hint.offset == offset;
+        self.positions.iter().flatten().find(known).map(|hint| hint.pos)
     }
 
     pub(super) fn record(&mut self, segment: SegmentId, offset: Offset, pos: u64) {
@@ -401,7 +415,7 @@ impl Hints {
             return;
         }
         if let Some(hint) = self.positions.get_mut(self.next) {
-            *hint = Some((segment, offset, pos));
+            *hint = Some(Hint { segment, offset, pos });
         }
         self.next = self.next.wrapping_add(1) % HINTS;
     }

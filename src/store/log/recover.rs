@@ -18,7 +18,7 @@ use crate::disk::File;
 use crate::log::open::{LogFacts, TruncatedTail, store_proven_end};
 use crate::log::segment::{Segment, WALK_BYTES, path_text};
 use crate::log::tail::is_unfinished;
-use crate::log::window::{View, Walked, Window, as_u64};
+use crate::log::window::{Peeked, Walked, Window, as_u64};
 
 /// At most this much of a torn tail is saved for inspection.
 const MAX_KEPT_BYTES: u64 = 16 * 1024 * 1024;
@@ -206,8 +206,8 @@ pub(super) fn verify_batch(
 ) -> Result<Result<(Header, usize), Flaw>, StoreError> {
     let left = window.end().saturating_sub(pos);
     let header = match window.view(pos, HEADER_BYTES)? {
-        View::Bytes(bytes) => Header::read(bytes),
-        View::Short | View::WouldBlock => None,
+        Peeked::Bytes(bytes) => Header::read(bytes),
+        Peeked::Short | Peeked::WouldBlock => None,
     };
     let Some(header) = header else {
         return Ok(Err(Flaw::ShortHeader));
@@ -218,8 +218,8 @@ pub(super) fn verify_batch(
         Err(flaw) => return Ok(Err(flaw)),
     };
     Ok(match window.view(pos, size)? {
-        View::Bytes(bytes) => check_sum(&header, bytes).map(|()| (header, size)),
-        View::Short | View::WouldBlock => Err(Flaw::ShortBatch),
+        Peeked::Bytes(bytes) => check_sum(&header, bytes).map(|()| (header, size)),
+        Peeked::Short | Peeked::WouldBlock => Err(Flaw::ShortBatch),
     })
 }
 
@@ -288,7 +288,7 @@ pub(super) fn next_candidate(window: &mut Window, start: u64, from: Offset) -> R
     loop {
         let left = usize::try_from(window.end().saturating_sub(pos)).unwrap_or(usize::MAX);
         let len = left.min(WALK_BYTES);
-        let View::Bytes(bytes) = window.view(pos, len)? else {
+        let Peeked::Bytes(bytes) = window.view(pos, len)? else {
             return Ok(None);
         };
         if let Some((at, _)) = find_candidate(bytes, 0, from) {
@@ -313,7 +313,7 @@ fn keep_torn(segment: &Segment, window: &mut Window, pos: u64) -> Result<Option<
     let mut from = pos;
     while from < end {
         let len = usize::try_from(end - from).unwrap_or(usize::MAX).min(WALK_BYTES);
-        let View::Bytes(bytes) = window.view(from, len)? else {
+        let Peeked::Bytes(bytes) = window.view(from, len)? else {
             return Ok(None);
         };
         if let Err(error) = file.write_at(&[IoSlice::new(bytes)], from - pos) {

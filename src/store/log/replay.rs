@@ -14,7 +14,7 @@ use crate::disk::read_file;
 use crate::log::open::LogFiles;
 use crate::log::recovery_point::snapshots;
 use crate::log::segment::{LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
-use crate::log::window::{View, Walked, Window, as_u64};
+use crate::log::window::{Peeked, Walked, Window, as_u64};
 
 /// A visitor that rebuilds a partition's state from its log.
 pub trait Replay {
@@ -114,8 +114,8 @@ pub(super) fn replay_batch(
     visitor: &mut dyn Replay,
 ) -> Result<(), StoreError> {
     let control = match header.is_control().then(|| window.view(pos, size)).transpose()? {
-        Some(View::Bytes(bytes)) => Some(bytes),
-        Some(View::Short | View::WouldBlock) => return Err(segment.damaged(pos, "cannot be read")),
+        Some(Peeked::Bytes(bytes)) => Some(bytes),
+        Some(Peeked::Short | Peeked::WouldBlock) => return Err(segment.damaged(pos, "cannot be read")),
         None => None,
     };
     if let Some(aborted) = visitor.batch(header, control) {

@@ -5,7 +5,7 @@ use oncelog_engine::log::scan::{Expected, check_header};
 
 use crate::StoreError;
 use crate::log::segment::WALK_BYTES;
-use crate::log::window::{View, Window, as_u64};
+use crate::log::window::{Peeked, Window, as_u64};
 
 /// The position in a batch from which its checksum covers it.
 const SUMMED_FROM: u64 = 21;
@@ -16,8 +16,8 @@ const OFFSET_BYTES: usize = 8;
 pub(super) fn is_unfinished(window: &mut Window, pos: u64, expected: Expected) -> Result<bool, StoreError> {
     let left = window.end().saturating_sub(pos);
     let header = match window.view(pos, HEADER_BYTES)? {
-        View::Bytes(bytes) => Header::read(bytes),
-        View::Short | View::WouldBlock => None,
+        Peeked::Bytes(bytes) => Header::read(bytes),
+        Peeked::Short | Peeked::WouldBlock => None,
     };
     let Some(header) = header else { return Ok(left < as_u64(HEADER_BYTES)) };
     let is_short = check_header(&header, u64::MAX, expected).is_ok_and(|size| as_u64(size) > left);
@@ -33,13 +33,14 @@ fn ends_earlier(window: &mut Window, pos: u64, header: &Header) -> Result<bool, 
     while from < window.end() {
         let left = usize::try_from(window.end() - from).unwrap_or(usize::MAX);
         let step = left.min(WALK_BYTES);
-        let View::Bytes(bytes) = window.view(from, left.min(WALK_BYTES + OFFSET_BYTES))? else { break };
+        let Peeked::Bytes(bytes) = window.view(from, left.min(WALK_BYTES + OFFSET_BYTES))? else { break };
         let mut summed = 0;
         for at in 0..step {
             let (before, after) = bytes.split_at(at);
             // The next batch may be cut short anywhere.
             if after.iter().zip(&next).all(|(found, wanted)| found == wanted) {
-                sum = crc32c::crc32c_append(sum, before.split_at(summed).1);
+                let (_, unsummed) = before.split_at(summed);
+                sum = crc32c::crc32c_append(sum, unsummed);
                 summed = at;
                 if sum == header.crc {
                     return Ok(true);

@@ -14,7 +14,7 @@ use crate::log::index_file::Lookup;
 use crate::log::locate::Located;
 use crate::log::reader::LogRead;
 use crate::log::segment::Segment;
-use crate::log::window::{View, Walked, as_u64};
+use crate::log::window::{Peeked, Walked, as_u64};
 use crate::log::{ReadMode, ReadOutcome};
 
 const WALK_BYTES: usize = 32 * 1024;
@@ -104,7 +104,7 @@ impl LogReader {
             && header.base_offset < within.end
         {
             if header.max_timestamp >= wanted {
-                let View::Bytes(batch) = window.view(chain.pos, size)? else {
+                let Peeked::Bytes(batch) = window.view(chain.pos, size)? else {
                     return Err(segment.damaged(chain.pos, "cannot be read"));
                 };
                 let leader_epoch = header.leader_epoch;

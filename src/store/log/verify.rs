@@ -25,7 +25,7 @@ use crate::log::replay::read_snapshot;
 use crate::log::segment::{LogDir, WALK_BYTES};
 use crate::log::tail::is_unfinished;
 use crate::log::txn_indexes::read_counts;
-use crate::log::window::{View, Window, as_u64};
+use crate::log::window::{Peeked, Window, as_u64};
 use crate::names::{COUNTS_FILE, PROGRESS_FILE};
 
 mod entries;
@@ -131,7 +131,7 @@ pub fn verify(
         walk.segment(*base, bases.get(at.saturating_add(1)).copied(), progress)?;
     }
     walk.check_end(first);
-    walk.check_checkpoints(&names, &bases)?;
+    walk.check_side_files(&names, &bases)?;
     for base in superseded {
         let what = "was merged into an earlier segment by compaction, and the next start removes it";
         walk.found.findings.push(Finding::unfinished(walk.location.path(base, FileKind::Log), None, what));
@@ -233,7 +233,7 @@ impl LogVerifier<'_> {
     }
 
     /// Checks the files that have checksums of their own, or of other files.
-    fn check_checkpoints(&mut self, names: &[String], bases: &[Offset]) -> Result<(), StoreError> {
+    fn check_side_files(&mut self, names: &[String], bases: &[Offset]) -> Result<(), StoreError> {
         let disk = Arc::clone(&self.location.disk);
         let path = self.location.dir.join(PROGRESS_FILE);
         if names.iter().any(|name| name == PROGRESS_FILE) && Progress::from_text(&read_text(&*disk, &path)?).is_none() {
@@ -350,8 +350,8 @@ impl LogVerifier<'_> {
         indexes: Option<&mut IndexCursors>,
     ) -> Result<(), StoreError> {
         let control = match header.is_control().then(|| window.view(pos, length)).transpose()? {
-            Some(View::Bytes(bytes)) => Some(bytes),
-            Some(View::Short | View::WouldBlock) | None => None,
+            Some(Peeked::Bytes(bytes)) => Some(bytes),
+            Some(Peeked::Short | Peeked::WouldBlock) | None => None,
         };
         let aborted = self.engine.replay(header, control, Now::default());
         if let Some(indexes) = indexes {

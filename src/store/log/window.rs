@@ -29,7 +29,7 @@ pub(super) struct Window {
     bytes: Vec<u8>,
 }
 
-pub(super) enum View<'a> {
+pub(super) enum Peeked<'a> {
     Bytes(&'a [u8]),
     /// The file ends before the requested range does.
     Short,
@@ -86,15 +86,15 @@ impl Window {
     }
 
     /// Returns the `len` bytes at `pos`.
-    pub(super) fn view(&mut self, pos: u64, len: usize) -> Result<View<'_>, StoreError> {
+    pub(super) fn view(&mut self, pos: u64, len: usize) -> Result<Peeked<'_>, StoreError> {
         if self.end.saturating_sub(pos) < as_u64(len) {
-            return Ok(View::Short);
+            return Ok(Peeked::Short);
         }
         if !self.covers(pos, len) && !self.fill(pos, len)? {
-            return Ok(View::WouldBlock);
+            return Ok(Peeked::WouldBlock);
         }
         let at = usize::try_from(pos.saturating_sub(self.start)).unwrap_or(usize::MAX);
-        Ok(self.bytes.get(at..at.saturating_add(len)).map_or(View::Short, View::Bytes))
+        Ok(self.bytes.get(at..at.saturating_add(len)).map_or(Peeked::Short, Peeked::Bytes))
     }
 
     /// Reads the batch header at `pos`.
@@ -104,9 +104,9 @@ impl Window {
         }
         let left = self.end - pos;
         Ok(match self.view(pos, HEADER_BYTES)? {
-            View::WouldBlock => Walked::WouldBlock,
-            View::Short => Walked::Flawed(Flaw::ShortHeader),
-            View::Bytes(bytes) => match Header::read(bytes) {
+            Peeked::WouldBlock => Walked::WouldBlock,
+            Peeked::Short => Walked::Flawed(Flaw::ShortHeader),
+            Peeked::Bytes(bytes) => match Header::read(bytes) {
                 None => Walked::Flawed(Flaw::ShortHeader),
                 Some(header) => match check_shape(&header, left) {
                     Ok(size) => Walked::Batch(header, size),
@@ -126,9 +126,9 @@ impl Window {
             let len = usize::try_from(buffered.min(end - at)).unwrap_or(usize::MAX);
             let len = len.min(self.capacity.max(MIN_PIECE_BYTES));
             match self.view(at, len)? {
-                View::Bytes(piece) => sum = crc32c::crc32c_append(sum, piece),
-                View::Short => return Err(self.flawed(pos, header, Flaw::ShortBatch)),
-                View::WouldBlock => return Ok(Lookup::WouldBlock),
+                Peeked::Bytes(piece) => sum = crc32c::crc32c_append(sum, piece),
+                Peeked::Short => return Err(self.flawed(pos, header, Flaw::ShortBatch)),
+                Peeked::WouldBlock => return Ok(Lookup::WouldBlock),
             }
             at = at.saturating_add(as_u64(len));
         }

@@ -1,5 +1,6 @@
 //! Reads all rows of `meta.db` at startup.
 
+use oncelog_engine::coordinator::OffsetKey;
 use rusqlite::{Connection, Row};
 
 use oncelog_engine::catalog::Topic;
@@ -63,7 +64,7 @@ impl Tables<'_> {
                 Ok(member.map(|member| (group, member)))
             })?,
             offsets: self.rows("offset", "SELECT grp, part, body FROM offset", |row| {
-                let key = (GroupId::from(row.get_ref(0)?.as_str()?), PartitionId(row.get(1)?));
+                let key = OffsetKey { group: GroupId::from(row.get_ref(0)?.as_str()?), part: PartitionId(row.get(1)?) };
                 Ok(body::committed(row.get_ref(2)?.as_blob()?).map(|committed| (key, committed)))
             })?,
             group_configs: self.rows("grp_config", "SELECT grp, body FROM grp_config", |row| {
@@ -71,7 +72,7 @@ impl Tables<'_> {
                 Ok(body::group_configs(row.get_ref(1)?.as_blob()?).map(|configs| (id, configs.into())))
             })?,
             windows: self.rows("share", "SELECT grp, part, body FROM share", |row| {
-                let key = (GroupId::from(row.get_ref(0)?.as_str()?), PartitionId(row.get(1)?));
+                let key = OffsetKey { group: GroupId::from(row.get_ref(0)?.as_str()?), part: PartitionId(row.get(1)?) };
                 Ok(body::window(row.get_ref(2)?.as_blob()?).map(|window| (key, window)))
             })?,
             txns: self.rows("txn", "SELECT id, body FROM txn", |row| {
@@ -84,7 +85,7 @@ impl Tables<'_> {
             })?,
             pending: self.rows("pending", "SELECT txn, grp, part, body FROM pending", |row| {
                 let id = TransactionalId::from(row.get_ref(0)?.as_str()?);
-                let key = (GroupId::from(row.get_ref(1)?.as_str()?), PartitionId(row.get(2)?));
+                let key = OffsetKey { group: GroupId::from(row.get_ref(1)?.as_str()?), part: PartitionId(row.get(2)?) };
                 Ok(body::staged(row.get_ref(3)?.as_blob()?).map(|staged| (id, key, staged)))
             })?,
             pending_markers: self.rows("owed", "SELECT seq, body FROM owed ORDER BY seq", |row| {

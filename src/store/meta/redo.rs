@@ -184,7 +184,10 @@ const fn parameters(sql: &str) -> usize {
     let mut rest = sql.as_bytes();
     let mut count = 0;
     while let [first, others @ ..] = rest {
-        (rest, count) = (others, count + (*first == b'?') as usize);
+        if *first == b'?' {
+            count += 1;
+        }
+        rest = others;
     }
     count
 }
@@ -195,7 +198,8 @@ const PARAMETERS: [(usize, usize); SQL.len()] = {
     let mut counts = [(0, 0); SQL.len()];
     let mut at = 0;
     while at < SQL.len() {
-        counts[at] = (parameters(SQL[at].0.1), parameters(SQL[at].2));
+        let ((_, key_query), _, sql) = SQL[at];
+        counts[at] = (parameters(key_query), parameters(sql));
         at += 1;
     }
     counts
@@ -223,14 +227,19 @@ impl<'a> Encoded<'a> {
     }
 }
 
+fn statements_of(commit: &[u8]) -> Reader<'_> {
+    let (_, statements) = split(commit).unwrap_or_default();
+    Reader::new(statements)
+}
+
 /// Whether a commit has one of the rare statements, which change ACLs, credentials, quotas, subscriptions or the epoch.
 pub fn changes_rules(commit: &[u8]) -> bool {
-    let mut from = Reader::new(split(commit).unwrap_or_default().1);
+    let mut from = statements_of(commit);
     std::iter::from_fn(|| Encoded::take(&mut from)).any(|it| it.number > Statement::DropGroupConfigs as u8)
 }
 
 pub fn deletes_topic(commit: &[u8]) -> bool {
-    let mut from = Reader::new(split(commit).unwrap_or_default().1);
+    let mut from = statements_of(commit);
     std::iter::from_fn(|| Encoded::take(&mut from)).any(|it| it.is(Statement::DropTopic))
 }
 
@@ -244,7 +253,7 @@ pub enum CatalogChange {
 }
 
 pub fn catalog_change(commit: &[u8]) -> CatalogChange {
-    let mut from = Reader::new(split(commit).unwrap_or_default().1);
+    let mut from = statements_of(commit);
     let change = |number: u8| match number {
         _ if number == Statement::PutPart as u8 || number == Statement::DropPart as u8 => CatalogChange::Partitions,
         _ if number == Statement::PutTopic as u8 || number == Statement::DropTopic as u8 => CatalogChange::Topics,

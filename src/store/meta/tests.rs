@@ -8,6 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 use oncelog_engine::access::samples::{acl, credential};
 use oncelog_engine::access::{SaltSecret, ScramMechanism};
 use oncelog_engine::catalog::{Topic, TopicSettings};
+use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::clients::{ClientRowState, IdTakeover, LastClient, TxnClient};
 use oncelog_engine::coordinator::offsets::StoredOffset;
 use oncelog_engine::coordinator::recover::LoadedRows;
@@ -178,10 +179,12 @@ fn rows_of(loaded: LoadedRows) -> SortedMap<RowKey, RowValue> {
     rows.extend(loaded.parts.into_iter().map(|(part, row)| (RowKey::Part(part), RowValue::Part(row))));
     rows.extend(loaded.groups.into_iter().map(|(id, row)| (RowKey::Group(id), RowValue::Group(row.encode()))));
     let offsets = loaded.offsets.into_iter();
-    rows.extend(offsets.map(|((group, part), row)| (RowKey::Offset(group, part), RowValue::Offset(row))));
+    rows.extend(offsets.map(|(OffsetKey { group, part }, row)| (RowKey::Offset(group, part), RowValue::Offset(row))));
     rows.extend(loaded.txns.into_iter().map(|(id, row)| (RowKey::Txn(id), RowValue::Txn(row))));
     let pending = loaded.pending.into_iter();
-    rows.extend(pending.map(|(id, (group, part), row)| (RowKey::Pending(id, group, part), RowValue::Pending(row))));
+    rows.extend(
+        pending.map(|(id, OffsetKey { group, part }, row)| (RowKey::Pending(id, group, part), RowValue::Pending(row))),
+    );
     rows.extend(loaded.clients.into_iter().map(|(id, row)| (RowKey::Client(id), RowValue::Client(row))));
     rows.extend(
         loaded
@@ -272,7 +275,7 @@ fn unstaging_comes_before_what_the_same_commit_stages() {
     rows.put(key, Some(value));
     meta.commit(&rows).unwrap();
     let mut left: Vec<(String, i64, u64)> = (meta.load().unwrap().pending.into_iter())
-        .map(|(id, key, staged)| (id.as_str().to_owned(), key.1.0, staged.order))
+        .map(|(id, key, staged)| (id.as_str().to_owned(), key.part.0, staged.order))
         .collect();
     left.sort_unstable();
     assert_eq!(left, [("a".to_owned(), 2, 6), ("b".to_owned(), 1, 3)]);
@@ -405,7 +408,7 @@ fn a_torn_write_ahead_log_loses_its_end_and_nothing_else() {
     drop(meta);
     wal.truncate(kept + 40).unwrap();
     let (meta, _, _) = open(root.path()).unwrap();
-    let parts: Vec<i64> = meta.load().unwrap().offsets.into_iter().map(|((_, part), _)| part.0).collect();
+    let parts: Vec<i64> = meta.load().unwrap().offsets.into_iter().map(|(OffsetKey { part, .. }, _)| part.0).collect();
     assert_eq!(parts, [1]);
 }
 

@@ -62,10 +62,10 @@ pub const OF_CLUSTER_FILES: [(Bug, &str); 17] = [
     (Bug::TrimWithoutPosition, "trim-without-position"),
     (Bug::TrimOfLiveTable, "trim-of-live-table"),
     (Bug::LapRaisedWithoutTrim, "lap-raised-without-trim"),
-    (Bug::FoundFrameConfirmed, "found-group-confirmed"),
-    (Bug::RetriedFrameGrows, "retried-group-grows"),
+    (Bug::FoundFrameConfirmed, "found-frame-confirmed"),
+    (Bug::RetriedFrameGrows, "retried-frame-grows"),
     (Bug::ResyncFromLastSent, "resync-from-last-sent"),
-    (Bug::UnconfirmedFrameApplied, "unconfirmed-group-applied"),
+    (Bug::UnconfirmedFrameApplied, "unconfirmed-frame-applied"),
     (Bug::AccessRowsLeftOut, "access-rows-left-out"),
     (Bug::TruncatedBytesStored, "truncated-bytes-stored"),
     (Bug::StoredBeforeUpload, "stored-before-upload"),
@@ -84,18 +84,18 @@ pub const OF_CLUSTER_RUNS: [(Bug, &str); 2] =
 /// The bugs that readers on followers and bulk appends show.
 pub const OF_CLUSTER_CAPACITY: [(Bug, &str); 3] = [
     (Bug::FollowerSaysOutOfRange, "follower-says-out-of-range"),
-    (Bug::UnconfirmedFrameApplied, "unconfirmed-group-served"),
+    (Bug::UnconfirmedFrameApplied, "unconfirmed-frame-served"),
     (Bug::BulkStoredBeforeUpload, "bulk-stored-before-upload"),
 ];
 
 /// The bugs with which a deposed leader answers.
 pub const OF_CLUSTER_ANSWERS: [(Bug, &str); 3] = [
-    (Bug::ReadWithoutNewFrame, "read-without-new-group"),
+    (Bug::ReadWithoutNewFrame, "read-without-new-frame"),
     (Bug::AdditionNotConfirmed, "addition-not-confirmed"),
     (Bug::CompletedBeforeConfirmed, "completed-before-confirmed"),
 ];
 
-/// The bugs with which a broker halts or damages a cluster after a loss of groups.
+/// The bugs with which a broker halts or damages a cluster after a loss of frames.
 pub const OF_CLUSTER_LOSSES: [(Bug, &str); 3] = [
     (Bug::HaltedBeforeRepair, "halted-before-repair"),
     (Bug::HaltedDuringRepair, "halted-during-repair"),

@@ -278,7 +278,8 @@ impl World<'_> {
                 }
             }
             Ok(JobStep::Read(_) | JobStep::Waiting | JobStep::Postponed) => {}
-            Ok(JobStep::Swapped(before, _)) => {
+            Ok(JobStep::Swapped(sizes)) => {
+                let before = sizes.old_bytes;
                 self.totals.swaps += u64::from(before > 0);
                 self.check();
             }

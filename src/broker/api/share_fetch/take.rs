@@ -203,7 +203,7 @@ impl<'a> Taker<'a> {
                     self.start(&log.readable, view.settings.offset_reset, view.settings.isolation).await
                 }
                 (Position::At(position), Ok(end)) if position > end => {
-                    let group = self.ticket.key.0.as_str();
+                    let group = self.ticket.key.group.as_str();
                     tracing::info!(?group, part = part.0, position, end, "a share group returns to the end of a log");
                     Ok(end)
                 }

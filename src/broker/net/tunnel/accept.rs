@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 use oncelog_auth::tls::Fingerprint;
 use oncelog_config::ListenerName;
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{Leadership, View};
+use oncelog_runtime::cluster::{KnownMembers, Leadership};
 
 use super::{ACCEPTED, Dialer, Hello, HttpClient, Transport};
 use crate::api::service::Peer;
@@ -79,8 +79,9 @@ impl TunnelPort {
     /// A member that has just joined is known only after the roster is read again.
     async fn is_member(&self, certificate: Fingerprint) -> bool {
         let membership = &self.leadership.membership;
-        let lists =
-            |view: &View| view.members.iter().flat_map(|it| &it.contact).any(|it| it.certificate == certificate);
+        let lists = |view: &KnownMembers| {
+            view.members.iter().flat_map(|it| &it.contact).any(|it| it.certificate == certificate)
+        };
         if lists(&membership.view()) {
             return true;
         }

@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use oncelog_auth::tls::{ClientStream, MemberKey};
-use oncelog_runtime::cluster::{Contact, HOLD_MS, Lead, Membership, View};
+use oncelog_runtime::cluster::{Contact, HOLD_MS, KnownMembers, Lead, Membership};
 
 use super::{ACCEPTED, Hello};
 
@@ -77,7 +77,7 @@ impl Dialer {
         reached.unwrap_or_else(|_| Err(self.membership.unreached().unwrap_or(why)))
     }
 
-    async fn dial(&self, view: &View, hello: &Hello) -> Result<ClientStream<TcpStream>, String> {
+    async fn dial(&self, view: &KnownMembers, hello: &Hello) -> Result<ClientStream<TcpStream>, String> {
         let contact = contact_of(view)?;
         self.greet(contact, hello).await.map_err(|error| unreachable(contact, &error))
     }
@@ -101,7 +101,7 @@ impl Dialer {
     /// Checks the way to the leader until this broker leads, so that a fault shows before a client meets it.
     pub async fn probe(&self) {
         loop {
-            let is_due = |view: &View| view.lead == Lead::Own || view.is_open && view.leader().is_some();
+            let is_due = |view: &KnownMembers| view.lead == Lead::Own || view.is_open && view.leader().is_some();
             let view = self.membership.view_when(is_due).await;
             let Some(leader) = view.leader() else { return };
             let silent = leader.contact.as_ref().map(|contact| unreachable(contact, &io::ErrorKind::TimedOut.into()));
@@ -113,7 +113,7 @@ impl Dialer {
     }
 }
 
-fn contact_of(view: &View) -> Result<&Contact, &'static str> {
+fn contact_of(view: &KnownMembers) -> Result<&Contact, &'static str> {
     let contact = view.leader().and_then(|leader| leader.contact.as_ref());
     contact.ok_or("the leader runs an older release, which takes no forwarded requests")
 }

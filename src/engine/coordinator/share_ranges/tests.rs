@@ -9,7 +9,8 @@ fn acquire(state: &mut CoordinatorState, group: &str, parts: &[PartitionId]) -> 
     let (broker, now) = (crate::coordinator::tests::settings(), Now { mono_ms: 0, wall_ms: 0 });
     let mut turn = ShareTurn { broker: &broker, now, effects: ShareEffects::default() };
     state.set_start_offsets(&group.into(), &parts.iter().map(|part| (*part, 0)).collect::<Vec<_>>(), now).unwrap();
-    let (key, added) = ((group.into(), "m".into()), parts.to_vec());
+    let key = crate::group::share::SessionKey { group: group.into(), member: "m".into() };
+    let added = parts.to_vec();
     let open = SessionRequest {
         key,
         epoch: SessionEpoch::Open,

@@ -214,11 +214,11 @@ fn visible_offsets_can_be_read_in_pages() {
     bench.stage("a", a, "j", (P, 9));
     let decision_id = bench.decide("a", number, Outcome::Commit).unwrap();
     let slice = |bench: &Bench, from: Option<(&str, PartitionId)>, most| {
-        let from = from.map(|(group, part)| (group.into(), part));
+        let from = from.map(|(group, part)| OffsetKey { group: group.into(), part });
         let slice = bench.coordinator.visible_offsets(from.as_ref(), most, &super::shares::BROKER);
         slice
             .into_iter()
-            .map(|((group, part), seen)| format!("{group}-{}@{}", part.0, seen.offset))
+            .map(|(OffsetKey { group, part }, seen)| format!("{group}-{}@{}", part.0, seen.offset))
             .collect::<Vec<_>>()
             .join(" ")
     };

@@ -49,9 +49,9 @@ fn loaded() -> LoadedRows {
             ("prepared".into(), txn(3, 0, ended())),
         ],
         pending: vec![
-            ("open".into(), ("g".into(), P), staged(90)),
-            ("empty".into(), ("g".into(), Q), staged(91)),
-            ("never".into(), ("g".into(), Q), staged(92)),
+            ("open".into(), OffsetKey { group: "g".into(), part: P }, staged(90)),
+            ("empty".into(), OffsetKey { group: "g".into(), part: Q }, staged(91)),
+            ("never".into(), OffsetKey { group: "g".into(), part: Q }, staged(92)),
         ],
         pending_markers: vec![(80, decision)],
         ..LoadedRows::default()
@@ -67,14 +67,17 @@ fn rows_become_state() {
     let gone: Vec<RowKey> = coordinator.rows().changes().map(|(key, _)| key.clone()).collect();
     let pending = |id: &str| RowKey::Pending(id.into(), "g".into(), Q);
     assert_eq!(gone, [pending("empty"), pending("never")], "staged offsets need an open transaction");
-    assert!(coordinator.is_pending(&("g".into(), P)) && !coordinator.is_pending(&("g".into(), Q)));
+    assert!(
+        coordinator.is_pending(&OffsetKey { group: "g".into(), part: P })
+            && !coordinator.is_pending(&OffsetKey { group: "g".into(), part: Q })
+    );
     assert!(coordinator.next_order() > 92, "order numbers are not reused");
 }
 
 /// T-821, T-826: two transactions have an offset for one key, and one of them is decided before the restart.
 #[test]
 fn loading_counts_pending_offsets() {
-    let key = (GroupId::from("g"), P);
+    let key = OffsetKey { group: GroupId::from("g"), part: P };
     let mut rows = loaded();
     let committed = StoredOffset { order: 60, position: at(2), at_wall_ms: 0, expires_wall_ms: None };
     rows.pending_markers[0].1.offsets.push((key.clone(), committed.clone()));

@@ -1,5 +1,7 @@
 //! The limits of share groups, and what startup makes of their rows.
 
+use crate::coordinator::OffsetKey;
+use crate::group::share::SessionKey;
 use bytes::Bytes;
 
 use super::super::recover::LoadedRows;
@@ -8,7 +10,7 @@ use super::super::share_fetches::{Begun, SessionRequest, ShareEffects, ShareTurn
 use super::super::{CoordinatorLimits, CoordinatorState};
 use crate::group::share::{AckBatch, Allowance, Offer, SessionEpoch, WindowRow};
 use crate::group::{GroupConfig, GroupRow, RowState};
-use crate::{GroupId, Now, PartitionId, Refusal, TopicId};
+use crate::{Now, PartitionId, Refusal, TopicId};
 
 pub(super) const BROKER: GroupConfig = GroupConfig {
     min_session_timeout_ms: 0,
@@ -26,7 +28,8 @@ fn turn() -> ShareTurn<'static> {
 }
 
 /// Loads one partition, a classic group `classic`, and these windows at offset 0.
-fn loaded(windows: impl IntoIterator<Item = (GroupId, PartitionId)>) -> CoordinatorState {
+fn loaded(windows: impl IntoIterator<Item = (crate::GroupId, PartitionId)>) -> CoordinatorState {
+    let windows = windows.into_iter().map(|(group, part)| OffsetKey { group, part });
     let part = PartitionRow { topic: TopicId([1; 16]), index: 0, log_start: 0, transactional: false, point: None };
     let classic = GroupRow { generation: 1, protocol_type: None, state: RowState::Empty { since_ms: 0 } };
     let rows = LoadedRows {
@@ -42,7 +45,7 @@ fn loaded(windows: impl IntoIterator<Item = (GroupId, PartitionId)>) -> Coordina
 fn request(state: &mut CoordinatorState, id: u64, epoch: i32, codes: &[u8]) -> Result<Begun, Refusal> {
     let batch = AckBatch { first: 0, last: 1_999, codes: Bytes::copy_from_slice(codes) };
     let request = SessionRequest {
-        key: (id.to_string().into(), "m".into()),
+        key: SessionKey { group: id.to_string().into(), member: "m".into() },
         epoch: SessionEpoch::of(epoch),
         connection: id,
         added: vec![PART],

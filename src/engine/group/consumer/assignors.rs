@@ -68,7 +68,8 @@ impl<'a> Demand<'a> {
             }
             cohorts.push(vec![position]);
             for topic in member.subscribed.topics().filter_map(|name| catalog.topic(name.as_str())) {
-                topics.entry(topic.name.as_str()).or_insert((topic, Vec::new())).1.push(cohort);
+                let (_, subscribers) = topics.entry(topic.name.as_str()).or_insert((topic, Vec::new()));
+                subscribers.push(cohort);
             }
         }
         Self { topics: topics.into_values().collect(), cohorts, cohort_of }

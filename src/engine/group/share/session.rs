@@ -6,7 +6,11 @@ use super::Position;
 use crate::group::GroupSettings;
 use crate::{GroupId, MemberId, PartitionId, ReplyTo};
 
-pub type SessionKey = (GroupId, MemberId);
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SessionKey {
+    pub group: GroupId,
+    pub member: MemberId,
+}
 
 /// One ShareFetch. It loses the session to the member's next request, which may come on another connection.
 #[derive(Debug, Clone, PartialEq, Eq)]

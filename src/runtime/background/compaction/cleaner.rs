@@ -12,6 +12,7 @@ use oncelog_engine::catalog::BrokerLevels;
 use oncelog_engine::compaction::{Compaction, Need};
 use oncelog_engine::{PartitionId, SortedMap, TopicId, sort_by};
 use oncelog_store::StoreError;
+use oncelog_store::log::SwapSizes;
 use oncelog_store::log::repair::repair_advice;
 use oncelog_store::log::{PassLimits, estimate_need};
 use oncelog_store::space::SpaceLevel;
@@ -219,7 +220,7 @@ impl Cleaner {
                 }
                 Ok(JobStep::Waiting) => {}
                 Ok(JobStep::Postponed) => self.sleeper.pause(Some(PATIENCE))?,
-                Ok(JobStep::Swapped(before, after)) => {
+                Ok(JobStep::Swapped(SwapSizes { old_bytes: before, new_bytes: after })) => {
                     router.metrics().segments_compacted(before, after);
                     bytes_before = before.saturating_add(bytes_before);
                     bytes_after = after.saturating_add(bytes_after);

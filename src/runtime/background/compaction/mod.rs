@@ -13,6 +13,7 @@ use crate::messages::{Answer, CompactionRequest, Prepared};
 use oncelog_engine::Now;
 use oncelog_engine::compaction::Compaction;
 use oncelog_store::StoreError;
+use oncelog_store::log::SwapSizes;
 use oncelog_store::log::{Change, LogReader, Pass, PassLimits, Step};
 
 use crate::messages::PartitionMessage;
@@ -28,8 +29,8 @@ pub enum JobStep {
     Waiting,
     /// A backup is active, so the next step should not follow at once.
     Postponed,
-    /// Segments of the first size were replaced by one of the second.
-    Swapped(u64, u64),
+    /// Some segments were replaced by one.
+    Swapped(SwapSizes),
     /// The pass is complete.
     Finished,
     /// There was nothing to do, or the partition has changed under the pass.
@@ -44,16 +45,16 @@ pub struct Job {
 }
 
 enum JobState {
-    Asking(CompactionRequest, Receiver<Answer>, (u64, u64)),
+    Asking(CompactionRequest, Receiver<Answer>, SwapSizes),
     /// Holds the sizes of the change that the owner is applying.
-    Waiting(Receiver<Answer>, (u64, u64)),
+    Waiting(Receiver<Answer>, SwapSizes),
     Working,
 }
 
 impl JobState {
     fn applying(change: Box<Change>) -> Self {
         let (to, answers) = channel();
-        let sizes = change.bytes();
+        let sizes = change.sizes();
         Self::Asking(CompactionRequest::Apply { change, to }, answers, sizes)
     }
 }
@@ -61,7 +62,7 @@ impl JobState {
 impl Job {
     pub fn new(settings: Compaction, limits: PassLimits, rolls: bool) -> Self {
         let (to, answers) = channel();
-        let state = JobState::Asking(CompactionRequest::Prepare { rolls, to }, answers, (0, 0));
+        let state = JobState::Asking(CompactionRequest::Prepare { rolls, to }, answers, SwapSizes::default());
         Self { settings, limits, pass: None, state }
     }
 
@@ -90,7 +91,7 @@ impl Job {
         self.pass.as_ref().is_some_and(|(reader, _)| !reader.is_same(current))
     }
 
-    fn answered(&mut self, answer: Answer, (before, after): (u64, u64), now: Now) -> Result<JobStep, StoreError> {
+    fn answered(&mut self, answer: Answer, sizes: SwapSizes, now: Now) -> Result<JobStep, StoreError> {
         match answer {
             Answer::Prepared(Prepared { reader, stable, durably_stable, producers }) => {
                 if !reader.compaction_need(&self.settings, stable, now.wall_ms)?.is_due {
@@ -102,7 +103,7 @@ impl Job {
                 self.pass = Some((reader, pass));
                 Ok(JobStep::Read(0))
             }
-            Answer::Applied => Ok(JobStep::Swapped(before, after)),
+            Answer::Applied => Ok(JobStep::Swapped(sizes)),
             Answer::Later(change) => {
                 self.state = JobState::applying(change);
                 Ok(JobStep::Postponed)

@@ -139,7 +139,11 @@ impl Timeline {
         known.at_us = at_us;
         for staged in offsets {
             match known.offsets.binary_search_by_key(&staged.0, |(part, _)| *part) {
-                Ok(at) => known.offsets.get_mut(at).into_iter().for_each(|earlier| *earlier = *staged),
+                Ok(at) => {
+                    if let Some(earlier) = known.offsets.get_mut(at) {
+                        *earlier = *staged;
+                    }
+                }
                 Err(_) if known.offsets.len() >= MAX_PARTS => self.is_whole = false,
                 Err(at) => insert(&mut known.offsets, at, *staged),
             }

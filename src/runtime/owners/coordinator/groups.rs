@@ -1,5 +1,6 @@
 //! Builds the replies about groups and committed offsets. The rules are in `engine::group` and `engine::coordinator`.
 
+use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::groups::GroupEffects;
 use oncelog_engine::group::GroupReply;
 use oncelog_engine::group::consumer::HeartbeatRequest;
@@ -53,7 +54,9 @@ impl Coordinator {
                 &all
             }
         };
-        let lookup = |part: &PartitionId| (*part, self.state.visible_offset(&(group.clone(), *part), require_stable));
+        let lookup = |part: &PartitionId| {
+            (*part, self.state.visible_offset(&OffsetKey { group: group.clone(), part: *part }, require_stable))
+        };
         Reply::Offsets(parts.iter().map(lookup).collect())
     }
 

@@ -33,6 +33,7 @@ mod waiting;
 
 use std::sync::Arc;
 
+use oncelog_engine::coordinator::OffsetKey;
 use smallvec::SmallVec;
 
 use oncelog_config::Config;
@@ -179,7 +180,7 @@ enum Step {
     TimeOut(TransactionalId),
     GroupTimer(GroupId),
     /// A record lock of a share group has timed out.
-    LockTimer((GroupId, PartitionId)),
+    LockTimer(OffsetKey),
     /// Removes the row of a decision whose markers are all on disk.
     RemoveCompleted(u64),
     /// Stores that a marker without a known end is on disk.

@@ -29,7 +29,7 @@ impl Coordinator {
                 Err(refusal) => effects.reply_result(to, Err(refusal)),
             },
             ShareCommand::Look { ticket, placements } => {
-                state.place_windows(&ticket.key.0, placements, broker, now);
+                state.place_windows(&ticket.key.group, placements, broker, now);
                 reply(ShareReply::View(state.session_view(ticket, broker)));
             }
             ShareCommand::Wait { ticket, seen } => state.park_share_fetch(ticket, seen, to, &mut turn),
@@ -74,7 +74,7 @@ impl Coordinator {
         for tally in tallies.into_iter().filter(|tally| *tally != Tally::default()) {
             effects.emit(Event::DeliveriesEnded { tally });
         }
-        for ((group, part), buried) in buried {
+        for (OffsetKey { group, part }, buried) in buried {
             if let Some((topic, partition)) = self.state.catalog().part(part) {
                 let origin = Origin { group, topic: topic.name.clone(), topic_id: topic.id, partition };
                 effects.emit(Event::GivenUp(Box::new((origin, buried))));

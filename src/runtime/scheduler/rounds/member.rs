@@ -56,8 +56,13 @@ pub(super) struct Member {
     placement: Arc<Placement>,
     /// `None` once it is complete or canceled.
     work: Mutex<Option<Work>>,
-    /// The waker is that of the member's own task.
-    state: Mutex<(Schedule, Waker)>,
+    state: Mutex<State>,
+}
+
+struct State {
+    schedule: Schedule,
+    /// Wakes the member's own task.
+    task: Waker,
 }
 
 /// A member is due in at most one place, so two threads never poll it at a time.
@@ -84,13 +89,13 @@ impl Drop for Membership {
 impl Rounds {
     /// Runs `work` to its end, in the places that it chooses through `placement`.
     pub async fn serve(self: Arc<Self>, placement: Arc<Placement>, work: Work) {
-        let state = Mutex::new((Schedule::DueOnTask, Waker::noop().clone()));
+        let state = Mutex::new(State { schedule: Schedule::DueOnTask, task: Waker::noop().clone() });
         let membership = Membership(Arc::new(Member { rounds: self, placement, work: Mutex::new(Some(work)), state }));
         poll_fn(|context| {
             let member = &membership.0;
-            member.state.lock().1.clone_from(context.waker());
+            member.state.lock().task.clone_from(context.waker());
             member.poll_if(Schedule::DueOnTask);
-            if member.state.lock().0 == Schedule::Complete { Poll::Ready(()) } else { Poll::Pending }
+            if member.state.lock().schedule == Schedule::Complete { Poll::Ready(()) } else { Poll::Pending }
         })
         .await;
     }
@@ -99,14 +104,14 @@ impl Rounds {
 impl Member {
     pub(super) fn poll_in_round(self: &Arc<Self>) {
         if self.poll_if(Schedule::DueInRound) {
-            let task = self.state.lock().1.clone();
+            let task = self.state.lock().task.clone();
             task.wake();
         }
     }
 
     /// Returns whether this poll has completed the work.
     fn poll_if(self: &Arc<Self>, due: Schedule) -> bool {
-        match &mut self.state.lock().0 {
+        match &mut self.state.lock().schedule {
             schedule if *schedule == due => *schedule = Schedule::Polled,
             _ => return false,
         }
@@ -117,7 +122,7 @@ impl Member {
         let is_complete = work.is_none();
         drop(work);
         let next = if is_complete { Schedule::Complete } else { Schedule::Idle };
-        let before = std::mem::replace(&mut self.state.lock().0, next);
+        let before = std::mem::replace(&mut self.state.lock().schedule, next);
         if before == Schedule::PolledAndWoken {
             waker.wake();
         }
@@ -132,22 +137,25 @@ impl Wake for Member {
 
     fn wake_by_ref(self: &Arc<Self>) {
         let mut state = self.state.lock();
-        match state.0 {
+        match state.schedule {
             Schedule::Idle => {}
-            Schedule::Polled => return state.0 = Schedule::PolledAndWoken,
+            Schedule::Polled => {
+                state.schedule = Schedule::PolledAndWoken;
+                return;
+            }
             Schedule::DueInRound | Schedule::DueOnTask | Schedule::PolledAndWoken | Schedule::Complete => return,
         }
         // The lock is released first, because the woken thread needs it at once.
         if self.placement.wants_round.load(Ordering::Relaxed) {
-            state.0 = Schedule::DueInRound;
+            state.schedule = Schedule::DueInRound;
             drop(state);
             if self.rounds.offer_connection(self) {
                 return;
             }
             state = self.state.lock();
         }
-        state.0 = Schedule::DueOnTask;
-        let task = state.1.clone();
+        state.schedule = Schedule::DueOnTask;
+        let task = state.task.clone();
         drop(state);
         task.wake();
     }

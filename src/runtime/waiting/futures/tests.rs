@@ -42,10 +42,11 @@ fn a_rare_event_is_polled_only_at_first_and_after_its_wake() {
         *own.lock() = Some(context.waker().clone());
         if polls.get() == 2 { Poll::Ready(()) } else { Poll::Pending }
     })));
-    let tasks = [0, 1].map(|_| Arc::new(Flagged(AtomicBool::new(false), Mutex::new(Waker::noop().clone()))));
+    let tasks =
+        [0, 1].map(|_| Arc::new(Flagged { is_woken: AtomicBool::new(false), task: Mutex::new(Waker::noop().clone()) }));
     let mut poll_from = |task: &Arc<Flagged>| event.as_mut().poll(&mut Context::from_waker(&Arc::clone(task).into()));
     assert!(tasks.iter().all(|task| poll_from(task).is_pending()) && polls.get() == 1);
     own.lock().take().unwrap().wake();
-    assert_eq!(tasks.each_ref().map(|task| task.0.load(Ordering::Relaxed)), [false, true]);
+    assert_eq!(tasks.each_ref().map(|task| task.is_woken.load(Ordering::Relaxed)), [false, true]);
     assert!(poll_from(&tasks[1]).is_ready());
 }

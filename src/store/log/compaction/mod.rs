@@ -18,7 +18,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 pub use pass::{Pass, PassLimits, Step};
-pub use swap::{Change, is_swap_file};
+pub use swap::{Change, SwapSizes, is_swap_file};
 pub(super) use swap::{SwapGate, SwapRemains};
 
 use oncelog_engine::Offset;

@@ -292,7 +292,9 @@ impl Pass {
     }
 
     fn end_mapping(&mut self, map_end: Offset) -> Step {
-        (self.rules.map_end, self.at, self.phase) = (map_end, self.first_segment(), Phase::Sifting(None));
+        self.at = self.first_segment();
+        self.rules.map_end = map_end;
+        self.phase = Phase::Sifting(None);
         Step::Read(0)
     }
 

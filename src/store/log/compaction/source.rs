@@ -9,7 +9,7 @@ use oncelog_engine::partition::Aborted;
 use crate::StoreError;
 use crate::log::chain::{Chain, Next};
 use crate::log::segment::{Segment, WALK_BYTES, path_text};
-use crate::log::window::{View, Window};
+use crate::log::window::{Peeked, Window};
 use crate::log::{LogReader, ReadMode};
 
 /// The aborted transactions are loaded for this many offsets at a time, which bounds their memory.
@@ -51,7 +51,7 @@ impl Batches {
         self.pos = self.chain.pos;
         if let Next::Batch(header, size) = self.chain.next(&mut self.window)? {
             // The window then holds the very bytes that were verified. A second read could return others.
-            let View::Bytes(batch) = self.window.view(self.pos, size)? else {
+            let Peeked::Bytes(batch) = self.window.view(self.pos, size)? else {
                 return Err(self.chain.segment.damaged(self.pos, "cannot be read"));
             };
             self.chain.verify_bytes(&header, batch)?;
@@ -70,8 +70,8 @@ impl Batches {
     pub(super) fn bytes(&mut self) -> Result<&[u8], StoreError> {
         let size = usize::try_from(self.chain.pos.saturating_sub(self.pos)).unwrap_or(usize::MAX);
         match self.window.view(self.pos, size)? {
-            View::Bytes(bytes) => Ok(bytes),
-            View::Short | View::WouldBlock => Err(self.chain.segment.damaged(self.pos, "cannot be read")),
+            Peeked::Bytes(bytes) => Ok(bytes),
+            Peeked::Short | Peeked::WouldBlock => Err(self.chain.segment.damaged(self.pos, "cannot be read")),
         }
     }
 }

@@ -55,11 +55,20 @@ impl Change {
         Self { reader: reader.clone(), progress, replacement }
     }
 
-    /// Returns the size of the replaced segments and that of their replacement.
-    pub fn bytes(&self) -> (u64, u64) {
-        let sizes = |new: &Replacement| (new.old.iter().map(|old| old.bytes()).sum(), new.stats.bytes);
-        self.replacement.as_ref().map_or((0, 0), sizes)
+    pub fn sizes(&self) -> SwapSizes {
+        let sizes = |new: &Replacement| SwapSizes {
+            old_bytes: new.old.iter().map(|old| old.bytes()).sum(),
+            new_bytes: new.stats.bytes,
+        };
+        self.replacement.as_ref().map(sizes).unwrap_or_default()
     }
+}
+
+/// The size of the replaced segments, and that of their replacement.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct SwapSizes {
+    pub old_bytes: u64,
+    pub new_bytes: u64,
 }
 
 impl Drop for Change {

@@ -18,7 +18,7 @@ use crate::log::open::{DirListing, list};
 use crate::log::recovery_point::{replace, snapshots};
 use crate::log::replay::read_snapshot;
 use crate::log::segment::{LogDir, remove_if_there};
-use crate::log::window::{View, Walked, as_u64};
+use crate::log::window::{Peeked, Walked, as_u64};
 use crate::log::{LogFacts, RecoveryPoint, TxnIndexCopies};
 use crate::names::{COUNTS_FILE, EPOCHS_FILE, METADATA_FILE, PROGRESS_FILE};
 
@@ -100,8 +100,8 @@ impl Replayed {
             && let Walked::Batch(header, size) = window.walk(pos)?
         {
             let control = match header.is_control().then(|| window.view(pos, size)).transpose()? {
-                Some(View::Bytes(bytes)) => Some(bytes),
-                Some(View::Short | View::WouldBlock) | None => None,
+                Some(Peeked::Bytes(bytes)) => Some(bytes),
+                Some(Peeked::Short | Peeked::WouldBlock) | None => None,
             };
             self.engine.replay(&header, control, Now::default()).inspect(|entry| entry.encode(&mut aborted));
             self.epochs.record(header.leader_epoch, header.base_offset);

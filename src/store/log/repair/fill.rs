@@ -30,8 +30,10 @@ const SEGMENT_OFFSETS: Offset = i32::MAX as Offset;
 
 /// Lost offsets, whose batches are encoded once all markers are known.
 struct Loss {
-    /// The numbers of the edit and of its part.
-    at: (usize, usize),
+    /// The number of the edit.
+    edit: usize,
+    /// The number of its part.
+    part: usize,
     offsets: Range<Offset>,
     hole: Hole,
 }
@@ -357,8 +359,9 @@ impl Planner<'_> {
             let end = offsets.end.min(start.saturating_add(SEGMENT_OFFSETS));
             self.push(Part::Bytes(Vec::new()));
             let edits = &self.plan.edits.0;
-            let at = (edits.len().saturating_sub(1), edits.last().map_or(0, |edit| edit.with.len().saturating_sub(1)));
-            self.losses.push(Loss { at, offsets: start..end, hole: hole.clone() });
+            let edit = edits.len().saturating_sub(1);
+            let part = edits.last().map_or(0, |edit| edit.with.len().saturating_sub(1));
+            self.losses.push(Loss { edit, part, offsets: start..end, hole: hole.clone() });
             start = end;
         }
         Ok(())
@@ -409,7 +412,7 @@ impl Planner<'_> {
         let resolved = outcomes.finish();
         let synced = state.facts.point.map_or(0, |point| point.synced_offset);
         for loss in &losses {
-            let part = plan.edits.0.get_mut(loss.at.0).and_then(|edit| edit.with.get_mut(loss.at.1));
+            let part = plan.edits.0.get_mut(loss.edit).and_then(|edit| edit.with.get_mut(loss.part));
             if let Some(part) = part {
                 *part = Part::Bytes(loss.encode(files, &resolved.markers, synced));
             }

@@ -27,8 +27,10 @@ struct Stretch {
     producer: Producer,
     first: Offset,
     last: Offset,
-    /// The number of losses before the last batch, and before the producer's next batch if there is one.
-    losses: (usize, Option<usize>),
+    /// The number of losses before the last batch.
+    losses_before: usize,
+    /// The number of losses before the producer's next batch, if there is one.
+    losses_before_next: Option<usize>,
     state: Records,
 }
 
@@ -147,16 +149,23 @@ impl<'a> Outcomes<'a> {
         let last = header.last_offset();
         let stretches = self.open.entry(producer.id).or_default();
         match stretches.last_mut() {
-            Some(stretch) if stretch.losses.0 == losses => {
+            Some(stretch) if stretch.losses_before == losses => {
                 stretch.last = last;
                 stretch.state = stretch.state.min(Records::LackSome).max(state);
             }
             earlier => {
                 if let Some(earlier) = earlier {
-                    earlier.losses.1 = Some(losses);
+                    earlier.losses_before_next = Some(losses);
                     earlier.state = earlier.state.max(if is_next { Records::Complete } else { Records::MayLackSome });
                 }
-                stretches.push(Stretch { producer, first: header.base_offset, last, losses: (losses, None), state });
+                stretches.push(Stretch {
+                    producer,
+                    first: header.base_offset,
+                    last,
+                    losses_before: losses,
+                    losses_before_next: None,
+                    state,
+                });
             }
         }
     }
@@ -169,21 +178,22 @@ impl<'a> Outcomes<'a> {
         let evidence = self.evidence;
         let passed = evidence.snapshots.range(self.snapshots_from..=offset);
         for OpenTransaction { producer, first_offset: first, .. } in passed.flat_map(|(_, open)| open.values()) {
-            let losses = (self.losses.partition_point(|loss| loss.end <= *first), None);
-            let is_lost = self.losses.get(losses.0).is_some_and(|loss| loss.contains(first));
+            let losses_before = self.losses.partition_point(|loss| loss.end <= *first);
+            let is_lost = self.losses.get(losses_before).is_some_and(|loss| loss.contains(first));
             if !is_lost && *first >= self.state.facts.log_start {
                 continue;
             }
             let stretches = self.open.entry(producer.id).or_default();
             if stretches.last().is_none_or(|earlier| earlier.last < *first) {
                 if let Some(earlier) = stretches.last_mut() {
-                    earlier.losses.1 = Some(losses.0.saturating_add(1));
+                    earlier.losses_before_next = Some(losses_before.saturating_add(1));
                 }
                 stretches.push(Stretch {
                     producer: *producer,
                     first: *first,
                     last: *first,
-                    losses,
+                    losses_before,
+                    losses_before_next: None,
                     state: Records::LackAll,
                 });
             }
@@ -202,7 +212,7 @@ impl<'a> Outcomes<'a> {
             if let Some(later) = later.filter(|later| later.producer.epoch > stretch.producer.epoch) {
                 ended_by = later.first;
             }
-            let losses = stretch.losses.0..stretch.losses.1.unwrap_or(self.losses.len());
+            let losses = stretch.losses_before..stretch.losses_before_next.unwrap_or(self.losses.len());
             let markers = self.wanted.len();
             let mut state = stretch.state;
             if !losses.is_empty() {
@@ -266,7 +276,7 @@ impl<'a> Outcomes<'a> {
             next_abort.filter(|entry| entry.last_offset < lost_end).map_or(otherwise, |_| Some(Outcome::Abort));
         let decided = self.state.decided.iter().filter(|it| it.producer_id == id && it.sealed_end > last);
         let decided = decided.min_by_key(|it| it.sealed_end).filter(|it| it.sealed_end <= first_lost);
-        let was_marked = stretch.losses.1.is_some() || ended_by < Offset::MAX;
+        let was_marked = stretch.losses_before_next.is_some() || ended_by < Offset::MAX;
         let outcome = match (decided, otherwise) {
             // Startup writes this marker. That is too late if a snapshot or the producer's next transaction follows.
             (Some(decided), None) if !was_marked => return Some(decided.outcome),

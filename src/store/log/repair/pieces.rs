@@ -10,7 +10,7 @@ use oncelog_engine::{Offset, Outcome};
 use crate::StoreError;
 use crate::log::recover::next_candidate;
 use crate::log::segment::{LogDir, WALK_BYTES, path_text};
-use crate::log::window::{View, Window, as_u64};
+use crate::log::window::{Peeked, Window, as_u64};
 
 /// A length field is believed only up to this size, so that a wrong one cannot exhaust memory.
 pub(super) const MAX_BATCH_BYTES: u64 = 256 << 20;
@@ -65,8 +65,8 @@ impl Pieces {
 
     fn header_at(&mut self, pos: u64) -> Result<Option<Header>, StoreError> {
         Ok(match self.window.view(pos, HEADER_BYTES)? {
-            View::Bytes(bytes) => Header::read(bytes),
-            View::Short | View::WouldBlock => None,
+            Peeked::Bytes(bytes) => Header::read(bytes),
+            Peeked::Short | Peeked::WouldBlock => None,
         })
     }
 
@@ -80,7 +80,7 @@ impl Pieces {
             if flip != 0 && !self.may_follow(end)? {
                 continue;
             }
-            let View::Bytes(bytes) = self.window.view(pos, header.size().unwrap_or(0))? else { continue };
+            let Peeked::Bytes(bytes) = self.window.view(pos, header.size().unwrap_or(0))? else { continue };
             if batch::checksum(bytes) == header.crc {
                 let outcome = outcome_of(bytes, &header);
                 return Ok(Some(Stored {

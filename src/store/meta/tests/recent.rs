@@ -1,5 +1,6 @@
 //! Commits that go through the table `recent` leave the same rows as those that are written at once.
 
+use oncelog_engine::coordinator::OffsetKey;
 use proptest::prelude::*;
 
 use super::*;
@@ -93,6 +94,6 @@ fn a_fold_that_finds_the_disk_full_loses_nothing() {
     meta.db.pragma_update(None, "max_page_count", 10_000).unwrap();
     assert!((slots + 1..slots + 3).all(|part| commit(&mut meta, part).is_ok()));
     drop(meta);
-    let parts = start(root.path(), 0).unwrap().1.rows.offsets.into_iter().map(|((_, part), _)| part.0);
+    let parts = start(root.path(), 0).unwrap().1.rows.offsets.into_iter().map(|(OffsetKey { part, .. }, _)| part.0);
     assert!(parts.eq((0..slots).chain(slots + 1..slots + 3)));
 }

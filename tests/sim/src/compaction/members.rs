@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::group::consumer::{HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics};
 use oncelog_engine::{MemberClaim, Offset, PartitionId, Refusal, ReplyTo};
@@ -87,7 +88,7 @@ impl Members {
         self.asked.clear();
         self.members.iter_mut().for_each(|member| (member.is_informed, member.matched) = (false, None));
         for (part, offset) in &self.committed {
-            let found = harness.coordinator().visible_offset(&(GROUP.into(), *part), false);
+            let found = harness.coordinator().visible_offset(&OffsetKey { group: GROUP.into(), part: *part }, false);
             assert!(
                 matches!(&found, OffsetLookup::At(found) if found.offset >= *offset),
                 "P1: {offset} was committed, and {found:?} is left"

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use oncelog_engine::group::share::SessionKey;
 
 use oncelog_config::Config;
 use oncelog_engine::batch::samples::assemble;
@@ -196,7 +197,7 @@ impl Workers {
             batches.push(AckBatch { first: *offset, last: *offset, codes: Bytes::from(vec![*verdict]) });
         }
         let request = SessionRequest {
-            key: (GROUP.into(), format!("w{number}").into()),
+            key: SessionKey { group: GROUP.into(), member: format!("w{number}").into() },
             epoch: SessionEpoch::of(self.workers[number].1),
             connection: number as u64,
             added: vec![self.part],

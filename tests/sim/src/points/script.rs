@@ -217,7 +217,7 @@ impl Play {
                 other => panic!("Produce: {other:?}"),
             }
         }
-        panic!("P6: a permission that is given and never there");
+        panic!("P6: the batch is still unverified after every grant");
     }
 
     /// Sends several batches before the first is acknowledged.

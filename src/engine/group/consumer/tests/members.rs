@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::coordinator::CoordinatorLimits;
+use crate::coordinator::OffsetKey;
 use crate::coordinator::offsets::OffsetLookup;
 use crate::txn::ConsumerOffset;
 
@@ -254,7 +255,9 @@ impl Bench {
     fn unexpired(&mut self) -> String {
         self.state.expire_offsets(1_000, self.now());
         self.store(GroupEffects::default());
-        let has = |part: &PartitionId| self.state.visible_offset(&(group(), *part), false) != OffsetLookup::Absent;
+        let has = |part: &PartitionId| {
+            self.state.visible_offset(&OffsetKey { group: group(), part: *part }, false) != OffsetLookup::Absent
+        };
         words(&self.by_topic(&self.parts("t0 u0").into_iter().filter(has).collect()))
     }
 }

@@ -7,6 +7,7 @@ mod members;
 mod mixed;
 mod random;
 
+use crate::coordinator::OffsetKey;
 use bytes::Bytes;
 
 use super::{HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, MemberRow, Pattern, TopicParts};
@@ -153,7 +154,9 @@ impl Bench {
                 (RowKey::Member(id, member), RowValue::Member(body)) => {
                     loaded.members.push((id, MemberRow::decode(member, &body).unwrap()));
                 }
-                (RowKey::Offset(id, part), RowValue::Offset(offset)) => loaded.offsets.push(((id, part), offset)),
+                (RowKey::Offset(id, part), RowValue::Offset(offset)) => {
+                    loaded.offsets.push((OffsetKey { group: id, part }, offset))
+                }
                 (_, _) => {}
             }
         }
