@@ -94,7 +94,7 @@ pub(super) fn offset_in_each(offset: i64, starts: &Offsets, ends: &Offsets) -> R
 }
 
 fn connect_error(failure: ClientError) -> String {
-    if matches!(failure, ClientError::Tls(_) | ClientError::Sasl(_)) {
+    if failure.is_about_security() {
         return failure.to_string();
     }
     format!("no Kafka broker answers (set its address with --bootstrap HOST:PORT): {failure}")

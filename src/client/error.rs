@@ -20,6 +20,9 @@ pub enum ClientError {
     /// Authentication failed, or the broker requires it.
     #[error("SASL: {0}")]
     Sasl(String),
+    /// The broker does not know the user, or its secret is wrong.
+    #[error("SASL: {0}")]
+    LoginRefused(String),
     #[error("{what}: the connection broke: {error}")]
     Disconnected { what: &'static str, error: io::Error },
     #[error("{what}: no answer within {after:?}")]
@@ -58,6 +61,11 @@ impl ClientError {
         matches!(self, Self::Unreachable(_) | Self::Disconnected { .. }) || self.code().is_some_and(is_retriable)
     }
 
+    /// Whether a broker has answered, but TLS or the login has failed.
+    pub fn is_about_security(&self) -> bool {
+        matches!(self, Self::Tls(_) | Self::Sasl(_) | Self::LoginRefused(_))
+    }
+
     /// Returns the Kafka error code, if the broker sent one.
     pub fn code(&self) -> Option<i16> {
         match self {
@@ -65,6 +73,7 @@ impl ClientError {
             Self::Unreachable(_)
             | Self::Tls(_)
             | Self::Sasl(_)
+            | Self::LoginRefused(_)
             | Self::Disconnected { .. }
             | Self::TimedOut { .. }
             | Self::Protocol { .. } => None,

@@ -116,7 +116,11 @@ async fn step(connection: &mut Connection, message: Vec<u8>) -> Result<SaslAuthe
     let response = connection
         .call_unchecked(0..=2, &SaslAuthenticateRequest::default().with_auth_bytes(Bytes::from(message)))
         .await?;
-    ClientError::check_code("SaslAuthenticate", response.error_code, response.error_message.as_ref())
-        .map_err(|refusal| ClientError::Sasl(refusal.to_string()))?;
+    ClientError::check_code("SaslAuthenticate", response.error_code, response.error_message.as_ref()).map_err(
+        |refusal| match response.error_code == kafka_protocol::ResponseError::SaslAuthenticationFailed.code() {
+            true => ClientError::LoginRefused(refusal.to_string()),
+            false => ClientError::Sasl(refusal.to_string()),
+        },
+    )?;
     Ok(response)
 }

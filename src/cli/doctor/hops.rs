@@ -167,11 +167,7 @@ async fn fetch_metadata(
 
 fn failed(failure: ClientError) -> HopError {
     let why = failure.to_string();
-    if matches!(failure, ClientError::Tls(_) | ClientError::Sasl(_)) {
-        HopError::Refused(why)
-    } else {
-        HopError::NotKafka(why)
-    }
+    if failure.is_about_security() { HopError::Refused(why) } else { HopError::NotKafka(why) }
 }
 
 fn unconnected(error: &io::Error) -> String {

@@ -26,9 +26,9 @@ pub(super) enum Failure {
 
 impl Failure {
     pub(super) fn to_connect(error: ClientError) -> Self {
-        Self::Final(if matches!(&error, ClientError::Sasl(why) if why.contains("SASL_AUTHENTICATION_FAILED")) {
+        Self::Final(if matches!(error, ClientError::LoginRefused(_)) {
             "the source refuses the user or its password: check them, and --mechanism".to_owned()
-        } else if matches!(error, ClientError::Tls(_) | ClientError::Sasl(_)) {
+        } else if error.is_about_security() {
             error.to_string()
         } else {
             format!("no Kafka broker answers at --from: {error}")
