@@ -201,7 +201,7 @@ impl Bucket {
     }
 
     pub(super) fn verified(&self, piece: &Piece, bytes: Option<Bytes>) -> Result<Bytes, StoreError> {
-        let damaged = |why| Err(StoreError::Damaged(format!("object {} {why}", self.data_name(&piece.object))));
+        let damaged = |why| Err(StoreError::damaged(format!("object {} {why}", self.data_name(&piece.object))));
         match bytes {
             Some(bytes) if u32::try_from(bytes.len()) == Ok(piece.length) && crc32c::crc32c(&bytes) == piece.crc => {
                 Ok(bytes)

@@ -260,7 +260,7 @@ fn check_last_checkpoint(mirror: &Mirror, manifests: &[Position]) -> Result<(), 
     }
     let checked = mirror.check_bucket();
     if let Some(why) = mirror.missing_checkpoint() {
-        return Err(StoreError::Damaged(why));
+        return Err(StoreError::damaged(why));
     }
     checked?;
     Err(StoreError::Busy("the bucket has the last checkpoint, but its listing is cut short".to_owned()))

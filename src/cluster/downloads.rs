@@ -10,6 +10,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
+use oncelog_store::error::Damage;
 use parking_lot::{Condvar, Mutex};
 
 use oncelog_engine::SortedMap;
@@ -95,9 +96,10 @@ pub(super) fn as_io(error: &StoreError) -> io::Error {
     match error {
         StoreError::Busy(why) => io::Error::other(Unavailable::new(why.clone())),
         StoreError::Deposed(_) => io::Error::other(error.clone()),
-        StoreError::Full(why) | StoreError::Damaged(why) | StoreError::Broken(why) | StoreError::NewerFormat(why) => {
-            io::Error::other(why.clone())
-        }
+        StoreError::Full(why)
+        | StoreError::Damaged(Damage { why, .. })
+        | StoreError::Broken(why)
+        | StoreError::NewerFormat(why) => io::Error::other(why.clone()),
     }
 }
 

@@ -294,7 +294,7 @@ pub(super) fn unseal<T>(
     what: &dyn Fn() -> String,
     decode: impl FnOnce(u8, Reader<'_>) -> Option<T>,
 ) -> Result<T, StoreError> {
-    let damaged = |why: &str| StoreError::Damaged(format!("{} {why}", what()));
+    let damaged = |why: &str| StoreError::damaged(format!("{} {why}", what()));
     match bytes.split_last_chunk().filter(|(body, sum)| **sum == checksum(body, at)) {
         Some(([format, body @ ..], _)) if (1..=known).contains(format) => {
             decode(*format, Reader::new(body)).ok_or_else(|| damaged("cannot be decoded"))

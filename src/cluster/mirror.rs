@@ -142,7 +142,7 @@ impl Mirror {
                 let checkpoints = std::mem::take(&mut manifest.checkpoints);
                 let directory = Directory::of(manifest);
                 let directory =
-                    directory.map_err(|error| StoreError::Damaged(format!("the newest manifest: {error}")))?;
+                    directory.map_err(|error| StoreError::damaged(format!("the newest manifest: {error}")))?;
                 (Replica::open(&setup.cache_root)?, State { format, directory, checkpoints, ..State::default() })
             }
         };

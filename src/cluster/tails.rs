@@ -230,7 +230,7 @@ impl Moment {
         let mut end = self.base.at;
         for name in &self.tail {
             let damaged =
-                |why| StoreError::Damaged(format!("object {} {why}: choose an earlier time", bucket.tail_name(name)));
+                |why| StoreError::damaged(format!("object {} {why}: choose an earlier time", bucket.tail_name(name)));
             let bytes = bucket.tail(name)?.ok_or_else(|| damaged("is missing from the bucket"))?;
             if name.after > end.number {
                 return Err(damaged("follows one that is missing from the bucket"));

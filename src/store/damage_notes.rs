@@ -7,6 +7,7 @@ use std::fmt::Write;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use crate::error::Damage;
 use oncelog_engine::{Offset, PartitionId, SortedMap};
 
 use crate::StoreError;
@@ -56,7 +57,8 @@ impl ReadAt {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DamageNote {
     pub read: ReadAt,
-    pub why: String,
+    /// Its cause is not stored, because a stored read is repeated whatever the cause.
+    pub damage: Damage,
 }
 
 pub type DamageNotes = SortedMap<PartitionId, Vec<DamageNote>>;
@@ -70,7 +72,7 @@ pub fn read(disk: &dyn Disk) -> Result<DamageNotes, StoreError> {
     let name = path().display().to_string();
     match read_file(disk, &path(), MAX_FILE_BYTES) {
         Ok(bytes) => from_text(&String::from_utf8_lossy(&bytes))
-            .ok_or_else(|| StoreError::Damaged(format!("{name} does not match its checksum"))),
+            .ok_or_else(|| StoreError::damaged(format!("{name} does not match its checksum"))),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(DamageNotes::new()),
         Err(error) => Err(StoreError::from_read(&name, &error)),
     }
@@ -105,7 +107,7 @@ fn remove(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
 fn to_text(notes: &DamageNotes) -> String {
     let all = notes.iter().flat_map(|(part, notes)| notes.iter().map(move |note| (part, note)));
     let mut text = format!("{VERSION}\n");
-    for (number, (part, DamageNote { read, why })) in all.take(MAX_NOTES).enumerate() {
+    for (number, (part, DamageNote { read, damage })) in all.take(MAX_NOTES).enumerate() {
         let (kind, value) = match read.kind {
             ReadKind::Opening => ("opening", 0),
             ReadKind::Records { until } => ("records", until),
@@ -114,7 +116,7 @@ fn to_text(notes: &DamageNotes) -> String {
             ReadKind::LatestTime => ("latest-time", 0),
             ReadKind::Scrub => ("scrub", 0),
         };
-        let why = if number < MAX_REASONS { one_line(why) } else { String::new() };
+        let why = if number < MAX_REASONS { one_line(&damage.why) } else { String::new() };
         writeln!(text, "{} {} {kind} {value} {why}", part.0, read.from).expect("a string takes any text");
     }
     with_checksum(&text)
@@ -156,7 +158,7 @@ fn from_line(line: &str) -> Option<(PartitionId, DamageNote)> {
     };
     let why = if why.is_empty() { format!("damage was found in the partition with id {part}") } else { why.to_owned() };
     let read = ReadAt { from: from.parse().ok()?, kind };
-    Some((PartitionId(part.parse().ok()?), DamageNote { read, why }))
+    Some((PartitionId(part.parse().ok()?), DamageNote { read, damage: Damage::of_content(why) }))
 }
 
 #[cfg(test)]
@@ -165,7 +167,7 @@ mod tests {
     use crate::mem_disk::MemDisk;
 
     fn note(kind: ReadKind, why: &str) -> DamageNote {
-        DamageNote { read: ReadAt { from: 7, kind }, why: why.to_owned() }
+        DamageNote { read: ReadAt { from: 7, kind }, damage: Damage::of_content(why.to_owned()) }
     }
 
     #[test]
@@ -195,7 +197,7 @@ mod tests {
     fn the_longest_file_can_be_read() {
         let disk = MemDisk::default();
         let read_at = ReadAt { from: Offset::MAX, kind: ReadKind::Time { wanted_ms: i64::MAX } };
-        let long = DamageNote { read: read_at, why: "é\n".repeat(300) };
+        let long = DamageNote { read: read_at, damage: Damage::of_content("é\n".repeat(300)) };
         let notes = (0..21_000).map(|at| (PartitionId(i64::from(i32::MAX) + at), vec![long.clone()])).collect();
         write(&disk, &notes).unwrap();
         assert_eq!(read(&disk).unwrap().len(), MAX_NOTES);

@@ -14,9 +14,9 @@ pub enum StoreError {
     /// not help.
     #[error("{0}")]
     Busy(String),
-    /// A read failed or found corrupt data, and nothing changed. The text names the file and the position.
+    /// A read failed or found corrupt data, and nothing changed.
     #[error("damaged: {0}")]
-    Damaged(String),
+    Damaged(Damage),
     /// A flush or a write failed, so the state on disk is unknown. The process must restart.
     #[error("storage failed: {0}")]
     Broken(String),
@@ -28,13 +28,44 @@ pub enum StoreError {
     NewerFormat(String),
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{why}")]
+pub struct Damage {
+    /// Names the file and the position.
+    pub why: String,
+    pub cause: DamageCause,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DamageCause {
+    /// Bytes are wrong, or a file is missing.
+    Content,
+    /// The system has refused a read. That may pass.
+    FailedRead,
+}
+
+impl Damage {
+    pub fn of_content(why: String) -> Self {
+        Self { why, cause: DamageCause::Content }
+    }
+
+    pub fn is_failed_read(&self) -> bool {
+        self.cause == DamageCause::FailedRead
+    }
+}
+
 impl StoreError {
+    /// Reports wrong bytes or a missing file.
+    pub fn damaged(why: String) -> Self {
+        Self::Damaged(Damage::of_content(why))
+    }
+
     /// The cause, without the words that name its kind.
     pub fn why(&self) -> &str {
         match self {
             Self::Full(why)
             | Self::Busy(why)
-            | Self::Damaged(why)
+            | Self::Damaged(Damage { why, .. })
             | Self::Broken(why)
             | Self::Deposed(why)
             | Self::NewerFormat(why) => why,
@@ -67,20 +98,16 @@ impl StoreError {
         carried(what, error).unwrap_or_else(|| Self::Broken(format!("{what}: {error}")))
     }
 
-    /// A failed read is `Damaged`, unless file descriptors or memory ran out. See also [`is_failed_read`].
+    /// A failed read is `Damaged`, unless file descriptors or memory ran out.
     pub fn from_read(what: &str, error: &io::Error) -> Self {
-        let cause = if error.kind() == io::ErrorKind::NotFound { ": " } else { READ_FAILED };
-        busy(what, error).unwrap_or_else(|| Self::Damaged(format!("{what}{cause}{error}")))
+        if let Some(busy) = busy(what, error) {
+            return busy;
+        }
+        if error.kind() == io::ErrorKind::NotFound {
+            return Self::damaged(format!("{what}: {error}"));
+        }
+        Self::Damaged(Damage { why: format!("{what}: the read failed: {error}"), cause: DamageCause::FailedRead })
     }
-}
-
-/// No path can contain these words, because a topic's name has no spaces.
-const READ_FAILED: &str = ": the read failed: ";
-
-/// Whether the text of a `Damaged` error reports a read that the system refused. Unlike wrong bytes or a missing file,
-/// that may pass.
-pub fn is_failed_read(why: &str) -> bool {
-    why.contains(READ_FAILED)
 }
 
 /// Recognizes the errors that report a resource limit and not a problem with the file.

@@ -218,7 +218,7 @@ fn fill(
     timestamp: i64,
 ) -> Result<(), StoreError> {
     if offsets.end.saturating_sub(offsets.start) > MAX_GAP_OFFSETS {
-        return Err(StoreError::Damaged(format!(
+        return Err(StoreError::damaged(format!(
             "the source's offsets leap from {} to {}",
             offsets.start, offsets.end
         )));

@@ -173,7 +173,7 @@ impl Target {
     pub(super) fn row(&self, name: &PartitionName) -> Result<(PartitionId, PartitionRow), StoreError> {
         let found =
             self.catalog.part_id(&name.topic, name.index).and_then(|part| Some((part, *self.parts.get(&part)?)));
-        found.ok_or_else(|| StoreError::Damaged(format!("meta.db has no row for {}", dir_of(name).display())))
+        found.ok_or_else(|| StoreError::damaged(format!("meta.db has no row for {}", dir_of(name).display())))
     }
 
     /// Whether a log has been begun. One that has not stays without a directory while the source is empty.

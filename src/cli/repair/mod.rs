@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
+use oncelog_store::error::Damage;
 
 use oncelog_clock::Clock;
 use oncelog_engine::Offset;
@@ -120,7 +121,7 @@ fn unreadable(error: StoreError) -> VerifyError {
 fn read_meta(root: &Path, disk: &dyn Disk, clock: &Clock) -> Result<InspectedMeta, VerifyError> {
     let beyond = |why: &str| VerifyError::Failed(format!("{why}; only logs can be repaired, so restore a backup"));
     let found = match verify::inspect_meta(root, disk, clock) {
-        Err(StoreError::Damaged(why)) => return Err(beyond(&why)),
+        Err(StoreError::Damaged(Damage { why, .. })) => return Err(beyond(&why)),
         found => found?,
     };
     if let Some(flaw) = found.flaws.first() {

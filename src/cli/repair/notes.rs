@@ -3,6 +3,7 @@
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::{self, DamageNote, DamageNotes, ReadAt, ReadKind};
 use oncelog_store::disk::{Disk, ReplaceError};
+use oncelog_store::error::Damage;
 use oncelog_store::log::repair::MendKind;
 use oncelog_store::names::DAMAGE_DIR;
 
@@ -27,6 +28,6 @@ fn note(log: &DamagedLog<'_>) -> DamageNote {
     };
     DamageNote {
         read: ReadAt { from: lost.map_or(0, |mend| mend.offsets.start), kind: ReadKind::Rest },
-        why: format!("{place}: `oncelog repair` has left damage here"),
+        damage: Damage::of_content(format!("{place}: `oncelog repair` has left damage here")),
     }
 }

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
+use oncelog_store::error::Damage;
 
 use oncelog_clock::Clock;
 use oncelog_store::StoreError;
@@ -138,7 +139,7 @@ fn examine(root: &Path, report: &mut Report) -> Result<Examined, VerifyError> {
     let clock = Clock::system();
     let overlay = Arc::new(Overlay::new(OsDisk::read_only(root)?));
     let found = match inspect_meta(root, &*overlay, &clock) {
-        Err(StoreError::Damaged(why)) => {
+        Err(StoreError::Damaged(Damage { why, .. })) => {
             report.add([Finding::damage(PathBuf::from(META), None, why)]);
             return Ok(Examined::default());
         }

@@ -142,7 +142,7 @@ impl Database {
         let mut follower = Follower::start(&setup)?;
         match self.read_to_end(&mut follower, progress) {
             Ok(()) => Ok(follower),
-            Err(StoreError::Broken(why)) if follower.mirror().has_met_a_bad_entry() => Err(StoreError::Damaged(why)),
+            Err(StoreError::Broken(why)) if follower.mirror().has_met_a_bad_entry() => Err(StoreError::damaged(why)),
             Err(error) => Err(error),
         }
     }
@@ -169,7 +169,7 @@ impl Database {
         if predecessor == Some(at.writer) || at.number >= self.bounds.last.number || self.has_grown()? {
             return Ok(());
         }
-        Err(StoreError::Damaged(format!("no frame of the database's journal continues frame {}", at.number)))
+        Err(StoreError::damaged(format!("no frame of the database's journal continues frame {}", at.number)))
     }
 }
 

@@ -11,6 +11,7 @@ use oncelog_engine::{Offset, PartitionId};
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::{DamageNote, ReadAt, ReadKind};
 use oncelog_store::disk::Disk;
+use oncelog_store::error::Damage;
 use oncelog_store::log::Scrub;
 use oncelog_store::log::repair::repair_advice;
 use oncelog_store::scrub_position::ScrubPosition;
@@ -97,7 +98,7 @@ impl Scrubber {
         for (part, from) in findings {
             let why = format!("an earlier scrub has found damage in the partition with id {}", part.0);
             let read = ReadAt { from, kind: ReadKind::Scrub };
-            self.router.partitions.damages().record_earlier(part, DamageNote { read, why });
+            self.router.partitions.damages().record_earlier(part, DamageNote { read, damage: Damage::of_content(why) });
         }
         self.router.store_damages();
         self.store();
@@ -125,11 +126,11 @@ impl Scrubber {
         for _ in 0..ATTEMPTS {
             match self.attempt(part, &mut from)? {
                 Attempt::Done => return Ok(()),
-                Attempt::Damaged(DamageNote { read, why }) => {
-                    if self.router.partitions.damages().record(part, read, &why) {
+                Attempt::Damaged(DamageNote { read, damage }) => {
+                    if self.router.partitions.damages().record(part, read, &damage) {
                         self.router.store_damages();
                         let advice = repair_advice(self.disk.is_replicated());
-                        tracing::error!(part = part.0, why, "the scrub has found damage; {advice}");
+                        tracing::error!(part = part.0, why = damage.why, "the scrub has found damage; {advice}");
                     }
                     return Ok(());
                 }
@@ -160,7 +161,7 @@ impl Scrubber {
             && slot.shared.reader().is_some_and(|now| now.is_same(&reader));
         Ok(match verified {
             Ok(()) => Attempt::Done,
-            Err(StoreError::Damaged(why)) if is_current => Attempt::Damaged(DamageNote { read, why }),
+            Err(StoreError::Damaged(damage)) if is_current => Attempt::Damaged(DamageNote { read, damage }),
             Err(error) => Attempt::Later(Some(error)),
         })
     }

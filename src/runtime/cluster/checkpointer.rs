@@ -7,6 +7,7 @@ use oncelog_cluster::{Checkpoint, Finished};
 use oncelog_engine::Now;
 use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
+use oncelog_store::error::Damage;
 
 use super::{Leadership, Upkeep};
 
@@ -78,7 +79,10 @@ impl Checkpointer {
     pub fn step(&mut self, now: Now) -> Result<u64, StoreError> {
         match self.try_step(now) {
             Err(
-                StoreError::Busy(why) | StoreError::Full(why) | StoreError::Damaged(why) | StoreError::NewerFormat(why),
+                StoreError::Busy(why)
+                | StoreError::Full(why)
+                | StoreError::Damaged(Damage { why, .. })
+                | StoreError::NewerFormat(why),
             ) => {
                 self.leadership.set_problem(Upkeep::Checkpoint, Some(why));
                 Ok(RETRY_MS)

@@ -419,10 +419,10 @@ impl FetchReader {
                     );
                 }
             }
-            (StoreError::Damaged(why), Logs::Own { router, leadership }) => {
-                if router.partitions.damages().record(part, at, &why) {
+            (StoreError::Damaged(damage), Logs::Own { router, leadership }) => {
+                if router.partitions.damages().record(part, at, &damage) {
                     let advice = repair_advice(leadership.is_some());
-                    tracing::error!(part = part.0, why, "part of a partition cannot be read; {advice}");
+                    tracing::error!(part = part.0, why = damage.why, "part of a partition cannot be read; {advice}");
                 }
             }
             (error, Logs::Own { router, .. }) => router.broken(&error),

@@ -145,8 +145,8 @@ impl PartitionRecovery<'_> {
                     owner.publish();
                     recovered.opened.insert(part, OpenedPartition { shared, owner, backlog: Vec::new() });
                 }
-                Err(StoreError::Damaged(why)) => {
-                    partitions.add_damaged(part, why, source);
+                Err(StoreError::Damaged(damage)) => {
+                    partitions.add_damaged(part, damage, source);
                     recovered.damaged.insert(part);
                 }
                 Err(StoreError::Full(why) | StoreError::Busy(why)) => {
@@ -332,9 +332,9 @@ impl RecoveredPartitions {
                 now,
             )?;
             match (turn.damaged, marker_write(&turn.at_once)) {
-                (Some(why), _) => {
+                (Some(damage), _) => {
                     if let Some(opened) = self.opened.remove(&part) {
-                        partitions.add_damaged(part, why, opened.owner.into_source());
+                        partitions.add_damaged(part, damage, opened.owner.into_source());
                     }
                     self.damaged.insert(part);
                     return Ok(MarkerState::Parked);

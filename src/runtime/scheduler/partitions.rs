@@ -7,6 +7,7 @@ use std::ffi::{OsStr, OsString};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use oncelog_store::error::Damage;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use oncelog_clock::Clock;
@@ -239,18 +240,18 @@ impl Partitions {
     }
 
     /// Adds a partition that recovery found damaged.
-    pub(crate) fn add_damaged(&self, part: PartitionId, why: String, source: PartitionSource) {
+    pub(crate) fn add_damaged(&self, part: PartitionId, damage: Damage, source: PartitionSource) {
         let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(&self.settings)));
         let lifecycle =
-            Lifecycle::damaged(part, why, source, self.settings.clone(), Arc::clone(&shared), self.clock.now());
+            Lifecycle::damaged(part, damage, source, self.settings.clone(), Arc::clone(&shared), self.clock.now());
         self.record_quarantine(&lifecycle, &shared);
         self.put_slot(part, shared, lifecycle);
     }
 
     fn record_quarantine(&self, lifecycle: &Lifecycle, shared: &SharedPartition) {
-        if let Some(why) = lifecycle.why_damaged() {
+        if let Some(damage) = lifecycle.damage() {
             let read = ReadAt { from: shared.published().high_watermark.max(0), kind: ReadKind::Opening };
-            self.damages.record(lifecycle.part(), read, why);
+            self.damages.record(lifecycle.part(), read, damage);
         }
     }
 
@@ -550,7 +551,7 @@ impl Partitions {
         if lifecycle.is_unloaded() {
             MutexGuard::unlocked(&mut lifecycle, || self.finish_drops(&slot.dir));
         }
-        let was_damaged = lifecycle.why_damaged().is_some();
+        let was_damaged = lifecycle.damage().is_some();
         let mut turn = lifecycle.turn(messages, now)?;
         if !was_damaged {
             self.record_quarantine(&lifecycle, &slot.shared);

@@ -7,6 +7,7 @@ use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::error::Damage;
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::sorted::Entry::{Occupied, Vacant};
 use oncelog_engine::{Offset, PartitionId, SortedMap};
@@ -23,7 +24,7 @@ pub struct ReplayedLog {
     /// The log was on disk up to this offset.
     pub end: Offset,
     /// The reason why the entries could not be applied.
-    pub damage: Option<String>,
+    pub damage: Option<Damage>,
 }
 
 /// Applies the journal and the kept files to the logs, without creating a file. A damaged log is reported in the result
@@ -56,7 +57,7 @@ fn apply_with_kept(
     {
         let result = match StoredJournal::read_file(&**disk, name, id).and_then(|kept| apply(disk, &kept, rows, ends)) {
             Ok(mut kept) => kept.remove(&part).unwrap_or_default(),
-            Err(StoreError::Damaged(why)) => ReplayedLog { end: 0, damage: Some(why) },
+            Err(StoreError::Damaged(damage)) => ReplayedLog { end: 0, damage: Some(damage) },
             Err(error) => return Err(error),
         };
         if result.damage.is_none() {
@@ -117,7 +118,7 @@ fn write(disk: &Arc<dyn Disk>, stored: &StoredJournal, rows: &LoadedRows) -> Res
             Occupied(log) => log,
             Vacant(log) => log.insert((
                 Redo::new(Arc::clone(disk), stored_dir(&**disk, topic.as_str(), row.index)?, row),
-                ReplayedLog { damage: displaced.get(&part).cloned(), ..ReplayedLog::default() },
+                ReplayedLog { damage: displaced.get(&part).cloned().map(Damage::of_content), ..ReplayedLog::default() },
             )),
         };
         replayed.end = end.offset;
@@ -148,7 +149,7 @@ impl ReplayedLog {
     fn attempt(&mut self, step: impl FnOnce() -> Result<(), StoreError>) -> Result<(), StoreError> {
         if self.damage.is_none() {
             match step() {
-                Err(StoreError::Damaged(why)) => self.damage = Some(why),
+                Err(StoreError::Damaged(damage)) => self.damage = Some(damage),
                 other => return other,
             }
         }

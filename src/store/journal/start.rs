@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::error::Damage;
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::{PartitionId, SortedMap};
 
@@ -80,7 +81,7 @@ fn attempt(
     let rows = store.catch_up(&stored)?;
     let mut logs = replay(disk, &stored, &rows)?;
     for (part, why) in displaced(&**disk, &rows.topics)? {
-        logs.entry(part).or_default().damage = Some(why);
+        logs.entry(part).or_default().damage = Some(Damage::of_content(why));
     }
     if bytes > 0
         && let Some(name) = in_way_of_journal(&**disk, &rows.topics)?

@@ -89,7 +89,7 @@ impl StoredJournal {
         let input = JournalFile::open(disk, name)?;
         let frames = input.frames(id, input.bytes)?;
         if frames.iter().map(|frame| format::frame_bytes(frame.content_bytes) as u64).sum::<u64>() != input.bytes {
-            return Err(StoreError::Damaged(format!("{name}: a checksum does not match")));
+            return Err(StoreError::damaged(format!("{name}: a checksum does not match")));
         }
         Ok(Self { frames, settled: 0, tail: Tail::MayBeTorn })
     }
@@ -189,7 +189,7 @@ impl JournalFile {
 }
 
 fn journal_damaged(what: &str) -> StoreError {
-    StoreError::Damaged(format!(
+    StoreError::damaged(format!(
         "{what}. The journal may hold acknowledged records and commits that are in no other file: put it back, or restore \
          a backup. To start without it, move journal-0 and journal-1 away and run `oncelog verify --accept-copy` on the \
          data directory"

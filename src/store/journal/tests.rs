@@ -83,7 +83,7 @@ fn commits(disk: &MemDisk) -> Vec<Vec<u8>> {
 
 fn refusal(disk: &MemDisk) -> String {
     let Err(StoreError::Damaged(why)) = StoredJournal::read(disk, ID) else { panic!("the damage was not reported") };
-    why
+    why.to_string()
 }
 
 #[test]

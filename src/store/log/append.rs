@@ -291,7 +291,7 @@ impl Log {
     }
 
     fn invalid_append(&self, why: &str) -> StoreError {
-        StoreError::Damaged(format!("{}: cannot append: {why}", path_text(&self.active.path())))
+        StoreError::damaged(format!("{}: cannot append: {why}", path_text(&self.active.path())))
     }
 }
 

@@ -279,7 +279,7 @@ impl<E: Entry> IndexFile<E> {
         }
         let path = self.path.display();
         let pos = Self::position(rest.start);
-        Err(StoreError::Damaged(format!("{path} at byte {pos}: the entries have changed; a restart rebuilds them")))
+        Err(StoreError::damaged(format!("{path} at byte {pos}: the entries have changed; a restart rebuilds them")))
     }
 
     /// Moves the entries that satisfy `ready` from the front of the tail into the file, drops stale bytes, and flushes.
@@ -474,7 +474,7 @@ impl<E: Entry> IndexFile<E> {
     }
 
     fn bad_entry(&self, at: u64) -> StoreError {
-        StoreError::Damaged(format!("{} at byte {}: not an entry", self.path.display(), Self::position(at)))
+        StoreError::damaged(format!("{} at byte {}: not an entry", self.path.display(), Self::position(at)))
     }
 
     fn read_error(&self, error: &io::Error) -> StoreError {

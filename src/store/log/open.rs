@@ -253,7 +253,7 @@ fn refuse_batches(location: &LogDir) -> Result<(), StoreError> {
         let path = location.path(base, kind);
         let size = location.disk.size(&path).map_err(|error| StoreError::from_read(&path_text(&path), &error))?;
         if kind == FileKind::Log && (size > 0 || base > 0) {
-            return Err(StoreError::Damaged(format!("{}: there is a log already", path_text(&location.dir))));
+            return Err(StoreError::damaged(format!("{}: there is a log already", path_text(&location.dir))));
         }
     }
     Ok(())
@@ -375,7 +375,7 @@ fn create_first_segment(location: &LogDir, facts: &LogFacts<'_>) -> Result<Vec<A
 }
 
 fn missing(location: &LogDir, offset: Offset) -> StoreError {
-    StoreError::Damaged(format!("{} at byte 0: the segment with offset {offset} is missing", path_text(&location.dir)))
+    StoreError::damaged(format!("{} at byte 0: the segment with offset {offset} is missing", path_text(&location.dir)))
 }
 
 /// Returns the log's end if the shutdown was clean and the file size confirms it. `None` means that a scan is needed.

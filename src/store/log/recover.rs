@@ -93,7 +93,7 @@ pub(super) fn starting_point(
                 Some(at) => Ok((at, point.synced_pos, point.synced_offset)),
                 None => {
                     let why = format!("the segment at offset {} is missing", point.active_base);
-                    Err(segments.first().map_or(StoreError::Damaged(why.clone()), |first| first.damaged(0, &why)))
+                    Err(segments.first().map_or(StoreError::damaged(why.clone()), |first| first.damaged(0, &why)))
                 }
             }
         }

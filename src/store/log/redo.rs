@@ -145,7 +145,7 @@ impl Redo {
     fn check_owner(&self) -> Result<(), StoreError> {
         if matches!(dir_owner(&*self.location.disk, &self.location.dir)?, DirOwner::Topic(topic) if topic != self.row.topic)
         {
-            return Err(StoreError::Damaged(format!(
+            return Err(StoreError::damaged(format!(
                 "{}: holds a log of another topic",
                 path_text(&self.location.dir)
             )));

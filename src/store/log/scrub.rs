@@ -118,7 +118,7 @@ impl Scrub {
         let at = segments.partition_point(|segment| segment.base <= self.from);
         let Some(segment) = at.checked_sub(1).and_then(|at| segments.get(at)) else {
             let dir = path_text(&log.location.dir);
-            return Err(StoreError::Damaged(format!(
+            return Err(StoreError::damaged(format!(
                 "{dir} at byte 0: the segment with offset {} is missing",
                 self.from
             )));

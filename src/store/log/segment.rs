@@ -373,7 +373,7 @@ impl Segment {
     }
 
     pub(super) fn damaged(&self, pos: u64, why: &str) -> StoreError {
-        StoreError::Damaged(format!("{} at byte {pos}: {why}", path_text(&self.path())))
+        StoreError::damaged(format!("{} at byte {pos}: {why}", path_text(&self.path())))
     }
 
     /// Removes the segment's files. Readers that have them open can finish.

@@ -138,7 +138,7 @@ impl Window {
     fn flawed(&self, pos: u64, header: &Header, flaw: Flaw) -> StoreError {
         let path = self.path.display();
         let offset = header.base_offset;
-        StoreError::Damaged(format!("{path} at byte {pos}: {flaw:?} in the batch at offset {offset}"))
+        StoreError::damaged(format!("{path} at byte {pos}: {flaw:?} in the batch at offset {offset}"))
     }
 
     fn buffer_end(&self) -> u64 {

@@ -222,7 +222,7 @@ fn verify_cache(disk: &Arc<dyn Disk>, path: &Path) -> Result<CacheTrust, StoreEr
         Eviction::Dropped => fill_cache(&*file).map(|()| CacheTrust::Verified).map_err(failed),
         Eviction::Cached => Ok(CacheTrust::Assumed),
         Eviction::Bypassed(past) if reads_same(&*file, &*past).map_err(failed)? => Ok(CacheTrust::Verified),
-        Eviction::Bypassed(_) => Err(StoreError::Damaged(format!(
+        Eviction::Bypassed(_) => Err(StoreError::damaged(format!(
             "{name}: the page cache holds data that never reached the disk and could not be evicted; drop the page cache \
              (write 1 to /proc/sys/vm/drop_caches) or restart the machine, then start again"
         ))),
@@ -345,7 +345,7 @@ fn refuse_orphaned_logs(disk: &dyn Disk) -> Result<(), StoreError> {
         1 => String::new(),
         many => format!(" and {} more", many.saturating_sub(1)),
     };
-    Err(StoreError::Damaged(format!(
+    Err(StoreError::damaged(format!(
         "meta.db is missing or empty, but {first}{others} hold records; put the meta.db that belongs to them back, or move \
          them away to start with nothing"
     )))

@@ -196,5 +196,5 @@ pub(super) fn unreadable(error: Error) -> StoreError {
 }
 
 pub(super) fn damaged(what: &str) -> StoreError {
-    StoreError::Damaged(format!("meta.db: {what}. The damage is in this file or in meta.db-wal: restore a backup"))
+    StoreError::damaged(format!("meta.db: {what}. The damage is in this file or in meta.db-wal: restore a backup"))
 }

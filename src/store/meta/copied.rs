@@ -96,7 +96,7 @@ pub(super) fn refuse(db: &Connection, root: &Path, evidence: DirEvidence) -> Res
     if let (Ok((incarnation, false)), Some(stopped)) = (last, evidence.stopped)
         && incarnation <= stopped
     {
-        return Err(StoreError::Damaged(format!(
+        return Err(StoreError::damaged(format!(
             "data_dir = {root} holds files from different times: a copy that was made while a broker ran was put back over the \
              files of that broker, which was stopped later. Empty the directory before you put a copy there, and make copies \
              with `oncelog backup`, or of a stopped broker; to start on the files as they are, accept them with \
@@ -110,7 +110,7 @@ pub(super) fn refuse(db: &Connection, root: &Path, evidence: DirEvidence) -> Res
     // A missing table proves nothing, and the later steps of startup report any other problem with the file.
     match (stored, evidence.born_ns) {
         (Ok((stored, clean)), Some(found)) if stored != found && (evidence.has_log || !clean) => {
-            Err(StoreError::Damaged(format!(
+            Err(StoreError::damaged(format!(
                 "the files in data_dir = {root} were copied one by one while a broker used them, or after it was killed, so they may \
              be from different times. Copy a running broker with `oncelog backup`, or stop it first; if none was running when \
              this copy was made, accept it with `oncelog verify --accept-copy {root}`",

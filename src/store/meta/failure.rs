@@ -17,7 +17,7 @@ pub(crate) fn sql_error(what: &str, error: &Error) -> StoreError {
     let text = format!("meta.db: {what}: {error}");
     match error.sqlite_error_code() {
         Some(ErrorCode::DiskFull) => StoreError::Full(text),
-        Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase) => StoreError::Damaged(text),
+        Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase) => StoreError::damaged(text),
         Some(_) | None => StoreError::Broken(text),
     }
 }

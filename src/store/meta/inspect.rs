@@ -6,6 +6,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::error::Damage;
 use oncelog_engine::coordinator::recover::LoadedRows;
 
 use super::boot::{expected, open_existing};
@@ -52,7 +53,7 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
     let notes = BootNotes::read(&original)?;
     let (refused, birth) = match open_existing(&copy.0)? {
         Some(db) => match copied::refuse(&db, root, evidence) {
-            Err(StoreError::Damaged(why)) => (Some(why), copied::birth(&db, evidence)),
+            Err(StoreError::Damaged(Damage { why, .. })) => (Some(why), copied::birth(&db, evidence)),
             Ok(()) | Err(_) => (None, copied::birth(&db, evidence)),
         },
         None => (None, Birth::Unknown),
@@ -70,7 +71,7 @@ pub fn inspect(root: &Path, data: &dyn Disk, scratch: &[PathBuf], wall_ms: i64) 
         meta.journal_id()?.map_or_else(|| Ok(StoredJournal::default()), |id| StoredJournal::read(data, id));
     let (rows, journal) =
         match journal_groups.and_then(|journal_groups| Ok((meta.catch_up(&journal_groups)?, Ok(journal_groups)))) {
-            Err(StoreError::Damaged(why)) => (meta.load()?, Err(why)),
+            Err(StoreError::Damaged(Damage { why, .. })) => (meta.load()?, Err(why)),
             caught_up => caught_up?,
         };
     // Accepting the copy made it forget which commits it needs.

@@ -150,7 +150,7 @@ impl Meta {
         let failed = |error: rusqlite::Error| write_error(&*self.disk, "replay of the journal", &error);
         let refused = |error: rusqlite::Error| match error.sqlite_error_code() {
             None | Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch) => {
-                StoreError::Damaged(format!("the journal holds a commit that meta.db cannot take: {error}"))
+                StoreError::damaged(format!("the journal holds a commit that meta.db cannot take: {error}"))
             }
             Some(_) => failed(error),
         };
@@ -167,7 +167,7 @@ impl Meta {
                 row = row.set_applied(&transaction, row.applied.max(number), &mut checksum).map_err(refused)?;
                 Ok(())
             }
-            Some(_) | None => Err(StoreError::Damaged(format!(
+            Some(_) | None => Err(StoreError::damaged(format!(
                 "meta.db ends with commit {} and the journal does not continue from there: meta.db-wal has lost \
                  what was flushed, or is an older copy. Put the right one back, or restore a backup",
                 row.applied
@@ -202,7 +202,7 @@ impl JournaledRows for Meta {
         if self.journal_id()?.is_some() {
             self.redo_lost(journal_groups)?;
         }
-        self.checksum.lost_commits().map_or_else(|| self.load(), |why| Err(StoreError::Damaged(why)))
+        self.checksum.lost_commits().map_or_else(|| self.load(), |why| Err(StoreError::damaged(why)))
     }
 
     fn set_journal_id(&mut self, id: Option<u64>) -> Result<(), StoreError> {

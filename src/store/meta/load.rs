@@ -123,7 +123,7 @@ impl Tables<'_> {
             let decoded = decode(row).map_err(|error| sql_error(table, &error))?;
             rows.push(
                 decoded
-                    .ok_or_else(|| StoreError::Damaged(format!("meta.db: a row of table {table} cannot be read")))?,
+                    .ok_or_else(|| StoreError::damaged(format!("meta.db: a row of table {table} cannot be read")))?,
             );
         }
         Ok(rows)

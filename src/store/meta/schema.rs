@@ -53,10 +53,10 @@ pub(super) fn check(db: &Connection) -> Result<usize, StoreError> {
     let application: i64 =
         db.query_row("PRAGMA application_id", [], |row| row.get(0)).map_err(|e| sql_error("application id", &e))?;
     if version > 0 && application != APPLICATION_ID {
-        return Err(StoreError::Damaged("meta.db belongs to another program".to_owned()));
+        return Err(StoreError::damaged("meta.db belongs to another program".to_owned()));
     }
     if !(0..=journal::VERSION).contains(&version) {
-        return Err(StoreError::Damaged(unknown_version(version)));
+        return Err(StoreError::damaged(unknown_version(version)));
     }
     Ok(usize::try_from(version).unwrap_or(usize::MAX))
 }

@@ -35,7 +35,7 @@ impl Tables<'_> {
         }
         let validated = by_name.into_iter().map(|(name, configs)| match Subscription::of(configs) {
             Ok(subscription) => Ok((name, Arc::new(subscription))),
-            Err(why) => Err(StoreError::Damaged(format!("meta.db: {name:?} in table {NAME}: {}", why.message))),
+            Err(why) => Err(StoreError::damaged(format!("meta.db: {name:?} in table {NAME}: {}", why.message))),
         });
         validated.collect()
     }

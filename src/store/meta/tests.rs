@@ -482,7 +482,7 @@ fn files_of_other_programs_and_newer_releases_are_refused_and_left_alone() {
         db.execute_batch(change).unwrap();
         drop(db);
         match open(root.path()).map(drop) {
-            Err(StoreError::Damaged(text)) => assert!(text.contains(why), "{text}"),
+            Err(StoreError::Damaged(damage)) => assert!(damage.why.contains(why), "{damage}"),
             other => panic!("{why}: {other:?}"),
         }
     }
@@ -512,7 +512,7 @@ fn a_row_that_cannot_be_read_names_its_table() {
         let (meta, _, _) = open(root.path()).unwrap();
         meta.db.execute_batch(sql).unwrap();
         match meta.load().map(drop) {
-            Err(StoreError::Damaged(text)) => assert!(text.contains(table), "{text}"),
+            Err(StoreError::Damaged(damage)) => assert!(damage.why.contains(table), "{damage}"),
             other => panic!("{table}: {other:?}"),
         }
     }
@@ -709,7 +709,9 @@ fn credentials_stay_out_of_the_journal_and_their_loss_is_noticed() {
     );
     commit_through(&mut started.journal, &mut meta, &decision(Outcome::Commit));
     lose_tail(meta, before);
-    assert!(matches!(start(root.path(), 1 << 20), Err(StoreError::Damaged(why)) if why.contains("does not continue")));
+    assert!(
+        matches!(start(root.path(), 1 << 20), Err(StoreError::Damaged(damage)) if damage.why.contains("does not continue"))
+    );
 }
 
 #[test]
@@ -723,7 +725,9 @@ fn the_version_is_3_exactly_while_a_journal_is_in_use() {
         |meta, root| {
             crate::journal::remove_files(&*meta.disk).unwrap();
             drop(meta);
-            assert!(matches!(start(root, 0), Err(StoreError::Damaged(why)) if why.contains("journal-0 is missing")));
+            assert!(
+                matches!(start(root, 0), Err(StoreError::Damaged(damage)) if damage.why.contains("journal-0 is missing"))
+            );
             accept_copy(root).unwrap();
         },
     ];

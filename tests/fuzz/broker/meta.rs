@@ -91,7 +91,7 @@ fn check_row(table: &str, body: &[u8]) {
     db.execute("DELETE FROM checksum", []).unwrap();
     drop(db);
     let loaded = match open(root).unwrap().load() {
-        Err(StoreError::Damaged(why)) if why.contains(table) => return,
+        Err(StoreError::Damaged(damage)) if damage.why.contains(table) => return,
         loaded => loaded.unwrap(),
     };
     let groups = GroupConfig {

@@ -25,7 +25,6 @@ use oncelog_runtime::harness::{Db, Harness, invariants};
 use oncelog_runtime::messages::{Outgoing, PartitionMessage};
 use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_store::StoreError;
-use oncelog_store::error::is_failed_read;
 use oncelog_store::faults::{DiskFault, Operation, Rule};
 use oncelog_store::log::{LogReader, PassLimits, Scrub, is_swap_file};
 use oncelog_store::mem_disk::PowerCut;
@@ -297,7 +296,7 @@ impl World<'_> {
         match scrub.step(200) {
             Ok(Some(_)) => self.scrub = Some((reader, scrub)),
             Ok(None) => self.totals.scrubs += 1,
-            Err(StoreError::Damaged(why)) if !is_failed_read(&why) => panic!("the scrub reports {why}"),
+            Err(StoreError::Damaged(why)) if !why.is_failed_read() => panic!("the scrub reports {why}"),
             Err(error) => assert!(!matches!(error, StoreError::Broken(_)), "the scrub reports {error}"),
         }
     }
@@ -305,12 +304,7 @@ impl World<'_> {
     /// Returns what a read_committed consumer gets from `from` on, and where it stops.
     fn consume(&self, from: Offset) -> Option<(Records, Offset)> {
         let view = self.harness.published(self.part);
-        assert_ne!(
-            view.availability,
-            Availability::Damaged,
-            "{:?}",
-            self.harness.parts[&self.part].lifecycle.why_damaged()
-        );
+        assert_ne!(view.availability, Availability::Damaged, "{:?}", self.harness.parts[&self.part].lifecycle.damage());
         if view.availability != Availability::Open {
             return None;
         }

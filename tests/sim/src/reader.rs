@@ -6,7 +6,6 @@ use oncelog_engine::{Offset, Outcome, PartitionId};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::requests::ReadBatch;
 use oncelog_runtime::owners::partition::published::{Availability, Published};
-use oncelog_store::error::is_failed_read;
 
 use crate::edge::number_in;
 use crate::history::{History, Origin};
@@ -45,8 +44,8 @@ impl Readers {
     /// Advances all readers of one partition.
     pub fn look(&mut self, harness: &Harness, part: PartitionId, history: &History) {
         let view = harness.published(part);
-        if let Some(why) = harness.parts[&part].lifecycle.why_damaged() {
-            assert!(is_failed_read(why), "{part:?} is called damaged, and nothing synced was changed: {why}");
+        if let Some(why) = harness.parts[&part].lifecycle.damage() {
+            assert!(why.is_failed_read(), "{part:?} is called damaged, and nothing synced was changed: {why}");
         }
         if view.availability != Availability::Open {
             return;

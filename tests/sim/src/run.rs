@@ -469,8 +469,8 @@ impl Run {
         if self.harness.disk.has_unreported_error() {
             self.cut_power();
         }
-        while let Some(part) = self.harness.find(|entry| entry.lifecycle.why_damaged().is_some()) {
-            assert!(self.now_ms < end_ms, "P6: {:?}", self.harness.parts[&part].lifecycle.why_damaged());
+        while let Some(part) = self.harness.find(|entry| entry.lifecycle.damage().is_some()) {
+            assert!(self.now_ms < end_ms, "P6: {:?}", self.harness.parts[&part].lifecycle.damage());
             for _ in 0..30 {
                 self.step();
                 self.restart_if_failed();

@@ -91,7 +91,7 @@ fn a_partition_is_readable_up_to_the_damage_c_70_d() {
             harness.run_until_idle();
             assert_eq!(harness.produced(refused), Err(Refusal::KafkaStorageError), "at {damage}");
         }
-        let why = harness.parts[&p].lifecycle.why_damaged().unwrap();
+        let why = harness.parts[&p].lifecycle.damage().unwrap().to_string();
         assert!(why.contains("0000.log at byte") && why.contains(&format!("offset {damage}")), "{why}");
         assert_eq!(harness.disk.size(&harness.log_of(p)).unwrap(), whole.len() as u64, "never cut");
         // The other partition serves, its transaction goes on, and its id is not stuck.
@@ -145,7 +145,7 @@ fn nothing_is_salvaged_if_the_rows_are_older_than_the_log() {
     harness.incarnation = -2;
     harness.kill_and_restart();
     assert_eq!(harness.published(p).high_watermark, -1);
-    let why = harness.parts[&p].lifecycle.why_damaged().unwrap();
+    let why = harness.parts[&p].lifecycle.damage().unwrap().to_string();
     assert!(why.contains("nothing of it is served"), "{why}");
 }
 

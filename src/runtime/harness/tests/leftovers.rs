@@ -191,7 +191,7 @@ fn rows_older_than_the_log_are_reported() {
         (harness.db, harness.incarnation) = (crate::harness::Db::Fake(older), -1);
         harness.kill_and_restart();
         assert_eq!(harness.availability(parts[0]), Availability::Damaged);
-        let why = harness.parts[&parts[0]].lifecycle.why_damaged().unwrap();
+        let why = harness.parts[&parts[0]].lifecycle.damage().unwrap().to_string();
         let words = [what, "meta.db is older than the logs", "nothing of it is served"];
         assert!(words.iter().all(|words| why.contains(words)), "{why}");
     }
@@ -238,7 +238,7 @@ fn damage_is_listed_without_locking_the_partitions() {
     let row = *harness.owner.as_ref().unwrap().state.part(parts[0]).unwrap();
     let source = source(&harness.log_disk(), &harness.options, &harness.catalog, &row).unwrap();
     assert_eq!(source.dir, PathBuf::from("t-0"));
-    partitions.add_damaged(parts[0], "why".to_owned(), source);
+    partitions.add_damaged(parts[0], oncelog_store::error::Damage::of_content("why".to_owned()), source);
     assert_eq!(partitions.damages().reasons(), ["why; nothing of it is served"]);
     partitions.remove(&parts);
     assert_eq!(partitions.damages().count(), 0);

@@ -6,6 +6,7 @@ use oncelog_engine::{Outcome, PartitionId, Producer, Refusal};
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::ReadAt;
 use oncelog_store::disk::Disk;
+use oncelog_store::error::Damage;
 use oncelog_store::faults::{DiskFault, Operation, Rule};
 use oncelog_store::log::dirs_with_records;
 use oncelog_store::mem_disk::PowerCut;
@@ -236,10 +237,8 @@ fn a_failed_read_of_a_consumer_is_reported_until_it_succeeds() {
     let StoreError::Damaged(failed) = StoreError::from_read("t-0", &DiskFault::Io.error()) else {
         panic!("not damage")
     };
-    let flipped = "t-0 at byte 0: a wrong checksum";
-    for (errors, stays) in
-        [([&failed, &failed].map(String::as_str), false), ([&failed, flipped], true), ([flipped, &failed], true)]
-    {
+    let flipped = &Damage::of_content("t-0 at byte 0: a wrong checksum".to_owned());
+    for (errors, stays) in [([&failed, &failed], false), ([&failed, flipped], true), ([flipped, &failed], true)] {
         let (mut harness, p, ..) = ready(HarnessOptions::default());
         harness.plain("x", p).unwrap();
         let damages = Damages::default();
@@ -250,7 +249,7 @@ fn a_failed_read_of_a_consumer_is_reported_until_it_succeeds() {
         assert_eq!(damages.count(), 1, "{errors:?}");
         harness.disk.faults().clear();
         damages.recheck(p, &harness.parts[&p].shared, 0, &mut || Ok(())).unwrap();
-        assert_eq!(damages.reasons(), Vec::from_iter(stays.then_some(flipped)), "{errors:?}");
+        assert_eq!(damages.reasons(), Vec::from_iter(stays.then_some(flipped.why.as_str())), "{errors:?}");
     }
 }
 

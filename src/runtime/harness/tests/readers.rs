@@ -49,7 +49,7 @@ fn a_read_during_retention_reports_no_damage_t_526() {
     );
     assert_eq!(harness.delete_records(p, end - 1), Ok(end - 1));
     assert_eq!(then.refused(from, second), Refusal::OffsetOutOfRange);
-    let here: Result<(), _> = Err(StoreError::Damaged("bits".to_owned()));
+    let here: Result<(), _> = Err(StoreError::damaged("bits".to_owned()));
     assert!(
         matches!(then.validate_read(end - 1, here), Err(ReadFailure::Failed(_))),
         "a missing file above the log start"

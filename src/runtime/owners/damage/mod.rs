@@ -9,13 +9,13 @@ mod repeat;
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, OnceLock};
 
+use oncelog_store::error::Damage;
 use parking_lot::Mutex;
 
 use oncelog_engine::{PartitionId, SortedMap};
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::{self, DamageNote, DamageNotes, ReadAt, ReadKind};
 use oncelog_store::disk::{Disk, ReplaceError};
-use oncelog_store::error::is_failed_read;
 use oncelog_store::names::{DAMAGE_DIR, DAMAGE_FILE};
 
 use crate::owners::partition::published::{Availability, Published, SharedPartition};
@@ -104,7 +104,7 @@ impl Finding {
         match self.standing {
             Standing::Recalled => true,
             Standing::Confirmed { .. } if view.log_start > self.note.read.from => true,
-            Standing::Confirmed { retry_mono_ms } => is_failed_read(&self.note.why) && mono_ms >= retry_mono_ms,
+            Standing::Confirmed { retry_mono_ms } => self.note.damage.is_failed_read() && mono_ms >= retry_mono_ms,
         }
     }
 }
@@ -130,7 +130,7 @@ impl State {
             known.extend(is_new.then_some(finding));
             return is_new;
         }
-        if known.iter().any(|it| it.note.why == finding.note.why) {
+        if known.iter().any(|it| it.note.damage.why == finding.note.damage.why) {
             return false;
         }
         if known.len() >= limit {
@@ -173,9 +173,9 @@ impl State {
 /// Recording and reporting.
 impl Damages {
     /// Returns whether the damage was not known yet. It is durable after the next [`store`](Self::store).
-    pub fn record(&self, part: PartitionId, read: ReadAt, why: &str) -> bool {
+    pub fn record(&self, part: PartitionId, read: ReadAt, damage: &Damage) -> bool {
         let mut state = self.state.lock();
-        if !state.add(part, Finding::confirmed(DamageNote { read, why: why.to_owned() })) {
+        if !state.add(part, Finding::confirmed(DamageNote { read, damage: damage.clone() })) {
             return false;
         }
         if state.findings.len() > FEW_PARTITIONS {
@@ -221,7 +221,7 @@ impl Damages {
     pub fn reasons(&self) -> Vec<String> {
         let state = self.state.lock();
         let firsts = state.findings.values().filter_map(|findings| findings.first());
-        let mut reasons: Vec<String> = firsts.map(|finding| finding.note.why.clone()).collect();
+        let mut reasons: Vec<String> = firsts.map(|finding| finding.note.damage.why.clone()).collect();
         if let Earlier::Unread { why, .. } = &state.earlier {
             reasons.push(format!("the list of damaged partitions cannot be read yet: {why}"));
         }
@@ -265,11 +265,11 @@ impl Damages {
                 Earlier::Recalled
             }
             Err(StoreError::Busy(why) | StoreError::Full(why)) => Earlier::Unread { why, attempts },
-            Err(StoreError::Damaged(why)) if is_failed_read(&why) && attempts < RECALL_ATTEMPTS => {
-                Earlier::Unread { why, attempts: attempts + 1 }
+            Err(StoreError::Damaged(damage)) if damage.is_failed_read() && attempts < RECALL_ATTEMPTS => {
+                Earlier::Unread { why: damage.why, attempts: attempts + 1 }
             }
             Err(
-                StoreError::Damaged(why)
+                StoreError::Damaged(Damage { why, .. })
                 | StoreError::Broken(why)
                 | StoreError::Deposed(why)
                 | StoreError::NewerFormat(why),
@@ -289,7 +289,7 @@ impl Damages {
         if !exists {
             return;
         }
-        if let Some(DamageNote { why, .. }) = notes.first() {
+        if let Some(DamageNote { damage: Damage { why, .. }, .. }) = notes.first() {
             tracing::warn!(part = part.0, why, "a partition counts as damaged until a read that has failed succeeds");
         }
         for note in notes {
@@ -365,7 +365,11 @@ impl Damages {
             let (note, retry_mono_ms) = match repeat(part, shared, finding.note.read, pause)? {
                 Outcome::Undecided => continue,
                 Outcome::Sound => {
-                    tracing::info!(part = part.0, why = finding.note.why, "damage is gone: its read succeeds again");
+                    tracing::info!(
+                        part = part.0,
+                        why = finding.note.damage.why,
+                        "damage is gone: its read succeeds again"
+                    );
                     self.state.lock().replace(part, finding, None);
                     continue;
                 }
@@ -373,7 +377,7 @@ impl Damages {
                 Outcome::ScrubFailed(note) => (note, mono_ms.saturating_add(SCRUB_PAUSE_MS)),
             };
             if finding.standing == Standing::Recalled {
-                tracing::error!(part = part.0, why = note.why, "a partition is still damaged");
+                tracing::error!(part = part.0, why = note.damage.why, "a partition is still damaged");
             }
             let standing = Standing::Confirmed { retry_mono_ms };
             self.state.lock().replace(part, finding, Some(Finding { note, standing }));
@@ -395,7 +399,7 @@ impl Damages {
         let whole = ReadAt { from: 0, kind: ReadKind::Rest };
         Ok(match repeat(part, shared, whole, pause)? {
             Outcome::Failed(note) | Outcome::ScrubFailed(note) => {
-                self.record(part, ReadAt::batch(note.read.from), &note.why).then_some(note.why)
+                self.record(part, ReadAt::batch(note.read.from), &note.damage).then_some(note.damage.why)
             }
             Outcome::Sound | Outcome::Undecided => None,
         })

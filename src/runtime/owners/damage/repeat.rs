@@ -113,7 +113,7 @@ impl OpenLog {
     fn judge(&self, read: ReadAt, done: Result<(), StoreError>) -> Outcome {
         match self.readable.validate_read(read.from, done) {
             Ok(()) => Outcome::Sound,
-            Err(ReadFailure::Failed(StoreError::Damaged(why))) => Outcome::Failed(DamageNote { read, why }),
+            Err(ReadFailure::Failed(StoreError::Damaged(damage))) => Outcome::Failed(DamageNote { read, damage }),
             Err(ReadFailure::Failed(_) | ReadFailure::Refused(_)) => Outcome::Undecided,
         }
     }

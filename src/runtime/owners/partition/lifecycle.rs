@@ -9,7 +9,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::{MarkerRequest, PendingRetries};
 use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, SortedMap};
 use oncelog_store::StoreError;
-use oncelog_store::error::is_failed_read;
+use oncelog_store::error::{Damage, DamageCause};
 use oncelog_store::log::condemn_dir_of;
 use oncelog_store::log::repair::repair_advice;
 
@@ -84,7 +84,7 @@ enum LifecycleState {
     Unloaded(Box<PartitionSource>),
     Loaded(Box<PartitionOwner>),
     /// Holds the reason, and the source so that the files can be deleted with the topic.
-    Damaged(String, Box<PartitionSource>),
+    Damaged(Damage, Box<PartitionSource>),
     Gone,
 }
 
@@ -180,20 +180,20 @@ impl Lifecycle {
     /// Creates a partition that recovery found damaged.
     pub fn damaged(
         part: PartitionId,
-        why: String,
+        damage: Damage,
         source: PartitionSource,
         settings: PartitionSettings,
         shared: Arc<SharedPartition>,
         now: Now,
     ) -> Self {
         let mut lifecycle = Self::unloaded(part, source, settings, shared);
-        lifecycle.quarantine(why, now);
+        lifecycle.quarantine(damage, now);
         lifecycle
     }
 
-    pub fn why_damaged(&self) -> Option<&str> {
+    pub fn damage(&self) -> Option<&Damage> {
         match &self.state {
-            LifecycleState::Damaged(why, _) => Some(why),
+            LifecycleState::Damaged(damage, _) => Some(damage),
             LifecycleState::Unloaded(_) | LifecycleState::Loaded(_) | LifecycleState::Gone => None,
         }
     }
@@ -350,7 +350,7 @@ impl Lifecycle {
                 source.dir.display()
             ))),
             Err(error) if error.is_fatal() => Err(error),
-            Err(StoreError::Damaged(why)) if !is_failed_read(&why) => {
+            Err(StoreError::Damaged(Damage { why, cause: DamageCause::Content })) => {
                 tracing::error!(part = self.part.0, why, "a partition that could not be read is damaged too");
                 Ok(())
             }
@@ -384,7 +384,7 @@ impl Lifecycle {
             let mut turn =
                 owner.turn_to_disk(vec![PartitionMessage::WriteMarkers(self.backlog.clone())], Phase::Serving, now)?;
             match turn.damaged {
-                Some(why) => self.quarantine(why, now),
+                Some(damage) => self.quarantine(damage, now),
                 None if marker_write(&turn.at_once) == MarkerWrite::Written => {
                     self.backlog.clear();
                     tracing::info!(part = self.part.0, "the markers that were pending since startup are written");
@@ -436,8 +436,8 @@ impl Lifecycle {
         let reply: fn(PartitionId, PartitionMessage) -> Option<Outgoing> = match &mut self.state {
             LifecycleState::Loaded(owner) => {
                 let turn = owner.turn(messages, now);
-                if let Ok(PartitionTurn { damaged: Some(why), .. }) = &turn {
-                    self.quarantine(why.clone(), now);
+                if let Ok(PartitionTurn { damaged: Some(damage), .. }) = &turn {
+                    self.quarantine(damage.clone(), now);
                 }
                 return turn;
             }
@@ -459,7 +459,7 @@ impl Lifecycle {
                 self.state = LifecycleState::Loaded(Box::new(owner));
                 self.serve_if_ready();
             }
-            Err(StoreError::Damaged(why)) => self.quarantine(why, now),
+            Err(StoreError::Damaged(damage)) => self.quarantine(damage, now),
             Err(error @ (StoreError::Full(_) | StoreError::Busy(_))) => {
                 self.settings.events.warnings().storage_error("partition not opened", self.part, &error, now);
             }
@@ -472,9 +472,10 @@ impl Lifecycle {
 
     /// Makes a damaged partition refuse writes and serve reads only up to the damage. The files are left unchanged, so
     /// a restart after their repair serves them again.
-    fn quarantine(&mut self, why: String, now: Now) {
+    fn quarantine(&mut self, damage: Damage, now: Now) {
         self.backlog.clear();
-        self.reread = is_failed_read(&why).then(|| Reread::after(REREAD_FIRST_MS, now));
+        self.reread = damage.is_failed_read().then(|| Reread::after(REREAD_FIRST_MS, now));
+        let Damage { why, cause } = damage;
         let (source, synced) = match std::mem::replace(&mut self.state, LifecycleState::Gone) {
             LifecycleState::Unloaded(source) | LifecycleState::Damaged(_, source) => (source, None),
             LifecycleState::Loaded(owner) => {
@@ -492,7 +493,7 @@ impl Lifecycle {
         };
         let advice = repair_advice(self.settings.config.cluster.is_enabled);
         tracing::error!(part = self.part.0, why, "partition damaged, appends are refused: {readable}; {advice}");
-        self.state = LifecycleState::Damaged(format!("{why}; {readable}"), source);
+        self.state = LifecycleState::Damaged(Damage { why: format!("{why}; {readable}"), cause }, source);
     }
 
     /// Removes a deleted topic's files, unless a new topic with the same name owns the directory by now. Readers that

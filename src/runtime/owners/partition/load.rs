@@ -14,7 +14,7 @@ use oncelog_engine::partition::{Aborted, Partition};
 use oncelog_engine::{Now, Offset, PartitionId, Producer, SortedSet};
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
-use oncelog_store::error::is_failed_read;
+use oncelog_store::error::Damage;
 use oncelog_store::journal::read_replayed_files;
 use oncelog_store::log::{
     DirOwner, Log, LogFacts, LogReader, OpenReport, Replay, Scrub, TruncatedTail, TxnIndexes, delete_dir_of, dir_owner,
@@ -44,7 +44,7 @@ pub struct PartitionSource {
     /// A log end that is known to have been on disk. Data missing below it is damage, not a torn tail.
     pub durable_end: i64,
     /// Why the journal could not be applied to the log, which is then not served beyond `durable_end`.
-    pub replay_error: Option<String>,
+    pub replay_error: Option<Damage>,
 }
 
 /// Rebuilds a partition's state from its log.
@@ -277,8 +277,8 @@ pub(super) fn read_again(source: &PartitionSource, settings: &PartitionSettings,
 /// Tries a second time after a failed read, so that a single one does not put the partition into quarantine.
 fn open(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Result<(Log, Partition), StoreError> {
     match open_once(source, settings, now) {
-        Err(StoreError::Damaged(why)) if is_failed_read(&why) => {
-            tracing::warn!(why, "a partition could not be read and is tried again");
+        Err(StoreError::Damaged(damage)) if damage.is_failed_read() => {
+            tracing::warn!(why = damage.why, "a partition could not be read and is tried again");
             open_once(source, settings, now)
         }
         opened => opened,
@@ -288,8 +288,8 @@ fn open(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Res
 fn open_once(source: &PartitionSource, settings: &PartitionSettings, now: Now) -> Result<(Log, Partition), StoreError> {
     let start = source.row.log_start;
     let starts = source.epochs(&settings.starts);
-    if let Some(why) = &source.replay_error {
-        return Err(StoreError::Damaged(why.clone()));
+    if let Some(damage) = &source.replay_error {
+        return Err(StoreError::Damaged(damage.clone()));
     }
     if !log_exists(source)? {
         let log = Log::create(Arc::clone(&source.disk), &source.dir, source.topic.id, starts.current(), source.log)?;
@@ -306,7 +306,7 @@ fn open_once(source: &PartitionSource, settings: &PartitionSettings, now: Now) -
     settings.events.metrics().log_verified(opened.scanned_bytes);
     if let Some(epoch) = log.leader_epoch().filter(|epoch| !starts.contains(*epoch)) {
         let dir = source.dir.display();
-        return Err(StoreError::Damaged(format!(
+        return Err(StoreError::damaged(format!(
             "{dir}: written in leader epoch {epoch}, which meta.db does not know: meta.db is older than the logs; restore the \
              newer one"
         )));
@@ -350,7 +350,7 @@ fn log_recovery(source: &PartitionSource, opened: &OpenReport) {
 fn log_exists(source: &PartitionSource) -> Result<bool, StoreError> {
     let dir = &source.dir;
     let ours = source.topic.id;
-    let damaged = |why: String| Err(StoreError::Damaged(format!("{}: {why}", dir.display())));
+    let damaged = |why: String| Err(StoreError::damaged(format!("{}: {why}", dir.display())));
     let known_end = source.durable_end.max(source.row.log_start);
     match (dir_owner(&*source.disk, dir)?, source.row.point) {
         (DirOwner::Topic(topic), _) if topic == ours => Ok(true),

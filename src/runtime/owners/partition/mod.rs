@@ -25,6 +25,7 @@ use oncelog_engine::partition::Partition;
 use oncelog_engine::{Now, Offset, PartitionId};
 use oncelog_engine::{SortedSet, TransactionalId};
 use oncelog_store::StoreError;
+use oncelog_store::error::Damage;
 use oncelog_store::log::{Log, SyncJob};
 use oncelog_store::space::Space;
 use oncelog_store::this_boot::ThisBoot;
@@ -115,7 +116,7 @@ pub struct PartitionTurn {
     /// The appends to pass to group commit.
     pub sync: Option<PendingFlush>,
     /// Describes damage that the turn found in the files. If it is set, this was the owner's last turn.
-    pub damaged: Option<String>,
+    pub damaged: Option<Damage>,
 }
 
 /// Appends that are written but not flushed.

@@ -66,7 +66,7 @@ impl Output {
         let fits = self.stats.bytes.saturating_add(as_u64(batch.len())) <= MAX_SEGMENT_BYTES;
         let Some(header) = Header::read(batch).filter(|_| fits) else {
             let path = path_text(&self.location.path(self.stats.base, FileKind::Log));
-            return Err(StoreError::Damaged(format!("{path}: the compacted segment would exceed 2 GiB")));
+            return Err(StoreError::damaged(format!("{path}: the compacted segment would exceed 2 GiB")));
         };
         let gap = GapEntry::new(self.stats.base, self.stats.bytes, header.base_offset)
             .filter(|_| header.base_offset != self.reached);

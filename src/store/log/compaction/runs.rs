@@ -148,7 +148,7 @@ fn read_block(file: &dyn File, pos: u64, label: &str) -> Result<Vec<u8>, StoreEr
     let mut block = vec![0; length.min(2 * BLOCK_BYTES)];
     read(&mut block, pos.saturating_add(as_u64(HEAD_BYTES)))?;
     if block.is_empty() || checksum(pos, &block) != u32::from_be_bytes(sum) {
-        return Err(StoreError::Damaged(format!("{label} have changed at byte {pos}")));
+        return Err(StoreError::damaged(format!("{label} have changed at byte {pos}")));
     }
     Ok(block)
 }

@@ -77,7 +77,7 @@ fn rewrite(location: &LogDir, base: Offset, edits: &[&Edit], backup: Option<&Log
                 (Part::Bytes(bytes), _) => output.write(bytes)?,
                 (Part::Backup(segment, bytes), Some(backup)) => output.copy(backup, *segment, bytes.clone())?,
                 (Part::Backup(..), None) => {
-                    return Err(StoreError::Damaged(format!("{}: the plan needs a backup", path_text(&path))));
+                    return Err(StoreError::damaged(format!("{}: the plan needs a backup", path_text(&path))));
                 }
             }
         }
@@ -133,7 +133,7 @@ impl Output {
             let found = super::pieces::read(from, segment, &chunk)?;
             if as_u64(found.len()) < chunk.end - chunk.start {
                 let path = path_text(&from.path(segment, FileKind::Log));
-                return Err(StoreError::Damaged(format!("{path} has become shorter since the repair was planned")));
+                return Err(StoreError::damaged(format!("{path} has become shorter since the repair was planned")));
             }
             self.write(&found)?;
             bytes.start = chunk.end;

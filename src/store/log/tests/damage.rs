@@ -125,7 +125,10 @@ fn a_segment_that_is_missing_or_short_is_damage_below_the_recovery_point_too_c_7
                 }
                 let what = format!("segment {at} of {} at {}: {what}, clean {clean}", segments.len(), segment.base);
                 let error = open(&disk, facts).err();
-                assert!(matches!(&error, Some(StoreError::Damaged(text)) if text.contains(DIR)), "{what}: {error:?}");
+                assert!(
+                    matches!(&error, Some(StoreError::Damaged(damage)) if damage.why.contains(DIR)),
+                    "{what}: {error:?}"
+                );
                 let readable = salvage(&disk, facts);
                 if at == 0 && take == usize::MAX {
                     assert!(readable.is_err(), "{what}");

@@ -197,7 +197,7 @@ fn the_scrub_finds_every_flipped_bit_and_nothing_else() {
             change(&disk);
             let found = unopened(&disk);
             assert!(
-                matches!(&found, Err(StoreError::Damaged(why)) if why.contains(".log at byte")),
+                matches!(&found, Err(StoreError::Damaged(damage)) if damage.why.contains(".log at byte")),
                 "{what}: {found:?}"
             );
         });
@@ -312,7 +312,8 @@ fn a_long_transaction_index_is_verified_wherever_a_read_begins() {
 #[test]
 fn a_file_that_vanishes_from_an_open_log_is_damage() {
     let sample = Sample::plain();
-    let is_damage = |error: Option<StoreError>| matches!(error, Some(StoreError::Damaged(why)) if why.contains(DIR));
+    let is_damage =
+        |error: Option<StoreError>| matches!(error, Some(StoreError::Damaged(damage)) if damage.why.contains(DIR));
     let mut sealed = paths(&sample.disk, ".log");
     sealed.pop();
     assert!(sealed.len() >= 2);

@@ -42,7 +42,7 @@ fn every_flipped_bit_is_damage_and_stays_damage_after_a_power_cut() {
             let first = reopen(&rig, &disk, Tail::AsWritten);
             let disk = disk.crash(PowerCut::LoseAll);
             for found in [first, reopen(&rig, &disk, Tail::MayBeTorn)] {
-                let is_damage = matches!(&found, Err(StoreError::Damaged(why)) if why.contains(LOG));
+                let is_damage = matches!(&found, Err(StoreError::Damaged(damage)) if damage.why.contains(LOG));
                 // A lower unknown epoch changes no record, so after a power cut it is no reason to refuse them.
                 let is_whole = found.as_ref().is_ok_and(|opened| opened.next_offset == rig.log.next_offset());
                 let is_epoch = (start + 12..start + 16).contains(&(bit / 8));

@@ -56,7 +56,7 @@ fn a_torn_tail_at_every_cut() {
         disk.damage(Path::new(&path), |bytes| bytes.truncate(whole.len() - missing)).unwrap();
         let error = rig.reopened(&disk, end + 1).err().unwrap();
         assert!(
-            matches!(&error, StoreError::Damaged(text) if text.contains(&path) && text.contains("byte")),
+            matches!(&error, StoreError::Damaged(damage) if damage.why.contains(&path) && damage.why.contains("byte")),
             "{error}"
         );
         assert_eq!(disk.size(Path::new(&path)).unwrap(), (whole.len() - missing) as u64, "never cut");
@@ -113,7 +113,7 @@ fn losing_durable_data_is_damage() {
         let disk = rig.disk.crash(crate::mem_disk::PowerCut::LoseNothing);
         disk.damage(Path::new(path), change).unwrap();
         let error = rig.reopened(&disk, 0).err();
-        assert!(matches!(&error, Some(StoreError::Damaged(text)) if text.contains(path)), "{what}: {error:?}");
+        assert!(matches!(&error, Some(StoreError::Damaged(damage)) if damage.why.contains(path)), "{what}: {error:?}");
     }
     let disk = rig.disk.crash(crate::mem_disk::PowerCut::LoseNothing);
     disk.remove(Path::new(&sealed)).unwrap();

@@ -28,7 +28,11 @@ const BOTH: &[&str] = &["meta.db", "meta.db-wal"];
 fn is_refused(root: &Path) -> bool {
     match open(root).map(drop) {
         Ok(()) => false,
-        Err(StoreError::Damaged(why)) if why.contains("copied one by one") || why.contains("put back over") => true,
+        Err(StoreError::Damaged(damage))
+            if damage.why.contains("copied one by one") || damage.why.contains("put back over") =>
+        {
+            true
+        }
         Err(other) => panic!("{other}"),
     }
 }

@@ -225,7 +225,10 @@ fn a_row_that_changes_or_vanishes_is_damage_and_verify_says_so() {
         let scratch = directory();
         let inspected = inspect(root.path(), &OsDisk::new(root.path()).unwrap(), &[scratch.path().into()], WALL_MS);
         for found in [inspected.map(drop), open(root.path()).map(drop)] {
-            assert!(matches!(&found, Err(StoreError::Damaged(why)) if why.contains("checksum")), "{change}: {found:?}");
+            assert!(
+                matches!(&found, Err(StoreError::Damaged(damage)) if damage.why.contains("checksum")),
+                "{change}: {found:?}"
+            );
         }
     }
 }
@@ -260,7 +263,9 @@ fn lost_commits_are_refused_after_a_reboot_too_until_they_are_accepted() {
         let found =
             inspect(root.path(), &OsDisk::new(root.path()).unwrap(), &[scratch.path().into()], WALL_MS).unwrap();
         assert!(found.refused.is_some_and(|why| why.contains("last commits") && found.flaws == [why]));
-        assert!(matches!(start(root.path(), 0), Err(StoreError::Damaged(why)) if why.contains("last commits")));
+        assert!(
+            matches!(start(root.path(), 0), Err(StoreError::Damaged(damage)) if damage.why.contains("last commits"))
+        );
     }
     accept_copy(root.path()).unwrap();
     assert!(state(&start(root.path(), 0).unwrap().0) == before);

@@ -162,7 +162,7 @@ impl Run {
             let (path, after) = (self.dice.pick(&["", "out-", "out-", "out-0"]), self.dice.pick(&[0, 0, 1, 3, 8, 20]));
             disk.faults().add(Rule { path: path.to_owned(), after, ..self.failing_calls() });
         }
-        let damaged = self.harness.parts.iter().filter(|(_, entry)| entry.lifecycle.why_damaged().is_some());
+        let damaged = self.harness.parts.iter().filter(|(_, entry)| entry.lifecycle.damage().is_some());
         self.excuses.late.extend(damaged.map(|(part, _)| *part));
         self.harness.restart(disk, usize::MAX);
         if self.is_struck() {

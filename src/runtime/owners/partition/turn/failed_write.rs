@@ -31,8 +31,8 @@ impl PartitionOwner {
         }
         let result = match reloaded {
             Ok(()) | Err(StoreError::Full(_) | StoreError::Busy(_)) => MarkerStatus::Failed(Refusal::KafkaStorageError),
-            Err(StoreError::Damaged(why)) => {
-                turn.damaged = Some(why);
+            Err(StoreError::Damaged(damage)) => {
+                turn.damaged = Some(damage);
                 MarkerStatus::Parked
             }
             Err(error @ (StoreError::Broken(_) | StoreError::Deposed(_) | StoreError::NewerFormat(_))) => {
@@ -77,11 +77,11 @@ impl PartitionOwner {
                 }
                 Ok(CaughtUp::No)
             }
-            Err(StoreError::Damaged(why)) => {
+            Err(StoreError::Damaged(damage)) => {
                 let part = self.part;
                 let messages = std::mem::take(messages).into_iter();
                 turn.at_once = messages.filter_map(|message| reply_damaged(part, message)).collect();
-                turn.damaged = Some(why);
+                turn.damaged = Some(damage);
                 Ok(CaughtUp::No)
             }
             Err(error @ (StoreError::Broken(_) | StoreError::Deposed(_) | StoreError::NewerFormat(_))) => Err(error),

@@ -183,6 +183,8 @@ fn a_damaged_batch_stops_the_pass_and_changes_nothing() {
     let path = Path::new(DIR).join(format!("{:020}.log", 0));
     log.rig.disk.damage(&path, |bytes| bytes[70] ^= 1).unwrap();
     let before = (names(&log.rig.disk), log.rig.disk.content(&path).unwrap());
-    assert!(matches!(log.compact(LIMITS), Err(StoreError::Damaged(why)) if why.contains("at byte 0: BadChecksum")));
+    assert!(
+        matches!(log.compact(LIMITS), Err(StoreError::Damaged(damage)) if damage.why.contains("at byte 0: BadChecksum"))
+    );
     assert_eq!((names(&log.rig.disk), log.rig.disk.content(&path).unwrap()), before);
 }
