@@ -12,7 +12,8 @@ fn main() {
     println!("cargo::rustc-env=BUILT_WITH_RUSTC={}", version.split(' ').nth(1).unwrap_or("unknown"));
 
     println!("cargo::rerun-if-env-changed=ONCELOG_REVISION");
-    let named = env::var("ONCELOG_REVISION").ok().filter(|revision| !revision.is_empty());
+    // An image's build passes `unknown` if it was given no commit.
+    let named = env::var("ONCELOG_REVISION").ok().filter(|revision| !["", "unknown"].contains(&revision.as_str()));
     let revision = named.or_else(archived_commit).or_else(checked_out_commit);
     println!("cargo::rustc-env=BUILT_FROM_REVISION={}", revision.as_deref().unwrap_or("unknown"));
 }
