@@ -153,6 +153,7 @@ STEPS = [
     Step("fuzz", FULL, CORES, "tests/fuzz/run"),
     Step("sweep", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --sweep'),
     Step("write-points", FULL, CORES, f"SIM_POINTS_EVERY=1 cargo test {ALL} --test sim write_points"),
+    Step("schedules", FULL, 1, f"SIM_SCHEDULES=10000 cargo test {ALL} --test sim scheduler", TESTS),
     Step("full-disk", FULL, 0.5, "conformance/run full-disk"),
     Step("swap-kills", FULL, 0.5, f"{SUITE} swap-kills"),
     Step("console", FULL, ALONE, "tests/console/run browser", CONSOLE),
