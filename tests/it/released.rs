@@ -14,6 +14,7 @@
 //! console METHOD PATH [BODY] [JSON POINTERS]
 //! api KEY MIN_VERSION MAX_VERSION NAME
 //! metric NAME [TYPE] [LABEL,LABEL] [LABEL=VALUE ...]
+//! documented NAME TYPE [LABEL ...]             a metric that only a cluster or a broker with TLS has
 //! dockerfile LINE
 //! image PATH
 //! default LINE                                 in the image's settings
@@ -150,6 +151,18 @@ fn commands_succeed_and_leave_every_metric() {
         for metric in wanted {
             eventually(&metric, || (seen.contains(&metric) || metrics(&server).contains(&metric)).then_some(()));
         }
+    }
+}
+
+/// The conformance suite `observe` compares that table with what a cluster exports.
+#[test]
+fn the_other_metrics_are_still_documented() {
+    let manual = read_to_string("docs/monitoring.md").unwrap();
+    for words in listed(RELEASES, "documented") {
+        let start = format!("| `{}` | {} |", words[0], words[1]);
+        let row = manual.lines().find_map(|line| line.strip_prefix(&start)).unwrap_or_else(|| panic!("no {start}"));
+        let labels = row.split('|').next().unwrap();
+        assert!(words[2..].iter().all(|label| labels.contains(&format!("`{label}`"))), "{words:?}: {row}");
     }
 }
 
