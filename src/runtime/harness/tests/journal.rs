@@ -32,7 +32,7 @@ impl Harness {
         self.write_queued();
     }
 
-    /// The same without other partitions' turns. With a journal, the turn must be in the group that was taken.
+    /// The same without other partitions' turns. With a journal, the turn must be in the frame that was taken.
     pub(super) fn flush_only(&mut self, part: PartitionId) {
         if self.options.journal_bytes == 0 {
             self.flush(part)
@@ -68,7 +68,7 @@ impl Harness {
 }
 
 #[test]
-fn end_txn_takes_exactly_one_group_and_no_other_flush() {
+fn end_txn_takes_exactly_one_frame_and_no_other_flush() {
     for outcome in [Outcome::Commit, Outcome::Abort] {
         let mut harness = Harness::on_sqlite(HarnessOptions::default());
         let (parts, a) = (harness.topic("t", 8), harness.init("a"));
@@ -96,7 +96,7 @@ fn end_txn_takes_exactly_one_group_and_no_other_flush() {
     }
 }
 
-/// Every sequence of five steps out of: a small append, a large one, a flush of the file, a group.
+/// Every sequence of five steps out of: a small append, a large one, a flush of the file, a frame.
 #[test]
 fn small_and_large_appends_are_all_acknowledged_in_order() {
     for steps in 0..4_u32.pow(5) {
@@ -157,7 +157,7 @@ fn a_flipped_bit_below_the_journals_end_is_repaired_or_is_damage_and_is_never_cu
         if is_settled {
             harness.settle();
         }
-        harness.plain("the next group says what is settled", q).unwrap();
+        harness.plain("the next frame says what is settled", q).unwrap();
         let path = harness.first_segment(p);
         let whole = harness.disk.content(&path).unwrap();
         harness.disk.sync_all().unwrap();
