@@ -291,3 +291,16 @@ fn a_heartbeat_waits_for_the_flush_of_a_group_but_not_of_a_transaction() {
         }
     }
 }
+
+#[test]
+fn a_frame_that_is_behind_the_last_one_restarts_the_broker_and_answers_nobody() {
+    let (mut harness, p, ..) = ready(HarnessOptions::default());
+    harness.plain("x", p).unwrap();
+    let to = harness.send_plain("y", p);
+    harness.turn_part(p);
+    assert!(harness.take_frame());
+    harness.frame.as_mut().unwrap().last_entry = 0;
+    harness.write_frame();
+    assert!(harness.broken.as_ref().is_some_and(|why| why.contains("overtaken")), "{:?}", harness.broken);
+    assert!(!harness.has_reply(to));
+}

@@ -542,3 +542,25 @@ pub(crate) fn marker_write(outbox: &[Outgoing]) -> MarkerWrite {
     };
     if outbox.iter().any(failed) { MarkerWrite::DiskFull } else { MarkerWrite::Written }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::LifecycleState;
+    use crate::harness::Harness;
+    use crate::harness::build::HarnessOptions;
+
+    #[test]
+    fn memory_that_is_ahead_of_the_log_restarts_the_broker_before_an_append() {
+        let mut harness = Harness::new(HarnessOptions::default());
+        let part = harness.topic("t", 1)[0];
+        harness.plain("x", part).unwrap();
+        let LifecycleState::Loaded(owner) = &mut harness.parts.get_mut(&part).unwrap().lifecycle.state else {
+            panic!("the partition is not open")
+        };
+        owner.engine.set_log_end(5);
+        let to = harness.send_plain("y", part);
+        harness.turn_part(part);
+        assert!(harness.broken.as_ref().is_some_and(|why| why.contains("5 in memory")), "{:?}", harness.broken);
+        assert!(!harness.has_reply(to));
+    }
+}
