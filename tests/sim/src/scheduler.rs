@@ -34,6 +34,8 @@ use client::{Acknowledged, Client};
 
 const PARTITIONS: i32 = 4;
 const MAX_CLIENTS: u64 = 8;
+/// After about this many steps, rounds may begin or cease to leave the owners to their other threads.
+const STEPS_BETWEEN_STALLS: u64 = 50;
 /// A run that takes more steps goes in circles.
 const MAX_STEPS: u64 = 1_000_000;
 
@@ -269,9 +271,13 @@ pub fn run(seed: u64) -> u64 {
         tasks,
     };
 
+    let has_stalls = dice.once_in(3);
     let mut steps = 0;
     let mut power_cut = None;
     while threads.tasks.iter().any(|task| task.future.is_some()) {
+        if has_stalls && dice.once_in(STEPS_BETWEEN_STALLS) {
+            router.rounds.set_stalled(dice.once_in(2));
+        }
         let first = dice.index(lots.len());
         let has_stepped = lots.iter().cycle().skip(first).take(lots.len()).any(|thread| threads.step(*thread));
         assert!(has_stepped, "every thread sleeps after {steps} steps, although a client waits");

@@ -237,6 +237,12 @@ impl Rounds {
     pub fn open_without_thread(&self) {
         self.queue.lock().thread = Thread::Awake;
     }
+
+    /// Begins or ends the time after a stalled round, for a caller whose clock stands still.
+    #[cfg(any(test, feature = "testing"))]
+    pub fn set_stalled(&self, is_stalled: bool) {
+        self.stalled_mono_ms.store(if is_stalled { i64::MAX } else { 0 }, Ordering::Relaxed);
+    }
 }
 
 /// Runs rounds until [`Rounds::close`].
