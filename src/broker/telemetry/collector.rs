@@ -52,6 +52,37 @@ impl HttpClient for Collector {
 async fn exchange(client: &Client, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
     let response = client.execute(request.try_into()?).await.map_err(|error| web::explain(&error))?;
     let status = response.status();
+    // The exporter reads `Retry-After`.
+    let headers = response.headers().clone();
     let body = web::body(response, MAX_RESPONSE_BYTES).await?.ok_or("the response is too large")?;
-    Ok(Response::builder().status(status).body(body.into())?)
+    let mut response = Response::new(Bytes::from(body));
+    *response.status_mut() = status;
+    *response.headers_mut() = headers;
+    Ok(response)
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn the_exporter_learns_how_long_the_collector_wants_it_to_wait() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/v1/traces", listener.local_addr().unwrap());
+        let collector = async {
+            let (mut socket, _) = listener.accept().await.unwrap();
+            assert!(socket.read(&mut [0; 4096]).await.unwrap() > 0);
+            socket.write_all(b"HTTP/1.1 429 Slow\r\nRetry-After: 2\r\nContent-Length: 0\r\n\r\n").await.unwrap();
+            socket
+        };
+        let client = web::client(&Url::parse(&url).unwrap(), None, None).unwrap();
+        let (response, _socket) =
+            tokio::join!(exchange(&client, Request::post(url).body(Bytes::new()).unwrap()), collector);
+        let response = response.unwrap();
+        assert_eq!(response.status(), 429);
+        assert_eq!(response.headers()["retry-after"], "2");
+    }
 }
