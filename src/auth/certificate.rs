@@ -5,18 +5,18 @@
 
 use std::ops::RangeInclusive;
 
-use x509_parser::asn1_rs::{Any, Class, FromDer, Oid, Tag, ToDer};
+use x509_parser::asn1_rs::{Any, Class, FromDer, Oid, Sequence, Tag, ToDer};
 use x509_parser::certificate::{TbsCertificate, TbsCertificateParser, X509CertificateParser};
-use x509_parser::extensions::{BasicConstraints, KeyUsage, X509Extension};
+use x509_parser::extensions::X509Extension;
 use x509_parser::nom::Parser;
 use x509_parser::oid_registry::{
-    OID_X509_EXT_BASIC_CONSTRAINTS, OID_X509_EXT_KEY_USAGE, OID_X509_EXT_NAME_CONSTRAINTS,
+    OID_X509_COMMON_NAME, OID_X509_EXT_BASIC_CONSTRAINTS, OID_X509_EXT_KEY_USAGE, OID_X509_EXT_NAME_CONSTRAINTS,
     OID_X509_EXT_SUBJECT_ALT_NAME,
 };
 use x509_parser::x509::{AttributeTypeAndValue, X509Name, X509Version};
 
 use super::AuthError;
-use super::der::{OBJECT_ID, SEQUENCE, SET, encode};
+use super::der::{BOOLEAN, OBJECT_ID, SEQUENCE, SET, encode};
 
 /// The attributes that RFC 2253 has names for.
 const KEYWORDS: [(&str, &str); 9] = [
@@ -80,19 +80,25 @@ impl<'a> Fields<'a> {
     /// Whether it may vouch for others. A root of version 1 cannot say so, and is known by having issued itself.
     pub(super) fn is_authority(&self) -> bool {
         let signed = &self.signed;
-        if signed.version == X509Version::V1 && signed.issuer.as_raw() == signed.subject.as_raw() {
+        if signed.version == X509Version::V1 && whole(&signed.issuer).is_some_and(|it| it == signed.subject.as_raw()) {
             return true;
         }
-        let is_ca = |found: &X509Extension<'_>| BasicConstraints::from_der(found.value).is_ok_and(|(_, it)| it.ca);
-        let may_sign =
-            |found: &X509Extension<'_>| KeyUsage::from_der(found.value).is_ok_and(|(_, it)| it.key_cert_sign());
+        // The library's own readers of these two refuse CAs that OpenSSL accepts, for bits that do not matter here.
+        const SIGNS_CERTIFICATES: u8 = 0x04;
+        let is_ca = |found: &X509Extension<'_>| {
+            Sequence::from_der(found.value).is_ok_and(|(_, it)| matches!(*it.content, [BOOLEAN, 1, 1..=0xff, ..]))
+        };
+        let may_sign = |found: &X509Extension<'_>| {
+            let Ok((_, bits)) = Any::from_der(found.value) else { return false };
+            bits.tag() == Tag::BitString && bits.data.get(1).is_some_and(|first| first & SIGNS_CERTIFICATES != 0)
+        };
         self.extension(&OID_X509_EXT_BASIC_CONSTRAINTS).is_some_and(is_ca)
             && self.extension(&OID_X509_EXT_KEY_USAGE).is_none_or(may_sign)
     }
 
     /// The encoded name of the issuer of the clients that are admitted because this certificate is trusted.
-    pub(super) fn issuer_of_clients(&self) -> &[u8] {
-        if self.is_authority() { self.signed.subject.as_raw() } else { self.signed.issuer.as_raw() }
+    pub(super) fn issuer_of_clients(&self) -> Option<&[u8]> {
+        whole(if self.is_authority() { &self.signed.subject } else { &self.signed.issuer })
     }
 
     pub(super) fn constrains_names(&self) -> bool {
@@ -104,8 +110,17 @@ impl<'a> Fields<'a> {
         if self.extension(&OID_X509_EXT_SUBJECT_ALT_NAME).is_some() {
             return None;
         }
-        self.signed.subject.iter_common_name().filter_map(|name| string(name.attr_value())).last()
+        let leading = self.signed.subject.iter().filter_map(|part| part.iter().next());
+        leading
+            .filter(|pair| *pair.attr_type() == OID_X509_COMMON_NAME)
+            .filter_map(|name| string(name.attr_value()))
+            .last()
     }
+}
+
+/// Returns a name's encoding, unless the parser has cut it off at a part that it could not read.
+fn whole<'a>(name: &'a X509Name<'_>) -> Option<&'a [u8]> {
+    Sequence::from_der(name.as_raw()).is_ok().then(|| name.as_raw())
 }
 
 /// The parser passes over what it cannot read at the end of a name or an attribute. Two subjects would then become one

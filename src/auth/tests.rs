@@ -116,6 +116,33 @@ fn a_subject_that_cannot_be_read_to_its_end_names_nobody() {
         changed[value - back] = byte;
         assert_eq!(certificate::parse(&changed), Err(AuthError::Malformed("certificate")), "{what}");
     }
+    // A client that is sent a cut name ends its handshake, whatever its own CA.
+    let issuer = der.windows(4).position(|bytes| bytes == b"Evil").unwrap();
+    let mut changed = der.clone();
+    changed[issuer - 11] = 0x04;
+    assert!(certificate::Fields::of(&der).unwrap().issuer_of_clients().is_some());
+    assert_eq!(certificate::Fields::of(&changed).unwrap().issuer_of_clients(), None);
+}
+
+#[test]
+fn a_ca_is_known_by_its_flag_and_its_right_to_sign_alone() {
+    let rows: [(&str, &[u8], &[u8], bool); 6] = [
+        ("usual", &[1, 1, 0xff], &[1, 6], true),
+        ("a padding bit is set", &[1, 1, 0xff], &[1, 7], true),
+        ("a path length of 2^32", &[1, 1, 0xff, 2, 5, 1, 0, 0, 0, 0], &[1, 6], true),
+        ("it may not sign", &[1, 1, 0xff], &[7, 0x80], false),
+        ("the flag is false", &[1, 1, 0], &[1, 6], false),
+        ("only a path length", &[2, 1, 1], &[1, 6], false),
+    ];
+    for (what, constraints, usage, is_authority) in rows {
+        let extension = |id, tag, content| {
+            rcgen::CustomExtension::from_oid_content(&[2, 5, 29, id], crate::der::encode(tag, &[content]))
+        };
+        let mut params = CertificateParams::default();
+        params.custom_extensions = vec![extension(19, 0x30, constraints), extension(15, 0x03, usage)];
+        let der = params.self_signed(&KeyPair::generate().unwrap()).unwrap().der().to_vec();
+        assert_eq!(certificate::Fields::of(&der).unwrap().is_authority(), is_authority, "{what}");
+    }
 }
 
 #[test]

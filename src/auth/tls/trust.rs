@@ -30,9 +30,13 @@ impl Trusted {
     pub(super) fn read(store: &Store) -> Result<Self, String> {
         let mut listed = certificates(store)?;
         let mut authorities = RootCertStore::empty();
+        let all = listed.len();
         listed.retain(|certificate| Fields::of(certificate).is_some());
         if listed.is_empty() {
             return Err(format!("{} holds no usable certificate", store.source));
+        }
+        if let malformed @ 1.. = all - listed.len() {
+            tracing::warn!(malformed, "{} has malformed certificates, which are not trusted", store.source);
         }
         let is_authority =
             |certificate: &&CertificateDer<'_>| Fields::of(certificate).is_some_and(|it| it.is_authority());
@@ -150,8 +154,8 @@ impl Clients {
         let provider = CryptoProvider { signature_verification_algorithms: *ALGORITHMS, ..(*provider()).clone() };
         let chains = WebPkiClientVerifier::builder_with_provider(Arc::clone(&trusted.authorities), provider.into());
         let listed = trusted.listed.iter().filter_map(|certificate| Fields::of(certificate));
-        let issuer = |it: Fields<'_>| DistinguishedName::from(it.issuer_of_clients().to_vec());
-        Self { chains: chains.build().ok(), issuers: listed.map(issuer).collect(), trusted, is_required }
+        let issuer = |it: Fields<'_>| Some(DistinguishedName::from(it.issuer_of_clients()?.to_vec()));
+        Self { chains: chains.build().ok(), issuers: listed.filter_map(issuer).collect(), trusted, is_required }
     }
 }
 
