@@ -67,7 +67,7 @@ class Broker:
     def __init__(self, name: str = "broker", more_settings: Iterable[str] = ()) -> None:
         settings = ["topics.compaction_check_interval_ms=500", *more_settings]
         program, place = os.environ["BROKER_BIN"], WORK / name
-        self.cluster = Cluster(program, place, settings) if os.environ["BROKERS"] != "1" else None
+        self.cluster = Cluster(program, place, settings) if os.environ.get("BROKERS", "1") != "1" else None
         self._servers = self.cluster or launch.Broker([program], place, WORK / f"{name}.log", settings, os.environ)
         self._client: dict[str, Any] = {"bootstrap.servers": self.address}
 
