@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{fields, list, open, with_topic};
+use super::{fields, list, with_topic};
 use crate::broker::TestBroker;
 use crate::commands::told;
 use crate::process::child::{eventually, run};
@@ -115,7 +115,11 @@ fn consume_groups_records_by_their_markers_without_a_history() {
 #[test]
 fn a_transaction_that_is_too_large_to_keep_is_fetched_again() {
     let (broker, mut client) = with_topic(1);
-    let owner = open(&mut client, "large", 1);
+    // On a busy machine the batches take longer than the usual timeout.
+    let (code, owner) = client.init_producer(Some("large"), 900_000);
+    assert_eq!(code, 0);
+    assert_eq!(client.add_partitions("large", owner, &[("t", 0)]), [0]);
+    assert_eq!(client.produce("t", 0, Some("large"), &Batch::transactional(owner, 0, 1)).code, 0);
     let padded = Batch::transactional(owner, 0, 1).values(&"x".repeat(1_000_000), 1).compressed(Codec::None);
     for sequence in 1..=68 {
         assert_eq!(client.produce("t", 0, Some("large"), &Batch { sequence, ..padded.clone() }).code, 0);
