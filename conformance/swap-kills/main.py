@@ -47,7 +47,7 @@ def compacting(broker: Broker, *options: str) -> Iterator["subprocess.Popen[byte
     shutil.copytree(SAVED, DATA)
     broker.start()
     broker.read(TOPIC)
-    command = ["strace", "-f", "-o", str(TRACE), "-p", str(broker.pid), *options]
+    command = ["strace", "-f", "-o", str(TRACE), "-p", str(broker.leader.pid), *options]
     with subprocess.Popen(command, stderr=subprocess.PIPE) as tracer:
         try:
             assert tracer.stderr
@@ -55,7 +55,7 @@ def compacting(broker: Broker, *options: str) -> Iterator["subprocess.Popen[byte
             broker.configure(TOPIC, COMPACT)
             yield tracer
         finally:
-            broker.end()
+            broker.leader.end()
 
 
 def changes() -> list[tuple[str, str]]:
@@ -68,7 +68,7 @@ def main() -> None:
     broker = Broker()
     broker.start()
     table = fill(broker)
-    broker.stop()
+    broker.leader.stop()
     shutil.copytree(DATA, SAVED)
     with compacting(broker, "-e", "trace=openat,/^renameat,unlinkat"):
         await_compacted(broker, table)
