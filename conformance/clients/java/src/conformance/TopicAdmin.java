@@ -9,6 +9,7 @@ import static conformance.Scenarios.same;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AlterConfigOp;
 import org.apache.kafka.clients.admin.Config;
@@ -50,18 +51,19 @@ final class TopicAdmin {
             DescribeClusterResult cluster = admin.describeCluster();
             check(!cluster.clusterId().get().isEmpty(), "the cluster has an id");
 
-            NewTopic topic = new NewTopic(name, 2, (short) 1).configs(Map.of("retention.ms", "86400000"));
+            NewTopic topic = new NewTopic(name, Optional.of(2), Optional.empty())
+                    .configs(Map.of("retention.ms", "86400000"));
             admin.createTopics(List.of(topic), new CreateTopicsOptions().validateOnly(true)).all().get();
             check(!admin.listTopics().names().get().contains(name), "only validated, and yet it is there");
             admin.createTopics(List.of(topic)).all().get();
             check(admin.listTopics().names().get().contains(name), "made, and not listed");
             refused(TopicExistsException.class, () -> create(admin, name, 1, 1));
             refused(InvalidPartitionsException.class, () -> create(admin, name + "-none", 0, 1));
-            if (BROKERS < 3) {
+            if (BROKERS == 1 && System.getenv("IN_CLUSTER") == null) {
                 refused(InvalidReplicationFactorException.class, () -> create(admin, name + "-three", 1, 3));
             } else {
                 create(admin, name + "-three", 1, 3);
-                same(3, described(admin, name + "-three").partitions().get(0).replicas().size(), "replicas");
+                same(BROKERS, described(admin, name + "-three").partitions().get(0).replicas().size(), "replicas");
             }
             refused(InvalidTopicException.class, () -> create(admin, "not a name", 1, 1));
 
