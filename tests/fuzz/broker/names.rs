@@ -70,7 +70,12 @@ fn check_rules(text: &str) {
 
 fn value(tag: u8, content: &[u8]) -> Vec<u8> {
     let [.., high, low] = content.len().to_be_bytes();
-    let length: &[u8] = if content.len() < 0x80 { &[low] } else { &[0x82, high, low] };
+    // DER allows only the shortest form of a length.
+    let length: &[u8] = match content.len() {
+        0..0x80 => &[low],
+        0x80..0x100 => &[0x81, low],
+        _ => &[0x82, high, low],
+    };
     [&[tag], length, content].concat()
 }
 
@@ -101,5 +106,6 @@ pub(crate) fn seeds() -> Seeds {
         "\x03CN=ab\nRULE:(?i)cn=a|b/a/,DEFAULT",
     ];
     seeds.extend(texts.map(Vec::from));
+    seeds.extend([200, 300].map(|length| [vec![2], vec![b'a'; length]].concat()));
     seeds
 }
