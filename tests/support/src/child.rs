@@ -112,6 +112,8 @@ pub struct Server {
     command: Command,
     port: u16,
     dir: TempDir,
+    /// The length of the log before the last start.
+    earlier_log_bytes: usize,
 }
 
 impl Server {
@@ -145,7 +147,7 @@ impl Server {
     /// Spawns the command and waits until it serves. It must listen on `port` and log to standard error.
     pub fn run(mut command: Command, dir: TempDir, port: u16) -> Self {
         let child = spawn(&mut command, dir.path());
-        let mut server = Self { child, command, port, dir };
+        let mut server = Self { child, command, port, dir, earlier_log_bytes: 0 };
         server.wait_until_it_serves();
         server
     }
@@ -207,11 +209,12 @@ impl Server {
         std::fs::read_to_string(log_path(self.dir.path())).unwrap()
     }
 
-    /// Returns the admin address from the log, where it appears shortly after the broker starts serving.
+    /// Returns the admin address from the log, where it appears shortly after the broker starts serving. Each
+    /// start has a port of its own.
     pub fn admin(&self) -> String {
         eventually("a line that says where the admin port is", || {
             let log = self.log();
-            let (_, behind) = log.rsplit_once(" admin=")?;
+            let (_, behind) = log[self.earlier_log_bytes..].rsplit_once(" admin=")?;
             let (address, _) = behind.split_once(' ')?;
             Some(address.to_owned())
         })
@@ -271,6 +274,7 @@ impl Server {
 
     /// Restarts the exited process without waiting.
     pub fn spawn_again(&mut self) {
+        self.earlier_log_bytes = self.log().len();
         self.child = spawn(&mut self.command, self.dir.path());
     }
 }
