@@ -195,14 +195,10 @@ impl Plain {
                 self.asleep_until_ms = context.now_ms + context.dice.ms(60);
                 self.again = Some(request);
             }
-            Refusal::UnknownTopicOrPartition | Refusal::TopicAlreadyExists => {}
-            // Like the stock clients, it raises its own epoch and begins all sequences again (KIP-360).
-            Refusal::OutOfOrderSequence if self.has_seen_restore => {
-                let Role::Idempotent { producer: Some(producer), next } = &mut self.trade else {
-                    panic!("{request:?} has no sequence")
-                };
-                producer.epoch += 1;
-                next.clear();
+            Refusal::UnknownTopicOrPartition => self.give_up_batch(),
+            Refusal::TopicAlreadyExists => {}
+            Refusal::OutOfOrderSequence if self.has_seen_restore && matches!(self.trade, Role::Idempotent { .. }) => {
+                self.give_up_batch();
             }
             Refusal::InvalidTxnState
             | Refusal::InvalidProducerEpoch
@@ -218,6 +214,17 @@ impl Plain {
     pub fn forget(&mut self, gone: impl Fn(PartitionId) -> bool) {
         if matches!(&self.again, Some(Request::Produce { part, .. }) if gone(*part)) {
             self.again = None;
+            self.give_up_batch();
+        }
+    }
+
+    /// A batch that was given up may still be stored, and the broker would take another one with its sequence for a
+    /// retry. So, like the stock clients, an idempotent producer raises its epoch and begins all sequences again
+    /// (KIP-360).
+    fn give_up_batch(&mut self) {
+        if let Role::Idempotent { producer: Some(producer), next } = &mut self.trade {
+            producer.epoch += 1;
+            next.clear();
         }
     }
 }
