@@ -1,11 +1,10 @@
 //! Restarts the process after a storage failure.
 //!
-//! A failed flush leaves cached pages that look written but are not (docs/durability.md, "A flush fails"). No state in
-//! memory can be trusted, so the process replaces itself without running destructors or flushing. The new process reads
-//! from the device.
+//! A failed flush leaves cached pages that look written but are not (docs/reference/durability.md, "A flush fails"). No
+//! state in memory can be trusted, so the process replaces itself without running destructors or flushing. The new
+//! process reads from the device.
 
 use std::io;
-use std::os::unix::process::CommandExt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
@@ -22,7 +21,7 @@ use oncelog_store::disk::Disk;
 
 use super::StartError;
 use super::fingerprint::{DirFingerprint, ServedDir};
-use super::program::same_program;
+use super::program::exec_again;
 
 /// An internal variable that counts consecutive restarts.
 const COUNT: &str = "_ONCELOG_RESTARTS";
@@ -130,17 +129,17 @@ pub(super) fn follow_again() -> StartError {
 /// Executes the same program again. Returns an exit code if that fails.
 fn replace(cause: &StoreError, now: Now, fingerprint: Option<&DirFingerprint>) -> i32 {
     let before = if now.mono_ms >= LONG_LIFE_MS { 0 } else { count() };
-    let mut command = same_program();
-    command.env(COUNT, if matches!(cause, StoreError::Deposed(_)) { 0 } else { before.saturating_add(1) }.to_string());
-    command.env(LOST_WRITES, if cause.is_fatal() { "1" } else { "0" });
+    let restarts = if matches!(cause, StoreError::Deposed(_)) { 0 } else { before.saturating_add(1) };
+    let mut variables = vec![(COUNT, restarts.to_string()), (LOST_WRITES, u8::from(cause.is_fatal()).to_string())];
     if let Some(fingerprint) = fingerprint.and_then(|fingerprint| serde_json::to_string(fingerprint).ok()) {
-        command.env(DATA, fingerprint);
+        variables.push((DATA, fingerprint));
     }
     // Block the signals until the new process has handlers, or a request to stop would look like a failure.
     if let Err(error) = stop_signals().thread_block() {
         tracing::warn!(%error, "a stop signal during the restart will kill the process instead of stopping it cleanly");
     }
-    tracing::error!(error = %command.exec(), "the process cannot restart itself");
+    let Err(error) = exec_again(variables);
+    tracing::error!(%error, "the process cannot restart itself");
     STORAGE_FAILED
 }
 
