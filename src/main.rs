@@ -96,10 +96,18 @@ fn run() -> Result<(), Failure> {
         }
         Command::Txn(args) => {
             let (admin, operator) = admin(args.admin.as_ref(), &args.credentials, &flags)?;
+            let is_change = matches!(args.subcommand, Some(txn::TxnCommand::Abort(_) | txn::TxnCommand::Fence(_)));
+            // The variable may name another broker than the one that answers here.
+            if is_change || cli::bootstrap_variable().is_some() {
+                announce(args.admin.as_ref(), &admin);
+            }
             print(txn::run(&args, &admin, &operator, &flags))
         }
         Command::Fault(args) => {
             let (admin, operator) = admin(args.admin.as_ref(), &args.credentials, &flags)?;
+            if !matches!(args.subcommand, None | Some(fault::FaultCommand::List)) {
+                announce(args.admin.as_ref(), &admin);
+            }
             print(fault::run(&args, &admin, &operator))
         }
         Command::ClientMetrics(args) => {
@@ -159,6 +167,7 @@ fn data_dir(named: Option<&Path>, flags: &Flags) -> Result<PathBuf, ConfigError>
 fn run_cluster(args: &cli::cluster::Cluster, flags: &Flags) -> Result<(), Failure> {
     let Some((via, run)) = args.via_admin() else { return Ok(args.run(&load(flags)?.config, &mut io::stdout())?) };
     let (admin, operator) = admin(via.admin.as_ref(), &via.credentials, flags)?;
+    announce(via.admin.as_ref(), &admin);
     print(run(&admin, &operator))
 }
 
@@ -183,6 +192,13 @@ fn admin(named: Option<&HostPort>, credentials: &Credentials, flags: &Flags) -> 
     let user = std::env::var("USER").unwrap_or_default();
     let user: String = user.chars().filter(|character| !character.is_control()).collect();
     Ok((admin, if user.trim().is_empty() { "oncelog".to_owned() } else { user }))
+}
+
+/// Call this before a change, so that one at the wrong broker does not go unnoticed.
+fn announce(named: Option<&HostPort>, port: &AdminPort) {
+    if named.is_none() {
+        cli::warn(&format!("using the admin port at {} (admin.bind); --admin names another", port.address));
+    }
 }
 
 fn print(output: Result<String, String>) -> Result<(), Failure> {

@@ -17,7 +17,7 @@ use crate::raw::{Client, text};
 use crate::security::{secured, sign_in};
 use crate::transactions::Producer;
 
-/// The limits in docs/sizing.md, in KiB: per authenticating connection, for all their long frames together, and per
+/// The limits in docs/reference/limits.md, in KiB: per authenticating connection, for all their long frames together, and per
 /// idle TLS connection.
 const UNAUTHENTICATED_KIB: u64 = 128;
 const LONG_FRAMES_KIB: u64 = 2048;

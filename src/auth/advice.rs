@@ -27,7 +27,7 @@ pub fn on_error(error: &io::Error) -> Option<String> {
         "the broker refuses the client certificate: --cert-file must be in its tls.client_ca_file, or be signed by a CA there"
             .to_owned()
     } else if matches!(error, Error::InvalidMessage(_)) {
-        "the port does not speak TLS: leave out --tls and --ca-file".to_owned()
+        "the port does not speak TLS: leave out --tls and --ca-file, and unset ONCELOG_CLIENT_CA_FILE".to_owned()
     } else {
         of_protocol(error, "broker")
     })

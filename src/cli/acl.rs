@@ -1,5 +1,7 @@
 //! `oncelog acl`: ACLs on any Kafka broker, written as in the setting `acls`.
 
+use std::io;
+
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
@@ -8,7 +10,8 @@ use oncelog_config::DeclaredAcl;
 use oncelog_engine::{sort_by, sort_by_key};
 
 use super::broker::BrokerArgs;
-use super::table::{self, escape};
+use super::produce::encoding::decoded;
+use super::table;
 
 const SECURITY_DISABLED: i16 = 54;
 
@@ -34,14 +37,17 @@ pub(crate) struct Acls {
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub(crate) enum AclCommand {
     /// List ACLs, one rule per line (default)
+    #[command(alias = "ls")]
     List {
         /// List only the ACLs of this principal
         #[arg(long)]
         principal: Option<String>,
     },
     /// Add the ACLs of a rule
+    #[command(alias = "create")]
     Add(Rule),
     /// Remove exactly the ACLs of a rule
+    #[command(aliases = ["delete", "rm"])]
     Remove(Rule),
 }
 
@@ -49,14 +55,20 @@ pub(crate) enum AclCommand {
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[command(after_help = RULES)]
 pub(crate) struct Rule {
-    /// The words of a rule, or one argument with semicolons between several rules
+    /// The words of a rule, or one argument with several rules, or - for the lines of standard input
     #[arg(value_name = "RULE", required = true)]
     pub words: Vec<String>,
 }
 
 impl Rule {
     fn acls(&self) -> Result<Vec<DeclaredAcl>, String> {
-        let acls = DeclaredAcl::read_arguments(&self.words)?;
+        let acls = if self.words == ["-"] {
+            let text = decoded(io::stdin()).and_then(io::read_to_string);
+            let text = text.map_err(|error| format!("standard input cannot be read: {error}"))?;
+            DeclaredAcl::read_arguments(&[text])?
+        } else {
+            DeclaredAcl::read_arguments(&self.words)?
+        };
         if acls.is_empty() { Err("the rule is empty".to_owned()) } else { Ok(acls) }
     }
 }
@@ -70,12 +82,12 @@ impl Acls {
             Some(AclCommand::Add(rule)) => {
                 let acls = rule.acls()?;
                 acls.iter().try_for_each(DeclaredAcl::check)?;
-                self.broker.with_cluster(async |cluster| add(cluster, &acls).await)?;
+                self.broker.change(async |cluster| add(cluster, &acls).await)?;
                 ("added", acls)
             }
             Some(AclCommand::Remove(rule)) => {
                 let acls = rule.acls()?;
-                self.broker.with_cluster(async |cluster| remove(cluster, &acls).await)?;
+                self.broker.change(async |cluster| remove(cluster, &acls).await)?;
                 ("removed", acls)
             }
         };
@@ -130,7 +142,7 @@ fn explained(failure: ClientError) -> String {
 }
 
 fn line(acl: &DeclaredAcl) -> String {
-    escape(&acl.to_string()) + "\n"
+    format!("{acl}\n")
 }
 
 fn rows(acls: &[DeclaredAcl]) -> Vec<Value> {

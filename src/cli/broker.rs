@@ -4,13 +4,13 @@ use std::io;
 use std::pin::{Pin, pin};
 use std::time::Duration;
 
-use clap::{ArgAction, Args};
+use clap::Args;
 use tokio::time::timeout;
 
 use oncelog_client::{ClientError, Cluster, PartitionName, Topic};
-use oncelog_config::HostPort;
 use oncelog_engine::SortedMap;
 
+use super::servers::Servers;
 use super::{Credentials, values};
 
 /// With the client id of `oncelog consume`, the audit log could take a reset of offsets for a consumer's commit.
@@ -22,12 +22,17 @@ pub(super) type Offsets = SortedMap<PartitionName, i64>;
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Broker")]
 pub(crate) struct BrokerArgs {
-    /// The bootstrap servers
-    #[arg(long, value_name = "HOST:PORT,…", global = true, default_value = "localhost:9092")]
-    #[arg(action = ArgAction::Set, value_delimiter = ',', allow_hyphen_values = true, value_parser = values::bootstrap)]
-    pub bootstrap: Vec<HostPort>,
-    /// Give up after N seconds
-    #[arg(long = "timeout-s", value_name = "N", global = true, default_value = "10", allow_hyphen_values = true)]
+    #[command(flatten)]
+    pub servers: Servers,
+    /// Give up after N seconds, or after a duration such as 2m
+    #[arg(
+        long = "timeout-s",
+        alias = "timeout",
+        value_name = "N",
+        global = true,
+        default_value = "10",
+        allow_hyphen_values = true
+    )]
     #[arg(value_parser = values::seconds)]
     pub timeout: Duration,
     #[command(flatten)]
@@ -44,8 +49,14 @@ impl BrokerArgs {
         let task = async { work(&mut self.connect_as(ADMIN_CLIENT_ID, self.timeout.mul_f64(0.9)).await?).await };
         let task: Pin<Box<dyn Future<Output = Result<T, String>> + '_>> = Box::pin(task);
         let result = block_on(async { timeout(self.timeout, task).await })?;
-        let at = self.bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+        let at = self.servers.addresses()?.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         result.unwrap_or_else(|_| Err(format!("{at} has not answered within {:?} (--timeout-s)", self.timeout)))
+    }
+
+    /// The same for work that changes something.
+    pub(super) fn change<T>(&self, work: impl AsyncFnOnce(&mut Cluster) -> Result<T, String>) -> Result<T, String> {
+        self.servers.announce();
+        self.with_cluster(work)
     }
 
     pub(super) async fn connect(&self, request_timeout: Duration) -> Result<Cluster, String> {
@@ -53,7 +64,7 @@ impl BrokerArgs {
     }
 
     async fn connect_as(&self, client_id: &str, request_timeout: Duration) -> Result<Cluster, String> {
-        let bootstrap = self.credentials.bootstrap(&self.bootstrap)?;
+        let bootstrap = self.credentials.bootstrap(&self.servers.addresses()?)?;
         Cluster::connect(&bootstrap, client_id, request_timeout).await.map_err(connect_error)
     }
 }
@@ -108,7 +119,9 @@ pub(super) const GROUP_ID_NOT_FOUND: i16 = 69;
 /// Describes a failure on a topic or group in one sentence that includes Kafka's error name.
 pub(super) fn explain(what: &str, name: &str, failure: &ClientError) -> String {
     let meaning = match failure.code() {
-        Some(UNKNOWN_TOPIC_OR_PARTITION | GROUP_ID_NOT_FOUND) => format!("there is no {what} {name:?}"),
+        Some(UNKNOWN_TOPIC_OR_PARTITION | GROUP_ID_NOT_FOUND) => {
+            format!("there is no {what} {name:?} (`oncelog {what} list` shows those that exist)")
+        }
         Some(NON_EMPTY_GROUP | UNKNOWN_MEMBER_ID) => format!("{what} {name:?} is active: stop its members first"),
         Some(_) | None => return failure.to_string(),
     };

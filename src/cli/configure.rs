@@ -12,7 +12,7 @@ use super::values;
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Changes {
     /// The settings to change
-    #[arg(value_name = "KEY=VALUE", value_parser = values::setting, required_unless_present = "remove")]
+    #[arg(value_name = "KEY=VALUE", value_parser = values::config, required_unless_present = "remove")]
     pub settings: Vec<(String, String)>,
     /// Remove the override of KEY, so that the broker's default applies; may be repeated
     #[arg(long, value_name = "KEY")]
@@ -45,6 +45,11 @@ const fn word(of: Configured) -> &'static str {
 }
 
 impl Changes {
+    /// Whether they set or remove this key.
+    pub(super) fn touch(&self, key: &str) -> bool {
+        self.settings.iter().map(|(name, _)| name).chain(&self.remove).any(|name| name == key)
+    }
+
     pub(super) async fn apply(
         &self,
         cluster: &mut Cluster,

@@ -6,45 +6,61 @@ mod printer;
 mod transactions;
 
 use clap::Args;
-use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, TypedValueParser};
+use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, StringValueParser, TypedValueParser};
 
 use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, SESSION_TIMEOUT};
-use oncelog_config::{Config, ConfigError, Environment, Flags};
+use oncelog_clock::Clock;
+use oncelog_config::units::duration_ms;
+use oncelog_config::{ConfigError, Flags};
 
 use super::broker::{BrokerArgs, Offsets, block_on, explain, offset_in_each, select_partitions};
+use super::names::TopicName;
 use super::values;
 use output::{Form, Output, Registered};
 use printer::Printer;
 
 const OFFSET_OUT_OF_RANGE: i16 = 1;
+/// The position in a damaged partition that cannot say where `--from` points.
+const NOWHERE: i64 = -1;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
 pub(crate) struct Consume {
-    /// The topic
-    #[arg(value_name = "TOPIC")]
-    pub topic: String,
+    #[command(flatten)]
+    pub topic: TopicName,
     /// Print each record as a line of JSON, with its key, headers, offset and time (default: only its value)
-    #[arg(long)]
+    #[arg(long, short = 'J')]
     json: bool,
     /// Print the key and TEXT before each value
-    #[arg(long, value_name = "TEXT", conflicts_with = "json")]
+    #[arg(long, short = 'K', value_name = "TEXT", conflicts_with = "json")]
+    #[arg(value_parser = StringValueParser::new().map(|text| values::separator(&text)))]
     key_separator: Option<String>,
     /// Read only these partitions
-    #[arg(long = "partition", value_name = "N,…", value_delimiter = ',', conflicts_with = "group")]
+    #[arg(long = "partition", short, value_name = "N,…", value_delimiter = ',', conflicts_with = "group")]
     #[arg(value_parser = clap::value_parser!(i32).range(0..))]
     partitions: Vec<i32>,
     /// With read_uncommitted, records of open and aborted transactions are printed too
-    #[arg(long, value_name = "LEVEL", default_value = "read_committed", value_parser = isolation())]
+    #[arg(long, alias = "isolation-level", value_name = "LEVEL", default_value = "read_committed", value_parser = isolation())]
     isolation: Isolation,
-    /// Start at the beginning, the end, an offset, or a time such as 2026-12-24T18:00:00Z
-    #[arg(long, value_name = "beginning|end|OFFSET|TIME", default_value = "beginning", value_parser = start)]
+    /// Start at the beginning, the end, an offset, -N offsets before the end, a time such as 2026-12-24T18:00:00Z, or an age such as 1h
+    #[arg(long, short = 'o', alias = "offset", value_name = "WHERE", default_value = "beginning")]
+    #[arg(allow_negative_numbers = true, value_parser = start)]
     from: Start,
+    /// Kafka's console consumer needs this for what is the default here
+    #[arg(long, hide = true, conflicts_with = "from")]
+    from_beginning: bool,
+    /// kcat needs this for what is the default here
+    #[arg(short = 'e', hide = true, conflicts_with = "follow")]
+    exit_at_end: bool,
+    /// kcat's flags for consuming and for being quiet
+    #[arg(short = 'C', short_alias = 'q', hide = true)]
+    as_in_kcat: bool,
     /// Join this group and commit what is printed; --from applies only where the group has no offset
-    #[arg(long, value_name = "GROUP", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(long, short, short_alias = 'G', value_name = "GROUP", value_parser = NonEmptyStringValueParser::new())]
     group: Option<String>,
     /// Stop after N records
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, short = 'n', short_alias = 'c', alias = "max-messages", value_name = "N")]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     max_records: Option<u64>,
     /// Wait for new records (default: stop at the current end of the log)
     #[arg(long, short)]
@@ -69,17 +85,25 @@ pub(crate) struct Consume {
 enum Start {
     Lookup(OffsetSpec),
     Offset(i64),
+    /// This many offsets before the end.
+    Tail(i64),
 }
 
 fn start(text: &str) -> Result<Start, String> {
-    match (text, text.parse()) {
-        ("beginning", _) => Ok(Start::Lookup(OffsetSpec::Start)),
-        ("end", _) => Ok(Start::Lookup(OffsetSpec::End)),
-        (_, Ok(offset)) => Ok(Start::Offset(offset)),
-        // ListOffsets gives negative times other meanings.
-        (_, Err(_)) => values::unix_ms(text)
-            .map(|unix_ms| Start::Lookup(OffsetSpec::Since(unix_ms.max(0))))
-            .map_err(|advice| format!("{advice}, an offset, beginning or end")),
+    match (text, text.parse::<i64>()) {
+        ("beginning" | "earliest" | "start", _) => Ok(Start::Lookup(OffsetSpec::Start)),
+        ("end" | "latest", _) => Ok(Start::Lookup(OffsetSpec::End)),
+        (_, Ok(offset @ 0..)) => Ok(Start::Offset(offset)),
+        (_, Ok(back)) => Ok(Start::Tail(back.saturating_neg())),
+        (_, Err(_)) => {
+            let age = || duration_ms(text.trim_end_matches(" ago")).ok();
+            let as_in_kcat = text.strip_prefix("s@").and_then(|unix_ms| unix_ms.parse().ok());
+            let since = as_in_kcat.or_else(|| Some(Clock::system().now().wall_ms.saturating_sub(age()?)));
+            let since = since.map_or_else(|| values::unix_ms(text), Ok);
+            let since = since.map_err(|advice| format!("{advice}, an age such as 1h, an offset, beginning or end"))?;
+            // ListOffsets gives negative times other meanings.
+            Ok(Start::Lookup(OffsetSpec::Since(since.max(0))))
+        }
     }
 }
 
@@ -92,21 +116,13 @@ fn isolation() -> impl TypedValueParser<Value = Isolation> {
 struct Bounds {
     /// Where `--from` points.
     starts: Offsets,
-    /// The ends of the logs at the isolation level.
+    /// The ends of the logs at the isolation level. A damaged partition tells none.
     ends: Offsets,
 }
 
 impl Consume {
-    /// Finds the schema registry in the settings. Unless the command line asks for settings, a mistake in them is reported
-    /// only if a value needs the registry.
-    pub(crate) fn registry(&self, mut flags: Flags) -> Result<Registered, ConfigError> {
-        let named = self.schema_registry.iter().cloned();
-        flags.set.extend(named.map(|url| ("console.schema_registry".to_owned(), url, "--schema-registry".to_owned())));
-        match Config::schema_registry(&flags, &Environment::of_process()) {
-            _ if self.raw => Ok(Registered::Unwanted),
-            Err(error) if flags == Flags::default() => Ok(Registered::Unknown(error)),
-            found => Ok(Registered::of(found?)),
-        }
+    pub(crate) fn registry(&self, flags: Flags) -> Result<Registered, ConfigError> {
+        if self.raw { Ok(Registered::Unwanted) } else { Registered::find(self.schema_registry.as_deref(), flags) }
     }
 
     /// Markers come after their records, so grouping by them reads everything and leaves out what the level hides.
@@ -116,6 +132,9 @@ impl Consume {
 
     /// Runs the command, which prints as it goes. A closed standard output is not an error.
     pub(crate) fn run(&self, registry: Registered) -> Result<(), String> {
+        if self.group.is_some() {
+            self.broker.servers.announce();
+        }
         block_on(async {
             let form = if self.json { Form::Json } else { Form::Text { key_separator: self.key_separator.clone() } };
             let output = Output::new(form, registry, self.search.as_deref().unwrap_or_default())?;
@@ -131,18 +150,30 @@ impl Consume {
     }
 
     async fn bounds(&self, cluster: &mut Cluster, parts: &[PartitionName]) -> Result<Bounds, String> {
-        let mut look_up =
-            async |isolation, at| cluster.offsets(parts, isolation, at).await.map_err(|failure| self.explain(&failure));
+        let mut look_up = async |isolation, at| {
+            cluster.readable_offsets(parts, isolation, at).await.map_err(|failure| self.explain(&failure))
+        };
         let ends = look_up(self.fetched_isolation(), OffsetSpec::End).await?;
-        let starts = match self.from {
+        let firsts = look_up(Isolation::ReadUncommitted, OffsetSpec::Start).await?;
+        let mut starts: Offsets = match self.from {
             // A partition without a record at or after the time starts at its end.
             Start::Lookup(at) => ends.clone().into_iter().chain(look_up(self.isolation, at).await?).collect(),
             Start::Offset(offset) => {
-                let firsts = look_up(Isolation::ReadUncommitted, OffsetSpec::Start).await?;
-                let lasts = look_up(Isolation::ReadUncommitted, OffsetSpec::End).await?;
-                offset_in_each(offset, &firsts, &lasts)?
+                offset_in_each(offset, &firsts, &look_up(Isolation::ReadUncommitted, OffsetSpec::End).await?)?
+            }
+            Start::Tail(back) => {
+                let first_of = |part| firsts.get(part).copied().unwrap_or(0);
+                ends.iter().map(|(part, end)| (part.clone(), end.saturating_sub(back).max(first_of(part)))).collect()
             }
         };
+        for part in parts {
+            let fallback = match self.from {
+                Start::Offset(offset) => offset,
+                Start::Lookup(OffsetSpec::Start) => 0,
+                Start::Lookup(OffsetSpec::End | OffsetSpec::Since(_)) | Start::Tail(_) => NOWHERE,
+            };
+            starts.entry(part.clone()).or_insert(fallback);
+        }
         Ok(Bounds { starts, ends })
     }
 
@@ -151,6 +182,7 @@ impl Consume {
             return explain("topic", &self.topic, failure);
         }
         let advice = if self.group.is_some() { "; `oncelog group reset` moves the group's offsets" } else { "" };
-        format!("the next offset to read is not in topic {:?} any more: {failure}{advice}", self.topic)
+        let error = failure.name().unwrap_or_default();
+        format!("the next offset to read is not in topic {:?} any more: {error}{advice}", &*self.topic)
     }
 }

@@ -48,8 +48,8 @@ pub(crate) enum FaultCommand {
         /// Match only this transactional id (default: any)
         #[arg(long, value_name = "ID")]
         transactional_id: Option<String>,
-        /// Delay them for N milliseconds (default: until the fault is lifted or expires)
-        #[arg(long, value_name = "N")]
+        /// Delay them for N milliseconds, or a duration such as 5s (default: until the fault is lifted or expires)
+        #[arg(long, alias = "for", value_name = "N", value_parser = values::milliseconds)]
         for_ms: Option<u64>,
     },
     /// Execute a request but drop its response
@@ -71,8 +71,8 @@ pub(crate) enum FaultCommand {
     },
     /// Reject records and new topics as if the disk were full
     DiskFull {
-        /// Reject them for N milliseconds (default: until the fault is lifted or expires)
-        #[arg(long, value_name = "N")]
+        /// Reject them for N milliseconds, or a duration such as 5s (default: until the fault is lifted or expires)
+        #[arg(long, alias = "for", value_name = "N", value_parser = values::milliseconds)]
         for_ms: Option<u64>,
     },
     /// Delete all topics, records, groups, offsets and transactions

@@ -1,18 +1,20 @@
 //! `oncelog group`: groups of all types with their offsets, lag and settings, on any Kafka broker.
 
+use super::dead_letters;
+use super::names::{self, GroupName};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
 use oncelog_client::{ClientError, Cluster, Configured, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin};
 use oncelog_engine::group::GroupType;
-use oncelog_engine::group::share::letters::{ENABLE_CONFIG, NoTopic, TOPIC_CONFIG};
+use oncelog_engine::group::share::letters::TOPIC_CONFIG;
 use oncelog_engine::{SortedMap, SortedSet};
 
 use super::broker::{BrokerArgs, explain};
 use super::configure::Changes;
 use super::redrive::Redrive;
 use super::reset::Reset;
-use super::table::{done, escape, json, or_dash, table, warn, with_header};
+use super::table::{done, escape, json, or_dash, table, with_header};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Group {
@@ -28,22 +30,24 @@ pub(crate) struct Group {
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub(crate) enum GroupCommand {
     /// List all groups (default)
+    #[command(alias = "ls")]
     List,
     /// Show a group's type, its own settings, its members, committed offsets and lag
+    #[command(alias = "describe")]
     Show {
-        /// The group id
-        #[arg(value_name = "GROUP")]
-        name: String,
+        #[command(flatten)]
+        name: GroupName,
     },
     /// Reset the offsets of a group that has no members
+    #[command(alias = "reset-offsets")]
     Reset(Reset),
     /// List all settings of a group, which need not exist yet
     Settings {
-        /// The group id
-        #[arg(value_name = "GROUP")]
-        name: String,
+        #[command(flatten)]
+        name: GroupName,
     },
     /// Change a group's settings atomically, such as share.auto.offset.reset=earliest; it need not exist yet
+    #[command(arg = names::flag_before_name("group", 'g'))]
     Set {
         /// The group id
         #[arg(value_name = "GROUP")]
@@ -54,10 +58,10 @@ pub(crate) enum GroupCommand {
     /// Send a share group's dead letters back to their partitions, in one transaction
     Redrive(Redrive),
     /// Delete a group and its offsets, without confirmation
+    #[command(aliases = ["remove", "rm"])]
     Delete {
-        /// The group id
-        #[arg(value_name = "GROUP")]
-        name: String,
+        #[command(flatten)]
+        name: GroupName,
     },
 }
 
@@ -69,15 +73,18 @@ impl Group {
         match self.subcommand.as_ref().unwrap_or(&GroupCommand::List) {
             GroupCommand::List => broker.with_cluster(async |cluster| self.list(cluster).await),
             GroupCommand::Show { name } => broker.with_cluster(async |cluster| self.show(cluster, name).await),
-            GroupCommand::Reset(reset) => broker.with_cluster(async |cluster| reset.run(cluster, as_json).await),
+            GroupCommand::Reset(reset) if reset.dry_run => {
+                broker.with_cluster(async |cluster| reset.run(cluster, as_json).await)
+            }
+            GroupCommand::Reset(reset) => broker.change(async |cluster| reset.run(cluster, as_json).await),
             GroupCommand::Settings { name } => broker.with_cluster(async |cluster| self.settings(cluster, name).await),
-            GroupCommand::Set { name, changes } => broker.with_cluster(async |cluster| {
+            GroupCommand::Set { name, changes } => broker.change(async |cluster| {
                 let said = changes.apply(cluster, Configured::Group, name, as_json).await?;
-                warn_of_letter_topic(cluster, name).await;
+                dead_letters::warn_of_losses(cluster, name, changes.touch(TOPIC_CONFIG)).await;
                 Ok(said)
             }),
             GroupCommand::Redrive(redrive) => redrive.run(broker, as_json),
-            GroupCommand::Delete { name } => broker.with_cluster(async |cluster| {
+            GroupCommand::Delete { name } => broker.change(async |cluster| {
                 cluster.delete_group(name).await.map_err(|failure| explain("group", name, &failure))?;
                 let deleted = GroupAction { group: name, action: "deleted" };
                 done(as_json, &deleted, &format!("group {} is deleted", escape(name)))
@@ -114,7 +121,7 @@ impl Group {
     async fn show(&self, cluster: &mut Cluster, name: &str) -> Result<String, String> {
         let output = describe(cluster, name).await.map_err(|failure| explain("group", name, &failure))?;
         if output.kind == GroupType::Share.name() {
-            warn_of_letter_topic(cluster, name).await;
+            dead_letters::warn_of_losses(cluster, name, false).await;
         }
         if self.json {
             return json(&output);
@@ -148,25 +155,6 @@ impl Group {
 /// Escapes text for a table. Empty text becomes `-`.
 fn cell(text: &str) -> String {
     if text.is_empty() { "-".to_owned() } else { escape(text) }
-}
-
-/// The user may lack the rights to find this out, which is no reason to fail the command.
-async fn warn_of_letter_topic(cluster: &mut Cluster, group: &str) {
-    let value_of = |all: Vec<Setting>, name: &str| all.into_iter().find(|it| it.name == name)?.value;
-    let Ok(configs) = cluster.group_settings(group).await else { return };
-    let Some(topic) = value_of(configs, TOPIC_CONFIG).filter(|name| !name.is_empty()) else { return };
-    let why = match cluster.settings(&topic).await.map(|all| value_of(all, ENABLE_CONFIG)) {
-        Ok(enabled) if !enabled.as_deref().is_some_and(|it| it.eq_ignore_ascii_case("true")) => {
-            NoTopic::NotEnabled(topic).to_string()
-        }
-        Err(failure)
-            if failure.name().is_some_and(|name| name.contains("TOPIC") && !name.contains("AUTHORIZATION")) =>
-        {
-            format!("{}, unless the broker creates it (groups.dead_letter_auto_create)", NoTopic::Missing(topic))
-        }
-        Ok(_) | Err(_) => return,
-    };
-    warn(&format!("records that the group gives up are dropped, because {why}"));
 }
 
 async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, ClientError> {

@@ -12,6 +12,7 @@ mod completions;
 mod configure;
 mod consume;
 mod credentials;
+mod dead_letters;
 pub(crate) mod demo;
 pub(crate) mod dev_certs;
 pub(crate) mod doctor;
@@ -19,12 +20,14 @@ mod errors;
 pub(crate) mod fault;
 mod group;
 pub(crate) mod import;
+mod names;
 mod produce;
 mod progress;
 mod quota;
 mod redrive;
 pub(crate) mod repair;
 mod reset;
+mod servers;
 mod settings;
 mod size;
 mod streaming;
@@ -43,6 +46,8 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use oncelog_config::{ConfigError, Flags};
 
 pub(crate) use credentials::Credentials;
+pub(crate) use servers::variable as bootstrap_variable;
+pub(crate) use table::warn;
 
 const AFTER_HELP: &str = "\
 Settings come from oncelog.toml, then the environment (ONCELOG_TOPICS__AUTO_CREATE is topics.auto_create), then flags.
@@ -68,19 +73,25 @@ pub(crate) enum Command {
     Produce(produce::Produce),
     /// Print the records of a topic
     Consume(consume::Consume),
-    /// List, show, create, configure and delete topics
+    /// List, show, create, configure and delete topics, and add partitions
+    #[command(alias = "topics")]
     Topic(topic::Topic),
     /// List, show, configure and delete groups, reset their offsets, and send dead letters back
+    #[command(aliases = ["groups", "consumer-groups"])]
     Group(group::Group),
     /// List users, set their passwords, delete them
+    #[command(alias = "users")]
     User(user::User),
     /// List, add and remove ACLs
+    #[command(alias = "acls")]
     Acl(acl::Acls),
     /// List, set and remove the quotas of users and client ids
+    #[command(alias = "quotas")]
     Quota(quota::Quota),
     /// Create a CA, a server certificate and a client certificate for tests, in the data directory
     DevCerts(dev_certs::DevCerts),
     /// List transactions, find those that block consumers, abort them and fence producers
+    #[command(alias = "transactions")]
     Txn(txn::Txn),
     /// Show the metrics that clients have pushed
     ClientMetrics(client_metrics::ClientMetrics),
@@ -137,6 +148,10 @@ pub(crate) fn parse(words: impl IntoIterator<Item = OsString>) -> Result<(Comman
         (Some(name), _) if flags != Flags::default() => Err(ConfigError(format!(
             "oncelog {name} is a Kafka client and reads no settings, so it does not accept --config, --data-dir or --set"
         ))),
+        // The demo writes without end, so it never guesses its broker.
+        (_, Command::Demo(demo)) if demo.servers.is_default() => {
+            Err(ConfigError("oncelog demo needs --bootstrap HOST:PORT, or ONCELOG_CLIENT_BOOTSTRAP".to_owned()))
+        }
         (_, Command::Txn(txn)) => Ok((Command::Txn(txn.with_states(&matches)), flags)),
         (_, command) => Ok((command, flags)),
     }

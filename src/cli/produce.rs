@@ -1,6 +1,8 @@
 //! `oncelog produce`: writes standard input to a topic, on any Kafka broker.
 
+pub(super) mod encoding;
 mod input;
+mod source;
 
 use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
@@ -12,10 +14,11 @@ use oncelog_client::{ClientError, PartitionName, Producer, Record, partition_for
 use oncelog_clock::Clock;
 
 use super::broker::{BrokerArgs, block_on, explain, select_partitions};
+use super::names::TopicName;
 use super::streaming::{Interrupt, retrying};
 use super::table::escape;
 use super::values;
-use input::{Input, LineFormat};
+use input::{Addressed, Format, Input};
 
 use oncelog_engine::SortedMap;
 
@@ -26,18 +29,22 @@ const REQUEST_TIMED_OUT: i16 = 7;
 const MESSAGE_TOO_LARGE: i16 = 10;
 const RECORD_LIST_TOO_LARGE: i16 = 18;
 const NOT_ENOUGH_REPLICAS_AFTER_APPEND: i16 = 20;
+const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;
 const INVALID_PRODUCER_EPOCH: i16 = 47;
+const INVALID_RECORD: i16 = 87;
 const PRODUCER_FENCED: i16 = 90;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Produce {
-    /// The topic, which is created if it is missing and the broker creates topics on demand
-    #[arg(value_name = "TOPIC")]
-    pub topic: String,
     #[command(flatten)]
-    format: LineFormat,
+    pub topic: TopicName,
+    #[command(flatten)]
+    format: Format,
+    /// kcat's flags for producing and for being quiet
+    #[arg(short = 'P', short_alias = 'q', hide = true)]
+    as_in_kcat: bool,
     /// Write to this partition (default: by the key, as the Java client does)
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
+    #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
     /// Write all records in one transaction, which is committed at the end of the input
     #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
@@ -46,7 +53,13 @@ pub(crate) struct Produce {
     #[arg(long, requires = "transactional_id")]
     abort: bool,
     /// The broker aborts the transaction N seconds after its first record
-    #[arg(long = "transaction-timeout-s", value_name = "N", default_value = "60", requires = "transactional_id")]
+    #[arg(
+        long = "transaction-timeout-s",
+        alias = "transaction-timeout",
+        value_name = "N",
+        default_value = "60",
+        requires = "transactional_id"
+    )]
     #[arg(value_parser = values::seconds)]
     transaction_timeout: Duration,
     #[command(flatten)]
@@ -56,6 +69,7 @@ pub(crate) struct Produce {
 impl Produce {
     /// Runs the command and returns its output.
     pub(crate) fn run(&self) -> Result<String, String> {
+        self.broker.servers.announce();
         block_on(async {
             let mut writer = self.connect().await?;
             let copied = writer.copy_input().await;
@@ -73,7 +87,7 @@ impl Produce {
             Some(id) => Producer::transactional(cluster, id, timeout_ms).await,
             None => Producer::idempotent(cluster).await,
         };
-        let producer = producer.map_err(|failure| failure.to_string())?;
+        let producer = producer.map_err(|failure| self.explain(&failure))?;
         let keyless = partition_for(&Clock::system().now().wall_ms.to_be_bytes(), partitions);
         Ok(Writer { args: self, producer, partitions, keyless, written: 0, in_doubt: 0 })
     }
@@ -81,9 +95,13 @@ impl Produce {
     fn explain(&self, failure: &ClientError) -> String {
         if is_fenced(failure) && self.transactional_id.is_some() {
             let causes = "it has outlasted --transaction-timeout-s, or another producer or an operator has ended it";
-            format!("the transaction is over, because {causes}: {failure}")
-        } else if is_too_large(failure) {
-            format!("a record is too large for topic {:?}: {failure}", self.topic)
+            format!("the transaction is over, because {causes}: {}", failure.name().unwrap_or_default())
+        } else if failure.code() == Some(CLUSTER_AUTHORIZATION_FAILED) {
+            // A user without Write on any topic gets no producer id.
+            let cure = "`oncelog acl add` grants it";
+            format!("the user lacks the right Write on the topic ({cure}): {}", failure.name().unwrap_or_default())
+        } else if failure.code() == Some(INVALID_RECORD) {
+            format!("{failure}; keys come from --key, --key-separator or --json")
         } else {
             explain("topic", &self.topic, failure)
         }
@@ -108,7 +126,7 @@ impl Writer<'_> {
     async fn copy_input(&mut self) -> Result<(), String> {
         let interrupt = Interrupt::default();
         interrupt.catch()?;
-        let input = input::spawn(self.args.format.clone())?;
+        let input = input::spawn(self.args.format.clone(), self.partitions)?;
         loop {
             // The runtime has no other task, so this may block.
             let next = input.recv_timeout(SIGNAL_CHECK);
@@ -125,11 +143,11 @@ impl Writer<'_> {
         }
     }
 
-    async fn write(&mut self, records: Vec<Record>) -> Result<(), ClientError> {
+    async fn write(&mut self, records: Vec<Addressed>) -> Result<(), ClientError> {
         let mut batches: SortedMap<i32, Vec<Record>> = SortedMap::new();
-        for record in records {
+        for Addressed { record, partition } in records {
             let by_key = || record.key.as_deref().map_or(self.keyless, |key| partition_for(key, self.partitions));
-            batches.entry(self.args.partition.unwrap_or_else(by_key)).or_default().push(record);
+            batches.entry(partition.or(self.args.partition).unwrap_or_else(by_key)).or_default().push(record);
         }
         for (index, batch) in batches {
             let part = PartitionName::new(&self.args.topic, index);

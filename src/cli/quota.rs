@@ -2,6 +2,7 @@
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
+use oncelog_config::units::size_bytes;
 use serde::Serialize;
 
 use oncelog_client::Cluster;
@@ -32,9 +33,10 @@ pub(crate) struct Quota {
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub(crate) enum QuotaCommand {
     /// List all quotas (default)
+    #[command(alias = "ls")]
     List,
     /// Set quotas for a user, a client id, or both together
-    #[command(after_help = EXAMPLES)]
+    #[command(alias = "add", after_help = EXAMPLES)]
     Set {
         #[command(flatten)]
         entity: Entity,
@@ -43,6 +45,7 @@ pub(crate) enum QuotaCommand {
         rates: Vec<(String, u64)>,
     },
     /// Remove quotas
+    #[command(aliases = ["delete", "rm"])]
     Remove {
         #[command(flatten)]
         entity: Entity,
@@ -72,10 +75,8 @@ pub(crate) struct Entity {
 
 fn rate(text: &str) -> Result<(String, u64), String> {
     let (key, value) = values::setting(text)?;
-    let in_unit =
-        |(unit, shift): (&str, u32)| value.strip_suffix(unit)?.trim().parse::<u64>().ok()?.checked_mul(1 << shift);
-    let bytes = [("", 0), ("KiB", 10), ("MiB", 20), ("GiB", 30)].into_iter().find_map(in_unit);
-    Ok((key, bytes.ok_or("write a whole number of bytes per second, or of KiB, MiB or GiB")?))
+    let bytes = size_bytes(value.trim_end_matches("/s")).and_then(|bytes| u64::try_from(bytes).ok());
+    Ok((key, bytes.ok_or("write a whole number of bytes per second, or a size such as 10MiB or 5MB")?))
 }
 
 /// The name of each part of an entity. A default has none.
@@ -116,7 +117,11 @@ impl Quota {
     /// Runs the command and returns its output.
     #[expect(clippy::cast_precision_loss, reason = "Kafka's protocol has rates as doubles")]
     pub(crate) fn run(&self) -> Result<String, String> {
-        self.broker.with_cluster(async |cluster| match self.subcommand.as_ref().unwrap_or(&QuotaCommand::List) {
+        let subcommand = self.subcommand.as_ref().unwrap_or(&QuotaCommand::List);
+        if *subcommand != QuotaCommand::List {
+            self.broker.servers.announce();
+        }
+        self.broker.with_cluster(async |cluster| match subcommand {
             QuotaCommand::List => self.list(&rows(cluster).await?),
             QuotaCommand::Set { entity, rates } => {
                 let operations = rates.iter().map(|(key, rate)| (key.clone(), Some(*rate as f64))).collect();

@@ -24,7 +24,7 @@ pub(crate) struct Redrive {
     #[arg(long, value_name = "TOPIC")]
     from: Option<String>,
     /// Take at most N letters
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, short = 'n', value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     max_records: Option<u64>,
     /// Pass over letters without a copy whose records are deleted (default: fail)
     #[arg(long)]
@@ -37,6 +37,9 @@ pub(crate) struct Redrive {
 impl Redrive {
     /// `--timeout-s` limits each request, because the whole may take longer.
     pub(super) fn run(&self, broker: &BrokerArgs, as_json: bool) -> Result<String, String> {
+        if !self.dry_run {
+            broker.servers.announce();
+        }
         let sent = block_on(async {
             let plan = redrive::Redrive {
                 group: &self.name,
@@ -50,6 +53,7 @@ impl Redrive {
             };
             Box::pin(plan.run(broker.connect(broker.timeout).await?)).await.map_err(|failure| match failure {
                 RedriveError::NoTopic => format!("{failure}: name the topic with --from"),
+                RedriveError::MissingTopic(_) => format!("{failure}: create it, or name another with --from"),
                 RedriveError::Lost(..) => format!("{failure} (--skip-lost)"),
                 RedriveError::Client(_) | RedriveError::Undecided(..) | RedriveError::Unconfirmed(_) => {
                     failure.to_string()

@@ -1,11 +1,12 @@
 //! `oncelog group reset`: resets a group's committed offsets.
 
-use clap::Args;
+use super::names::GroupName;
+use clap::{Args, arg};
 use serde::Serialize;
 
 use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Topic};
 use oncelog_clock::Clock;
-use oncelog_config::duration::duration_ms;
+use oncelog_config::units::duration_ms;
 use oncelog_engine::group::GroupType;
 use oncelog_engine::{SortedMap, SortedSet};
 
@@ -14,14 +15,16 @@ use super::table::{escape, json, or_dash, with_header};
 use super::values;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
+// Kafka's tool needs these two for what is the default here.
+#[command(arg = arg!(--execute).hide(true).conflicts_with("dry_run"))]
+#[command(arg = arg!(--"all-topics").hide(true).conflicts_with("topics"))]
 pub(crate) struct Reset {
-    /// The group id
-    #[arg(value_name = "GROUP")]
-    pub name: String,
+    #[command(flatten)]
+    pub name: GroupName,
     #[command(flatten)]
     pub target: ResetPosition,
     /// Reset only this topic or these partitions; may be repeated (default: all with a committed offset)
-    #[arg(long = "topic", value_name = "TOPIC[:0,1,…]", value_parser = values::topic_selection)]
+    #[arg(long = "topic", short = 't', value_name = "TOPIC[:0,1,…]", value_parser = values::topic_selection)]
     pub topics: Vec<TopicArg>,
     /// Show what would change, and change nothing
     #[arg(long)]
@@ -120,7 +123,7 @@ impl Reset {
             let found = cluster.topics().await.map_err(|failure| failure.to_string())?;
             let found: Vec<PartitionName> =
                 found.iter().flat_map(Topic::parts).filter(|part| committed.contains_key(part)).collect();
-            let none = || format!("group {:?} has committed no offsets: pass --topic TOPIC", self.name);
+            let none = || format!("group {:?} has committed no offsets: pass --topic TOPIC", &*self.name);
             return if found.is_empty() { Err(none()) } else { Ok(found) };
         }
         // Brokers refuse a partition that is named twice.

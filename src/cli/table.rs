@@ -4,9 +4,15 @@ use std::io::Write;
 
 use serde::Serialize;
 
-/// Escapes control characters. Clients choose ids, so an id could contain terminal escape sequences.
+/// Escapes control characters. Clients choose ids, so an id could contain terminal escape sequences. Quotes and
+/// backslashes stay, so that a listed name can be given to another command.
 pub(super) fn escape(text: &str) -> String {
-    text.escape_debug().to_string()
+    let is_plain = |c: char| "\"'\\".contains(c);
+    let escaped = |piece: &str| {
+        let rest = piece.trim_end_matches(is_plain);
+        format!("{}{}", rest.escape_debug(), piece.strip_prefix(rest).unwrap_or_default())
+    };
+    text.split_inclusive(is_plain).map(escaped).collect()
 }
 
 /// Formats a duration, or `-` for `None`.
@@ -40,8 +46,8 @@ pub(super) fn with_header(names: &[&str], rows: impl Iterator<Item = Vec<String>
     table(&std::iter::once(names).chain(rows).collect::<Vec<_>>())
 }
 
-/// The maximum width of a cell.
-const CELL_CHARS: usize = 120;
+/// The maximum width of a cell. It holds any topic name with a partition number.
+const CELL_CHARS: usize = 260;
 
 fn truncate(cell: &str) -> String {
     if cell.chars().count() <= CELL_CHARS {
@@ -75,7 +81,7 @@ pub(super) fn table(rows: &[Vec<String>]) -> String {
 }
 
 /// Tells the user something on standard error. A closed one must not stop the command.
-pub(super) fn warn(sentence: &str) {
+pub(crate) fn warn(sentence: &str) {
     drop(writeln!(std::io::stderr(), "oncelog: {}", sentence.replace(char::is_control, " ")));
 }
 
@@ -101,6 +107,7 @@ mod tests {
     fn tables_are_aligned_escaped_and_truncated() {
         let rows = [vec!["A".to_owned(), "B".to_owned()], vec![escape("x\u{1b}[31m"), "2".to_owned()]];
         assert_eq!(table(&rows), "A            B\nx\\u{1b}[31m  2\n");
+        assert_eq!(escape("O'Brien \"CN=a\\,b\"\n"), "O'Brien \"CN=a\\,b\"\\n");
         let long = [vec!["x".repeat(100_000), "y".repeat(100_000)]];
         assert_eq!(table(&long).chars().count(), CELL_CHARS + 1 + 2 + 100_000 + 1);
     }

@@ -22,6 +22,14 @@ fn json(wanted: bool) -> &'static str {
     if wanted { " json" } else { "" }
 }
 
+/// Shows a name that was given as the argument like a string.
+fn plain(subcommand: &impl std::fmt::Debug) -> String {
+    let text = format!("{subcommand:?}");
+    ["TopicName { argument: Some(", "GroupName { argument: Some(", "), flag: None }"]
+        .iter()
+        .fold(text, |text, part| text.replace(part, ""))
+}
+
 fn txn_summary(args: Txn) -> String {
     let subcommand = match args.subcommand {
         None | Some(TxnCommand::List) => "list".to_owned(),
@@ -61,20 +69,35 @@ fn read(words: &[&str]) -> Result<String, String> {
         Command::Restore(args) => format!("restore {} {:?}", args.backup.display(), args.data_dir),
         Command::MarkRestored(args) => format!("mark-restored {:?}", args.dir),
         Command::Topic(args) => {
-            format!("topic{}{} {:?}", list(&args.broker.bootstrap), json(args.json), args.subcommand)
+            format!(
+                "topic{}{} {}",
+                list(&args.broker.servers.addresses().unwrap()),
+                json(args.json),
+                plain(&args.subcommand)
+            )
         }
         Command::Group(args) => {
-            format!("group{}{} {:?}", list(&args.broker.bootstrap), json(args.json), args.subcommand)
+            format!(
+                "group{}{} {}",
+                list(&args.broker.servers.addresses().unwrap()),
+                json(args.json),
+                plain(&args.subcommand)
+            )
         }
         Command::Doctor(args) => {
             let trial = if args.transaction { " transaction" } else { "" };
-            format!("doctor{} {:?}{trial}", list(&args.bootstrap), args.timeout)
+            format!("doctor{} {:?}{trial}", list(&args.servers.addresses().unwrap()), args.timeout)
         }
         Command::Demo(args) => {
             let length = args.length.map(|length| format!(" {length:?}"));
             let state = args.state.map(|state| format!(" state={}", state.display()));
             let verify = if args.verify { " verify" } else { "" };
-            format!("demo{}{}{verify}{}", list(&args.bootstrap), length.unwrap_or_default(), state.unwrap_or_default())
+            format!(
+                "demo{}{}{verify}{}",
+                list(&args.servers.addresses().unwrap()),
+                length.unwrap_or_default(),
+                state.unwrap_or_default()
+            )
         }
         Command::Verify(args) => {
             let accepts = if args.accept_copy { " accept" } else { "" };
@@ -93,8 +116,12 @@ fn read(words: &[&str]) -> Result<String, String> {
                 if args.json { " json" } else { "" }
             )
         }
-        Command::Produce(args) => format!("produce {}{}", args.topic, list(&args.broker.bootstrap)),
-        Command::Consume(args) => format!("consume {}{}", args.topic, list(&args.broker.bootstrap)),
+        Command::Produce(args) => {
+            format!("produce {}{}", &*args.topic, list(&args.broker.servers.addresses().unwrap()))
+        }
+        Command::Consume(args) => {
+            format!("consume {}{}", &*args.topic, list(&args.broker.servers.addresses().unwrap()))
+        }
         Command::Txn(args) => txn_summary(args),
     };
     flags.config.iter().for_each(|file| write!(text, " | file {}", file.display()).unwrap());
@@ -168,7 +195,7 @@ const VALID: &[(&[&str], &str)] = &[
     (&["topic", "--bootstrap=a:1", "show", "t"], "topic a:1 Some(Show { name: \"t\" })"),
     (
         &["topic", "create", "t", "--partitions", "3", "--config", "a=b", "--config", "c=d=e"],
-        "topic localhost:9092 Some(Create { name: \"t\", partitions: Some(3), settings: [(\"a\", \"b\"), (\"c\", \"d=e\")] })",
+        "topic localhost:9092 Some(Create { name: \"t\", partitions: Some(3), replication_factor: None, settings: [(\"a\", \"b\"), (\"c\", \"d=e\")] })",
     ),
     (
         &["topic", "set", "t", "a=b", "c=", "--remove", "d"],
@@ -180,6 +207,19 @@ const VALID: &[(&[&str], &str)] = &[
     ),
     (&["topic", "delete", "t"], "topic localhost:9092 Some(Delete { name: \"t\" })"),
     (&["topic", "--bootstrap", "PLAINTEXT://a:1"], "topic a:1 None"),
+    (&["topics", "describe", "t", "-b", "a:1"], "topic a:1 Some(Show { name: \"t\" })"),
+    (
+        &["topic", "alter", "t", "--partitions", "6", "--bootstrap-server", "a:1"],
+        "topic a:1 Some(AddPartitions { name: \"t\", total: 6 })",
+    ),
+    (
+        &["topic", "set", "t", "retention.ms=30d", "retention.bytes=1GiB"],
+        "topic localhost:9092 Some(Set { name: \"t\", changes: Changes { settings: [(\"retention.ms\", \"2592000000\"), (\"retention.bytes\", \"1073741824\")], remove: [] } })",
+    ),
+    (&["consume", "-b", "a:1", "-t", "t", "-e", "-o", "-5", "-c", "1"], "consume t a:1"),
+    (&["produce", "--topic", "t", "-K", "\\t"], "produce t localhost:9092"),
+    (&["doctor", "--timeout", "2m"], "doctor localhost:9092 120s"),
+    (&["fault", "disk-full", "--for", "5s"], "fault /v1/faults/disk-full?for_ms=5000"),
     (&["group"], "group localhost:9092 None"),
     (&["group", "--json", "list"], "group localhost:9092 json Some(List)"),
     (&["group", "show", "g"], "group localhost:9092 Some(Show { name: \"g\" })"),
@@ -268,6 +308,8 @@ const INVALID: &[(&[&str], &str)] = &[
     (&["topic", "create", "t", "--partitions", "0"], "--partitions"),
     (&["topic", "create", "t", "--config", "a"], "write a=VALUE"),
     (&["topic", "set", "t"], "<KEY=VALUE>"),
+    (&["topic", "set", "t", "retention.ms=1 month"], "such as 7d"),
+    (&["consume", "t", "-t", "u"], "cannot be used with"),
     (&["topic", "delete"], "<TOPIC>"),
     (&["--data-dir", "x", "topic"], "reads no settings"),
     (&["group", "reset", "g"], "--to-earliest"),
@@ -328,6 +370,35 @@ fn reset_positions_are_parsed() {
             |topic: &str, partitions: &[i32]| TopicArg { topic: topic.to_owned(), partitions: partitions.to_vec() };
         assert_eq!(reset.topics, [choice("t", &[]), choice("u", &[0, 2])]);
         assert_eq!((reset.dry_run, reset.target), (true, target), "{words:?}");
+    }
+}
+
+/// Adds a row for each command that has no commands of its own.
+fn command_rows(command: &clap::Command, name: &str, table: &mut String) {
+    if !command.has_subcommands() {
+        writeln!(table, "| `{}` | {} |", name.trim(), command.get_about().unwrap()).unwrap();
+    }
+    for part in command.get_subcommands().filter(|part| !part.is_hide_set()) {
+        command_rows(part, &format!("{name} {}", part.get_name()), table);
+    }
+}
+
+#[test]
+fn the_table_of_commands_is_up_to_date() {
+    const START: &str = "<!-- The table of commands is generated. -->\n";
+    const END: &str = "<!-- end of commands -->";
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/commands.md");
+    let page = std::fs::read_to_string(path).unwrap();
+    let (before, rest) = page.split_once(START).unwrap();
+    let (_, after) = rest.split_once(END).unwrap();
+    let mut table = "| Command | What it does |\n|---|---|\n".to_owned();
+    command_rows(&CommandLine::command(), "", &mut table);
+    let expected = format!("{before}{START}{table}{END}{after}");
+    if std::env::var_os("UPDATE_DOCS").is_some() {
+        #[expect(clippy::disallowed_methods, reason = "this writes to the source tree, not to a data directory")]
+        std::fs::write(path, expected).unwrap();
+    } else {
+        assert!(page == expected, "{path} is stale: run `UPDATE_DOCS=1 cargo test --workspace table_of_commands`");
     }
 }
 

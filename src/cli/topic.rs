@@ -1,6 +1,7 @@
 //! `oncelog topic`: topics and their settings, on any Kafka broker.
 
-use clap::{Args, Subcommand};
+use super::names::{self, TopicName};
+use clap::{Arg, Args, Subcommand};
 use serde::Serialize;
 
 use oncelog_client::{
@@ -28,26 +29,31 @@ pub(crate) struct Topic {
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub(crate) enum TopicCommand {
     /// List all topics (default)
+    #[command(alias = "ls")]
     List,
     /// Create a topic
+    #[command(alias = "add")]
     Create {
-        /// The topic name
-        #[arg(value_name = "TOPIC")]
-        name: String,
+        #[command(flatten)]
+        name: TopicName,
         /// The number of partitions (default: the broker's num.partitions)
-        #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
+        #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
         partitions: Option<i32>,
-        /// A setting of the topic, such as retention.ms=86400000; may be repeated
-        #[arg(long = "config", value_name = "KEY=VALUE", value_parser = values::setting)]
+        /// The number of replicas (default: the broker's)
+        #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
+        replication_factor: Option<i16>,
+        /// A setting of the topic, such as retention.ms=30d; may be repeated
+        #[arg(long = "config", short = 'c', value_name = "KEY=VALUE", value_parser = values::config)]
         settings: Vec<(String, String)>,
     },
     /// Show a topic's partitions with their offsets, and its settings that differ from the default
+    #[command(alias = "describe")]
     Show {
-        /// The topic name
-        #[arg(value_name = "TOPIC")]
-        name: String,
+        #[command(flatten)]
+        name: TopicName,
     },
-    /// Change a topic's settings atomically, such as retention.ms=86400000
+    /// Change a topic's settings atomically, such as retention.ms=30d
+    #[command(arg = names::flag_before_name("topic", 't'))]
     Set {
         /// The topic name
         #[arg(value_name = "TOPIC")]
@@ -55,22 +61,55 @@ pub(crate) enum TopicCommand {
         #[command(flatten)]
         changes: Changes,
     },
-    /// Delete a topic and all its records, without confirmation
-    Delete {
-        /// The topic name
-        #[arg(value_name = "TOPIC")]
-        name: String,
+    /// Add partitions to a topic; a key may then belong to another partition than before
+    #[command(alias = "alter", arg = settings_elsewhere())]
+    AddPartitions {
+        #[command(flatten)]
+        name: TopicName,
+        /// The number of partitions that the topic is to have
+        #[arg(long, short = 'p', alias = "partitions", value_name = "N")]
+        #[arg(value_parser = clap::value_parser!(i32).range(1..))]
+        total: i32,
     },
+    /// Delete a topic and all its records, without confirmation
+    #[command(aliases = ["remove", "rm"])]
+    Delete {
+        #[command(flatten)]
+        name: TopicName,
+    },
+}
+
+/// In Kafka's tools, `alter` changes settings too.
+fn settings_elsewhere() -> Arg {
+    let refuse = |_: &str| Err::<String, _>("settings are changed with `oncelog topic set TOPIC KEY=VALUE`");
+    Arg::new("setting").long("config").alias("add-config").hide(true).value_parser(refuse)
 }
 
 impl Topic {
     /// Runs the command and returns its output.
     pub(crate) fn run(&self) -> Result<String, String> {
         let subcommand = self.subcommand.as_ref().unwrap_or(&TopicCommand::List);
+        if !matches!(subcommand, TopicCommand::List | TopicCommand::Show { .. }) {
+            self.broker.servers.announce();
+        }
         self.broker.with_cluster(async |cluster| match subcommand {
             TopicCommand::List => self.list(cluster).await,
-            TopicCommand::Create { name, partitions, settings } => {
-                self.create(cluster, name, *partitions, settings).await
+            TopicCommand::Create { name, partitions, replication_factor, settings } => {
+                let settings: Vec<_> = settings.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
+                let created = cluster.create_replicated_topic(
+                    name,
+                    partitions.unwrap_or(-1),
+                    replication_factor.unwrap_or(-1),
+                    &settings,
+                );
+                created.await.map_err(|failure| explain("topic", name, &failure))?;
+                let action = TopicAction { topic: name, action: "created" };
+                done(self.json, &action, &format!("topic {} is created", escape(name)))
+            }
+            TopicCommand::AddPartitions { name, total } => {
+                cluster.add_partitions(name, *total).await.map_err(|failure| explain("topic", name, &failure))?;
+                let action = TopicAction { topic: name, action: "changed" };
+                done(self.json, &action, &format!("topic {} has {total} partitions", escape(name)))
             }
             TopicCommand::Show { name } => self.show(cluster, name).await,
             TopicCommand::Set { name, changes } => changes.apply(cluster, Configured::Topic, name, self.json).await,
@@ -122,19 +161,6 @@ impl Topic {
         };
         text.push('\n');
         Ok(text + &with_header(&["SETTING", "VALUE", "SET FOR"], settings.iter().map(setting)))
-    }
-
-    async fn create(
-        &self,
-        cluster: &mut Cluster,
-        name: &str,
-        partitions: Option<i32>,
-        settings: &[(String, String)],
-    ) -> Result<String, String> {
-        let settings: Vec<_> = settings.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
-        let created = cluster.create_topic(name, partitions.unwrap_or(-1), &settings).await;
-        created.map_err(|failure| explain("topic", name, &failure))?;
-        done(self.json, &TopicAction { topic: name, action: "created" }, &format!("topic {} is created", escape(name)))
     }
 }
 

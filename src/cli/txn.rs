@@ -32,7 +32,7 @@ pub(crate) struct Txn {
     #[arg(long, value_name = "TEXT", global = true, allow_hyphen_values = true)]
     pub prefix: Option<String>,
     /// list: only transactions open for longer than N seconds
-    #[arg(long = "longer-than-s", value_name = "N", global = true, allow_hyphen_values = true)]
+    #[arg(long = "longer-than-s", alias = "longer-than", value_name = "N", global = true, allow_hyphen_values = true)]
     #[arg(value_parser = values::seconds)]
     pub longer_than: Option<Duration>,
     #[command(flatten)]
@@ -42,10 +42,13 @@ pub(crate) struct Txn {
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub(crate) enum TxnCommand {
     /// List all transactional ids and their states (default)
+    #[command(alias = "ls")]
     List,
     /// List the partitions and groups whose consumers are blocked by an open transaction
+    #[command(alias = "find-hanging")]
     Blocked,
     /// Show one transactional id with its partitions and groups, or everything that the transaction of a record wrote
+    #[command(alias = "describe")]
     Show(Show),
     /// Abort an open transaction and fence its producer
     Abort(Id),
@@ -70,9 +73,12 @@ pub(crate) struct Show {
     #[arg(long, value_name = "TOPIC:PARTITION:OFFSET", value_parser = whole::record)]
     pub record: Option<whole::RecordArg>,
     /// With --record: also print the keys and values, which are fetched from these bootstrap servers
-    #[arg(long, value_name = "HOST:PORT,…", requires = "record", conflicts_with = "id")]
+    #[arg(long, short, value_name = "HOST:PORT,…", requires = "record", conflicts_with = "id")]
     #[arg(value_delimiter = ',', value_parser = values::bootstrap)]
     pub bootstrap: Vec<HostPort>,
+    /// With --bootstrap: decode the keys and values with this registry (default: console.schema_registry)
+    #[arg(long, value_name = "URL", requires = "bootstrap", value_parser = oncelog_config::registry_url)]
+    pub schema_registry: Option<String>,
 }
 
 const STATE: &str = "state";
@@ -118,8 +124,8 @@ pub(crate) fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &Flags) -
     };
     let body = response_body(admin, &request, if action.is_some() { ACTION_TIMEOUT } else { RESPONSE_TIMEOUT })?;
     match subcommand {
-        TxnCommand::Show(Show { bootstrap, .. }) if !bootstrap.is_empty() => {
-            whole::print_records(txn, bootstrap, &parse_body(&body)?, flags).map(|()| String::new())
+        TxnCommand::Show(show) if !show.bootstrap.is_empty() => {
+            whole::print_records(txn, show, &parse_body(&body)?, flags).map(|()| String::new())
         }
         _ if txn.json => Ok(body),
         TxnCommand::Show(Show { record: Some(_), .. }) => Ok(whole::describe(&parse_body(&body)?)),

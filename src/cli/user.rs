@@ -27,10 +27,13 @@ pub(crate) struct User {
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub(crate) enum UserCommand {
     /// List the users that have a password (default)
+    #[command(alias = "ls")]
     List,
     /// Add a user, or change its password
+    #[command(aliases = ["add", "create"])]
     Set(NewPassword),
     /// Delete a user's password and keep its ACLs
+    #[command(aliases = ["remove", "rm"])]
     Delete {
         /// The user's name
         #[arg(value_parser = name)]
@@ -63,12 +66,12 @@ impl User {
             UserCommand::Set(new) => {
                 let password = read_password(new.new_password_file.as_deref())?;
                 self.broker
-                    .with_cluster(async |cluster| new.store(cluster, &password).await.map_err(|why| why.to_string()))?;
+                    .change(async |cluster| new.store(cluster, &password).await.map_err(|why| why.to_string()))?;
                 let sentence = format!("the password of {} is set", escape(&new.name));
                 done(self.json, &json!({"user": new.name, "action": "set"}), &sentence)
             }
             UserCommand::Delete { name } => {
-                self.broker.with_cluster(async |cluster| delete(cluster, name).await)?;
+                self.broker.change(async |cluster| delete(cluster, name).await)?;
                 let sentence = format!("user {} is deleted; its ACLs stay", escape(name));
                 done(self.json, &json!({"user": name, "action": "deleted"}), &sentence)
             }

@@ -5,12 +5,13 @@ use std::time::Duration;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use oncelog_config::units::{config_value, duration_ms};
 
 use oncelog_config::HostPort;
 
 use super::reset::TopicArg;
 
-const MAX_SECONDS: u64 = 365 * 24 * 3600;
+const MAX_MS: i64 = 365 * 24 * 3_600_000;
 
 /// Parses `HOST:PORT` or `PLAINTEXT://HOST:PORT`.
 pub(super) fn bootstrap(text: &str) -> Result<HostPort, String> {
@@ -45,11 +46,37 @@ fn address(text: &str, allowed: &str) -> Result<HostPort, String> {
     }
 }
 
+/// Parses a number of seconds, or a duration with a unit.
 pub(super) fn seconds(text: &str) -> Result<Duration, String> {
-    match text.parse() {
-        Ok(seconds @ 1..=MAX_SECONDS) => Ok(Duration::from_secs(seconds)),
-        Ok(_) | Err(_) => Err("write a number of seconds, 1 or more".to_owned()),
+    let ms = text.parse::<i64>().map(|seconds| seconds.saturating_mul(1_000)).or_else(|_| duration_ms(text));
+    match ms {
+        Ok(ms @ 1..=MAX_MS) => Ok(Duration::from_millis(ms.unsigned_abs())),
+        Ok(_) | Err(_) => Err("write a number of seconds, 1 or more, or a duration such as 90s or 5m".to_owned()),
     }
+}
+
+/// Parses a number of milliseconds, or a duration with a unit.
+pub(super) fn milliseconds(text: &str) -> Result<u64, String> {
+    text.parse().or_else(|_| duration_ms(text).map(i64::unsigned_abs))
+}
+
+/// Parses a separator. A shell passes `'\t'` as two characters, and kcat takes them for a tab.
+pub(super) fn separator(text: &str) -> String {
+    let byte = text.strip_prefix("\\x").and_then(|digits| u8::from_str_radix(digits, 16).ok()).filter(u8::is_ascii);
+    match (text, byte) {
+        (_, Some(byte)) => char::from(byte).to_string(),
+        ("\\t", None) => "\t".to_owned(),
+        ("\\0", None) => "\0".to_owned(),
+        ("\\n", None) => "\n".to_owned(),
+        (_, None) => text.to_owned(),
+    }
+}
+
+/// Parses `KEY=VALUE` for a topic or a group. A duration or a size may have a unit.
+pub(super) fn config(text: &str) -> Result<(String, String), String> {
+    let (key, value) = setting(text)?;
+    let value = config_value(&key, &value)?;
+    Ok((key, value))
 }
 
 /// Parses `KEY=VALUE`.

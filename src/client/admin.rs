@@ -1,11 +1,12 @@
 //! Requests that create and delete topics, delete groups, and change settings and quotas.
 
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
+use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{
-    AlterClientQuotasRequest, CreateTopicsRequest, DeleteGroupsRequest, DeleteGroupsResponse, DeleteTopicsRequest,
-    IncrementalAlterConfigsRequest,
+    AlterClientQuotasRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteGroupsRequest, DeleteGroupsResponse,
+    DeleteTopicsRequest, IncrementalAlterConfigsRequest,
 };
 
 use oncelog_engine::quota::QuotaChange;
@@ -29,13 +30,24 @@ impl Cluster {
         partitions: i32,
         settings: &[(&str, &str)],
     ) -> Result<(), ClientError> {
+        self.create_replicated_topic(name, partitions, -1, settings).await
+    }
+
+    /// The same with a replication factor, for which -1 selects the default too.
+    pub async fn create_replicated_topic(
+        &mut self,
+        name: &str,
+        partitions: i32,
+        replicas: i16,
+        settings: &[(&str, &str)],
+    ) -> Result<(), ClientError> {
         let setting = |(name, value): &(&str, &str)| {
             CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value)))
         };
         let topic = CreatableTopic::default()
             .with_name(text(name).into())
             .with_num_partitions(partitions)
-            .with_replication_factor(-1)
+            .with_replication_factor(replicas)
             .with_configs(settings.iter().map(setting).collect());
         let request = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
         let controller = self.controller().await?;
@@ -58,6 +70,19 @@ impl Cluster {
             Err(failure) if failure.code() == Some(TOPIC_ALREADY_EXISTS) => Ok(()),
             result => result,
         }
+    }
+
+    /// Raises the number of a topic's partitions to `total`.
+    pub async fn add_partitions(&mut self, name: &str, total: i32) -> Result<(), ClientError> {
+        const API: &str = "CreatePartitions";
+        let topic =
+            CreatePartitionsTopic::default().with_name(text(name).into()).with_count(total).with_assignments(None);
+        let request = CreatePartitionsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
+        let controller = self.controller().await?;
+        let response = self.call_node(controller, 0..=3, &request).await?;
+        let result =
+            response.results.first().ok_or_else(|| ClientError::protocol(API, "the response omits the topic"))?;
+        ClientError::check_code(API, result.error_code, result.error_message.as_ref())
     }
 
     pub async fn delete_topic(&mut self, name: &str) -> Result<(), ClientError> {
@@ -122,7 +147,7 @@ impl Cluster {
     }
 
     /// Returns the controller's node id. Brokers that forward admin requests may report any node.
-    async fn controller(&mut self) -> Result<i32, ClientError> {
+    pub(super) async fn controller(&mut self) -> Result<i32, ClientError> {
         Ok(self.metadata(None).await?.controller_id.0)
     }
 }

@@ -1,5 +1,7 @@
 //! The client's error type.
 
+mod advice;
+
 use std::io;
 use std::time::Duration;
 
@@ -30,9 +32,9 @@ pub enum ClientError {
     /// The request cannot be encoded, or the response is malformed or incomplete.
     #[error("{what}: {why}")]
     Protocol { what: &'static str, why: String },
-    #[error("{what}: refused with {}", name(*code))]
+    #[error("{}{what} is refused with {}", advice::of(*code, None).map(|advice| advice + ": ").unwrap_or_default(), name(*code))]
     Refused { what: &'static str, code: i16 },
-    #[error("{why}: {}", name(*code))]
+    #[error("{}: {}", advice::of(*code, Some(why)).unwrap_or_default(), name(*code))]
     RefusedWithMessage { code: i16, why: String },
 }
 

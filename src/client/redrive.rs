@@ -79,6 +79,8 @@ pub enum RedriveError {
     Client(#[from] ClientError),
     #[error("the group has no {TOPIC_CONFIG}")]
     NoTopic,
+    #[error("the dead-letter topic {0:?} does not exist, so the records that the group has given up were dropped")]
+    MissingTopic(String),
     #[error(
         "nothing was sent back: offset {2} of {0}-{1} is deleted, and its letter has no copy or its topic is gone; skip lost records to go on"
     )]
@@ -134,7 +136,12 @@ impl Redrive<'_> {
             }
         };
         let id = format!("{}{REDRIVE_SUFFIX}", self.group);
-        let parts = cluster.topic(&topic).await?.parts().collect::<Vec<_>>();
+        let parts = match cluster.topic(&topic).await {
+            Err(failure) if failure.code() == Some(UNKNOWN_TOPIC_OR_PARTITION) => {
+                return Err(RedriveError::MissingTopic(topic));
+            }
+            found => found?.parts().collect::<Vec<_>>(),
+        };
         // This ends an earlier redrive, so the position that is read next is final.
         let producer = match self.mode {
             Mode::Send => Producer::transactional(cluster, &id, self.timeout_ms).await?,

@@ -58,6 +58,7 @@ pub enum SettingOrigin {
 }
 
 const KAFKA_STORAGE_ERROR: i16 = 56;
+const BROKER_RESOURCE: i8 = 4;
 
 /// Kafka reports a topic that it is creating like one that it will not create, so only time tells them apart.
 const CREATION_WAIT: Duration = Duration::from_secs(2);
@@ -120,10 +121,25 @@ impl Cluster {
     }
 
     pub async fn settings_of(&mut self, of: Configured, name: &str) -> Result<Vec<Setting>, ClientError> {
+        self.describe_configs(&Recipient::AnyBroker, of as i8, name).await
+    }
+
+    /// Returns the settings of the broker that takes admin requests.
+    pub async fn broker_settings(&mut self) -> Result<Vec<Setting>, ClientError> {
+        let node = self.controller().await?;
+        self.describe_configs(&Recipient::Node(node), BROKER_RESOURCE, &node.to_string()).await
+    }
+
+    async fn describe_configs(
+        &mut self,
+        recipient: &Recipient,
+        kind: i8,
+        name: &str,
+    ) -> Result<Vec<Setting>, ClientError> {
         const API: &str = "DescribeConfigs";
-        let resource = DescribeConfigsResource::default().with_resource_type(of as i8).with_resource_name(text(name));
+        let resource = DescribeConfigsResource::default().with_resource_type(kind).with_resource_name(text(name));
         let request = DescribeConfigsRequest::default().with_resources(vec![resource.with_configuration_keys(None)]);
-        let response = self.call(&Recipient::AnyBroker, 1..=4, &request).await?;
+        let response = self.call(recipient, 1..=4, &request).await?;
         let result =
             response.results.first().ok_or_else(|| ClientError::protocol(API, "the response omits the topic"))?;
         ClientError::check_code(API, result.error_code, result.error_message.as_ref())?;

@@ -4,7 +4,7 @@ use figment::value::Value;
 
 use super::sources::{Entry, unquoted};
 use super::syntax::Syntax;
-use super::{ConfigError, Endpoint, HostPort, Ratio, console, declared};
+use super::{ConfigError, Endpoint, HostPort, Ratio, console, declared, units};
 
 /// The valid values of a setting. This also determines how text from a variable or flag is parsed.
 #[derive(Debug, Clone, Copy)]
@@ -68,6 +68,24 @@ impl Accepts {
             | Self::Endpoint => Some(word.into()),
         };
         parsed.unwrap_or_else(|| text.into())
+    }
+
+    /// Turns a text with a unit, such as `30d` or `64MiB`, into the number that the setting holds.
+    pub(super) fn without_unit(self, value: &Value) -> Option<Value> {
+        let text = unquoted(value.as_str()?);
+        // A bare number in quotes is no quantity with a unit.
+        if !text.contains(char::is_alphabetic) {
+            return None;
+        }
+        if matches!(self, Self::Age) && text == "forever" {
+            return Some(Value::from(-1));
+        }
+        let unit = if let Self::Number { unit, .. } = self {
+            unit
+        } else {
+            matches!(self, Self::Age).then_some("milliseconds")?
+        };
+        units::in_unit(unit, text).map(Value::from)
     }
 
     /// Validates an entry, and returns its value as `oncelog config` prints it.

@@ -93,7 +93,8 @@ fn split(text: &str) -> Result<Vec<Vec<Word>>, String> {
             }
             '\n' if is_quoted => return Err("a quote is not closed".to_owned()),
             '\\' if is_quoted => {
-                word.get_or_insert_default().text.push(chars.next_if(|c| matches!(c, '"' | '\\')).unwrap_or(c));
+                let meant = chars.next_if(|c| matches!(c, '"' | '\\')).or_else(|| code_point(&mut chars));
+                word.get_or_insert_default().text.push(meant.unwrap_or(c));
             }
             ';' | '\n' if !is_quoted => {
                 words.extend(word.take());
@@ -109,6 +110,15 @@ fn split(text: &str) -> Result<Vec<Vec<Word>>, String> {
     }
     rules.retain(|words| !words.is_empty());
     Ok(rules)
+}
+
+/// Reads the rest of an escape such as `\u{1b}`. If none follows, it reads nothing.
+fn code_point(chars: &mut (impl Iterator<Item = char> + Clone)) -> Option<char> {
+    let ahead: String = chars.clone().take("u{10ffff}".len()).collect();
+    let (digits, _) = ahead.strip_prefix("u{")?.split_once('}')?;
+    let meant = char::from_u32(u32::from_str_radix(digits, 16).ok()?)?;
+    chars.nth("u{".len() + digits.len());
+    Some(meant)
 }
 
 fn rule(words: &[Word]) -> Result<Vec<DeclaredAcl>, String> {
@@ -157,12 +167,19 @@ const fn kind(resource_type: ResourceType) -> &'static str {
     }
 }
 
+/// Clients choose names, so one may have characters that a terminal would hide or obey.
 fn quoted(text: &str) -> String {
-    let is_special = |c: char| c.is_whitespace() || "\";*".contains(c);
+    let is_unseen = |c: char| c.escape_debug().len() > 1 && !"\"'\\".contains(c);
+    let is_special = |c: char| c.is_whitespace() || "\";*".contains(c) || is_unseen(c);
     if [WILDCARD, "User:*"].contains(&text) || !(text.is_empty() || text.contains(is_special)) {
         return text.to_owned();
     }
-    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
+    let escaped = |c: char| match c {
+        '"' | '\\' => format!("\\{c}"),
+        _ if is_unseen(c) => c.escape_unicode().to_string(),
+        _ => c.to_string(),
+    };
+    format!("\"{}\"", text.chars().map(escaped).collect::<String>())
 }
 
 impl fmt::Display for DeclaredAcl {

@@ -18,7 +18,7 @@
 //! 2. Read the field where it is needed, such as `config.storage.idle_ms`. The handlers, the owners and the cleaner have
 //!    the whole configuration, the listeners have `net` and the scrubber has `storage`. `engine` and `store` get their
 //!    values as arguments.
-//! 3. Regenerate `docs/settings.md` with `UPDATE_DOCS=1 cargo test -p oncelog-config settings_reference`, and then the Helm chart's
+//! 3. Regenerate `docs/reference/settings.md` with `UPDATE_DOCS=1 cargo test -p oncelog-config settings_reference`, and then the Helm chart's
 //!    schema with `conformance/run chart --update`.
 //!
 //! A row can differ in these ways:
@@ -39,7 +39,6 @@ mod cluster;
 mod console;
 mod declared;
 mod defaults;
-pub mod duration;
 mod flags;
 mod groups;
 mod home;
@@ -64,6 +63,7 @@ mod sources;
 mod syntax;
 mod table;
 mod traces;
+pub mod units;
 mod users;
 mod values;
 mod volumes;
@@ -100,7 +100,7 @@ pub struct ConfigError(pub String);
 #[derive(Debug, Clone)]
 pub struct LoadedConfig {
     pub config: Config,
-    /// Every setting, in the order of `docs/settings.md`.
+    /// Every setting, in the order of `docs/reference/settings.md`.
     pub values: Vec<EffectiveSetting>,
     /// Lines to log once, such as `KAFKA_…` variables that have no meaning here.
     pub notes: Vec<String>,

@@ -158,7 +158,7 @@ settings! {
         scrub_bytes_per_second: u64 = 8 << 20, bytes(1 << 16, i64::MAX), "how fast that check may read";
     }
 
-    /// Cluster mode, which `cluster.database` switches on. See `docs/cluster.md`.
+    /// Cluster mode, which `cluster.database` switches on. See `docs/reference/cluster.md`.
     [cluster: Cluster] {
         database, Parsed(Syntax::SecretText("a URL such as postgres://USER:PASSWORD@HOST/DATABASE")),
             "PostgreSQL URL with one or more hosts; switches cluster mode on";
@@ -447,7 +447,7 @@ choices! {
         Required = "required",
     }
 
-    /// What an acknowledgment guarantees. See `docs/durability.md`.
+    /// What an acknowledgment guarantees. See `docs/reference/durability.md`.
     Durability {
         /// Acknowledged writes survive a power loss.
         Strict = "strict",

@@ -226,8 +226,10 @@ pub(super) fn unquoted(text: &str) -> &str {
 
 /// Rejects an unknown key and suggests the closest setting.
 fn known(entry: Entry) -> Result<Entry, ConfigError> {
-    if find(&entry.key).is_some() {
-        return Ok(entry);
+    if let Some(setting) = find(&entry.key) {
+        // Kafka's variables have their unit in their names.
+        let number = setting.accepts.without_unit(&entry.value).filter(|_| !entry.origin.is_kafka_variable());
+        return Ok(Entry { value: number.unwrap_or(entry.value), ..entry });
     }
     let lower = entry.key.to_lowercase();
     let meant = if find(&lower).is_some() { Some(lower.as_str()) } else { nearest::setting(&lower) };
@@ -240,6 +242,12 @@ fn known(entry: Entry) -> Result<Entry, ConfigError> {
             (format!("{:?} on the command line", entry.key), str::to_owned)
         }
     };
+    // TOML puts every key after a table's header into that table.
+    if let (Origin::File(_), Some((_, last))) = (&entry.origin, lower.rsplit_once('.'))
+        && find(last).is_some()
+    {
+        return Err(ConfigError(format!("{location} is not a setting: move {last} above the first [table]")));
+    }
     let hint = meant.map_or_else(
         || "`oncelog config` lists every setting".to_owned(),
         |key| {

@@ -603,12 +603,12 @@ fn topics_are_declared() {
     }
 }
 
-/// Generates the table in docs/settings.md.
+/// Generates the table in docs/reference/settings.md.
 fn reference() -> String {
     let defaults = env(&[]).unwrap().values;
     let code = |text: &str| if text.is_empty() { String::new() } else { format!("`{text}`") };
-    let heads = "| Setting | Default | Description | Valid values | Environment variable | Kafka property |";
-    let mut table = format!("{heads}\n|---|---|---|---|---|---|\n");
+    let heads = "| Setting | Default | Description | Valid values | Kafka property |";
+    let mut table = format!("{heads}\n|---|---|---|---|---|\n");
     for (setting, shown) in SETTINGS.iter().zip(defaults) {
         let also = kafka_names::ALIASES.iter().rev().map(|(property, key, _)| (*property, *key));
         let names = kafka_names::properties().into_iter().chain(kafka_security::PROPERTIES.iter().copied()).chain(also);
@@ -624,7 +624,6 @@ fn reference() -> String {
             code(&shown.value),
             setting.description.to_owned(),
             setting.accepts.expected(),
-            code(&variable(setting.key)),
             names.collect::<Vec<_>>().join(", "),
         ];
         table += &format!("| {} |\n", cells.join(" | "));
@@ -635,7 +634,7 @@ fn reference() -> String {
 #[test]
 fn settings_reference_is_up_to_date() {
     const GENERATED: &str = "<!-- The rest of this page is generated. -->";
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/settings.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/settings.md");
     let page = std::fs::read_to_string(&path).unwrap();
     let (prose, _) = page.split_once(GENERATED).unwrap();
     let expected = format!("{prose}{GENERATED}\n\n{}", reference());
@@ -645,7 +644,7 @@ fn settings_reference_is_up_to_date() {
     } else {
         assert!(
             page == expected,
-            "docs/settings.md is stale: run `UPDATE_DOCS=1 cargo test -p oncelog-config settings_reference`"
+            "docs/reference/settings.md is stale: run `UPDATE_DOCS=1 cargo test -p oncelog-config settings_reference`"
         );
     }
 }

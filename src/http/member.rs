@@ -20,7 +20,7 @@ use oncelog_config::{ClientAuth, Config};
 use oncelog_runtime::cluster::{Lead, Login};
 
 use super::connections::{self, Listening, Remote};
-use super::console::{Console, guard, port as console};
+use super::console::{Console, files, guard, port as console};
 use super::{ApiError, admin};
 
 /// These describe the broker that is asked.
@@ -49,6 +49,22 @@ fn refusal(port: HttpPort, error: ApiError) -> AnyResponse {
     if port == HttpPort::Console {
         guard::protect(response.headers_mut());
     }
+    boxed(response)
+}
+
+/// A browser still gets the console's pages, which then say why they have no data, and ask again.
+fn without_leader(port: HttpPort, request: Request<Incoming>, why: String) -> AnyResponse {
+    let path = request.uri().path();
+    if port == HttpPort::Console && (path == "/" || files::is_own(path)) {
+        return own_file(request);
+    }
+    refusal(port, ApiError::unavailable(why))
+}
+
+fn own_file(request: Request<Incoming>) -> AnyResponse {
+    let (head, _) = request.into_parts();
+    let mut response = files::serve(&head).unwrap_or_else(|error| error.response());
+    guard::protect(response.headers_mut());
     boxed(response)
 }
 
@@ -103,6 +119,9 @@ impl MemberPorts {
                 return boxed(*refused);
             }
             let reached = match self.admit(port, request) {
+                Ok(admitted) if port == HttpPort::Console && files::is_own(admitted.uri().path()) => {
+                    return own_file(admitted);
+                }
                 Ok(admitted) => (admitted, self.reach(port, &remote).await),
                 Err(error) => return refusal(port, error),
             };
@@ -113,11 +132,11 @@ impl MemberPorts {
                         |why| refusal(port, ApiError::unavailable(format!("the leader has not answered: {why}")));
                     return self.forward(*tunnel, request).await.map_or_else(failed, boxed);
                 }
-                (_, Err(why)) => return refusal(port, ApiError::unavailable(why)),
+                (request, Err(why)) => return without_leader(port, request, why),
             };
         }
         if let Some(why) = self.may_be_deposed().filter(|_| !is_own_path(port, &request)) {
-            return refusal(port, ApiError::unavailable(why));
+            return without_leader(port, request, why);
         }
         match (port, self.leading.get()) {
             (HttpPort::Admin, Some((admin, _))) => boxed(Arc::clone(admin).respond(request, remote).await),

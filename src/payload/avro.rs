@@ -6,7 +6,7 @@ use apache_avro::error::Details;
 use apache_avro::reader::datum::GenericDatumReader;
 use apache_avro::schema::{NamesRef, ResolvedSchema};
 use apache_avro::types::Value;
-use apache_avro::{BigDecimal, Schema, util};
+use apache_avro::{AvroResult, BigDecimal, Schema, util, validator};
 use serde_json::{Value as Json, json};
 
 use oncelog_engine::{SortedMap, sort_by_key};
@@ -39,6 +39,7 @@ impl Schemas {
     pub(super) fn parse(text: &str, references: &[Source], parts: &mut Parts) -> Result<Self, String> {
         util::max_allocation_bytes(MAX_DECODED_BYTES);
         util::max_decode_recursion_depth(MAX_LEVELS);
+        accept_any_name();
         let mut defined = Defined::default();
         let mut fields = Vec::new();
         let mut copies = 0;
@@ -73,6 +74,42 @@ impl Schemas {
             return Err(Flaw::Mismatch);
         }
         write(&value, &self.main, self.resolved().map_err(flaw)?.get_names(), out)
+    }
+}
+
+/// Serializers take hyphens, leading digits and any script, although the specification does not. No name changes the encoding.
+struct AnyName;
+
+/// The library keeps the first validators that it is given, so a later call changes nothing.
+fn accept_any_name() {
+    drop(validator::set_schema_name_validator(Box::new(AnyName)));
+    drop(validator::set_schema_namespace_validator(Box::new(AnyName)));
+    drop(validator::set_enum_symbol_name_validator(Box::new(AnyName)));
+    drop(validator::set_record_field_name_validator(Box::new(AnyName)));
+}
+
+impl validator::SchemaNameValidator for AnyName {
+    /// Returns where the name begins, after its namespace.
+    fn validate(&self, name: &str) -> AvroResult<usize> {
+        Ok(name.rfind('.').map_or(0, |dot| dot + 1))
+    }
+}
+
+impl validator::SchemaNamespaceValidator for AnyName {
+    fn validate(&self, _: &str) -> AvroResult<()> {
+        Ok(())
+    }
+}
+
+impl validator::EnumSymbolNameValidator for AnyName {
+    fn validate(&self, _: &str) -> AvroResult<()> {
+        Ok(())
+    }
+}
+
+impl validator::RecordFieldNameValidator for AnyName {
+    fn validate(&self, _: &str) -> AvroResult<()> {
+        Ok(())
     }
 }
 

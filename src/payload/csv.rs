@@ -3,6 +3,7 @@
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 
+use super::json_line::State;
 use super::{Framed, Shown};
 
 pub const HEADING: &str = "partition,offset,time,aborted,key,value,headers\r\n";
@@ -10,8 +11,13 @@ pub const HEADING: &str = "partition,offset,time,aborted,key,value,headers\r\n";
 /// With these a cell is a formula. East Asian versions of Excel take the wide forms too.
 const FORMULA_SIGNS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 
-/// Appends the row with its line break.
-pub fn write(partition: i32, shown: &Shown<'_>, is_aborted: bool, out: &mut Vec<u8>) {
+/// Appends the row with its line break. The cell `aborted` is empty while that is not decided.
+pub fn write(partition: i32, shown: &Shown<'_>, state: State, out: &mut Vec<u8>) {
+    let is_aborted = match state {
+        State::Committed => "false",
+        State::Aborted => "true",
+        State::Open | State::Unstable => "",
+    };
     let record = shown.record;
     let time = jiff::Timestamp::from_millisecond(record.timestamp).ok().filter(|_| record.timestamp >= 0);
     let time = time.map(|time| time.to_string()).unwrap_or_default();

@@ -4,9 +4,11 @@
 //! This crate must not know the broker's state.
 
 mod avro;
+mod common_types;
 pub mod csv;
 mod json;
 pub mod json_line;
+pub mod json_record;
 pub mod panics;
 mod protobuf;
 mod registry;

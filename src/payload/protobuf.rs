@@ -11,8 +11,9 @@ use prost_reflect::{
     DescriptorPool, DynamicMessage, FileDescriptor, Kind, MapKey, MessageDescriptor, ReflectMessage, Value,
 };
 
-use oncelog_engine::sort_by;
+use oncelog_engine::{SortedSet, sort_by};
 
+use super::common_types;
 use super::json::{Writer, Written};
 use super::schema::{Flaw, MAX_DEPTH, Parts, Source};
 
@@ -25,29 +26,19 @@ const MAIN_FILE: &str = "(the schema)";
 const MESSAGE_OF_FILE: u32 = 4;
 const MESSAGE_OF_MESSAGE: u32 = 3;
 
-/// Confluent's serializers know these files, so they are not registered as references. Each row has the file, its package,
-/// and the message.
-const UNREGISTERED: [(&str, &str, &str); 5] = [
-    (
-        "confluent/type/decimal.proto",
-        "confluent.type",
-        "Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }",
-    ),
-    ("google/type/date.proto", "google.type", "Date { int32 year = 1; int32 month = 2; int32 day = 3; }"),
-    ("google/type/latlng.proto", "google.type", "LatLng { double latitude = 1; double longitude = 2; }"),
-    ("google/type/money.proto", "google.type", "Money { string currency_code = 1; int64 units = 2; int32 nanos = 3; }"),
-    (
-        "google/type/timeofday.proto",
-        "google.type",
-        "TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32 nanos = 4; }",
-    ),
-];
+/// A parsed schema.
+pub(super) struct File {
+    descriptor: FileDescriptor,
+    /// Whether the registry gave its text, and not its descriptor.
+    is_text: bool,
+}
 
-pub(super) fn parse(text: &str, references: &[Source], parts: &mut Parts) -> Result<FileDescriptor, String> {
+pub(super) fn parse(text: &str, references: &[Source], parts: &mut Parts) -> Result<File, String> {
     let mut pool = DescriptorPool::new();
     let sources = references.iter().map(|source| (source.name.as_str(), source.text.as_str()));
     sources.chain([(MAIN_FILE, text)]).try_for_each(|(name, text)| add(&mut pool, name, text, parts))?;
-    pool.get_file_by_name(MAIN_FILE).ok_or_else(|| "it is empty".to_owned())
+    let descriptor = pool.get_file_by_name(MAIN_FILE).ok_or("it is empty")?;
+    Ok(File { descriptor, is_text: BASE64_STANDARD.decode(text.trim()).is_err() })
 }
 
 /// Options and services do not change the encoding, so they and the imports that only they need are left out.
@@ -63,9 +54,8 @@ fn add(pool: &mut DescriptorPool, name: &str, text: &str, parts: &mut Parts) -> 
     let is_wanted =
         |name: &&String| *name != "google/protobuf/descriptor.proto" && well_known.get_file_by_name(name).is_some();
     file.dependency.iter().filter(is_wanted).try_for_each(|name| add(pool, name, "", parts))?;
-    for (name, package, message) in UNREGISTERED.iter().filter(|(name, ..)| file.dependency.iter().any(|it| it == name))
-    {
-        add(pool, name, &format!("syntax = \"proto3\"; package {package}; message {message}"), parts)?;
+    for (name, text) in file.dependency.iter().filter_map(|name| Some((name, common_types::text(name)?))) {
+        add(pool, name, &text, parts)?;
     }
     file.dependency.retain(|name| pool.get_file_by_name(name).is_some());
     file.public_dependency = (0..).take(file.dependency.len()).collect();
@@ -86,7 +76,12 @@ fn read(name: &str, text: &str) -> Result<FileDescriptorProto, String> {
     if nesting(text) > MAX_DEPTH {
         return Err(Flaw::TooDeep.to_string());
     }
-    protox_parse::parse(name, text).map_err(|error| error.to_string())
+    let is_edition =
+        |line: &str| line.trim_start().strip_prefix("edition").is_some_and(|rest| rest.trim_start().starts_with('='));
+    protox_parse::parse(name, text).map_err(|error| match text.lines().any(is_edition) {
+        true => "it is of a Protobuf edition, and only proto2 and proto3 are read from text".to_owned(),
+        false => error.to_string(),
+    })
 }
 
 fn read_descriptor(descriptor: &[u8]) -> Result<FileDescriptorProto, String> {
@@ -196,33 +191,72 @@ fn is_map_entry(message: &DescriptorProto) -> bool {
 
 /// Without its options an enum may have no aliases, so a number keeps its first name.
 fn strip_enum(choices: &mut EnumDescriptorProto, scope_bytes: usize, parts: &mut Parts) -> Result<(), String> {
-    let mut numbers = oncelog_engine::SortedSet::new();
+    let mut numbers = SortedSet::new();
     choices.options = None;
     choices.value.retain(|value| numbers.insert(value.number()));
     choices.value.iter_mut().for_each(|value| value.options = None);
     (0..=choices.value.len()).try_for_each(|_| parts.add(scope_bytes))
 }
 
-pub(super) fn decode(file: &FileDescriptor, mut body: &[u8], out: &mut Writer) -> Written {
-    let kind = message_type(file, &mut body).ok_or(Flaw::Mismatch)?;
+pub(super) fn decode(file: &File, mut body: &[u8], out: &mut Writer) -> Written {
+    let path = read_path(&mut body).ok_or(Flaw::Mismatch)?;
+    let mut readings: Vec<_> = message_types(file, &path).into_iter().map(|kind| decode_as(kind, body)).collect();
+    let fits =
+        |reading: &Result<DynamicMessage, Flaw>| reading.as_ref().is_ok_and(|it| it.unknown_fields().next().is_none());
+    if readings.iter().any(fits) {
+        readings.retain(fits);
+    } else if readings.iter().any(Result::is_ok) {
+        readings.retain(Result::is_ok);
+    }
+    match readings.into_iter().collect::<Result<Vec<_>, _>>()?.as_slice() {
+        [] => Err(Flaw::Mismatch),
+        [message] => write_message(message, out),
+        both => {
+            let names: Vec<_> = both.iter().map(|it| format!("if it is {}", it.descriptor().full_name())).collect();
+            let named: Vec<_> = names.iter().map(String::as_str).zip(both).collect();
+            out.object(&named, &mut |out, message| write_message(message, out))
+        }
+    }
+}
+
+fn decode_as(kind: MessageDescriptor, body: &[u8]) -> Result<DynamicMessage, Flaw> {
     let mut input = Rationed { rest: body, reads_left: MAX_READS };
     match DynamicMessage::decode(kind, &mut input) {
         _ if input.reads_left == 0 => Err(Flaw::TooLarge),
-        Ok(message) => write_message(&message, out),
+        Ok(message) => Ok(message),
         Err(error) if error.to_string().contains("recursion limit") => Err(Flaw::TooDeep),
         Err(_) => Err(Flaw::Mismatch),
     }
 }
 
 /// Reads the path of the message among those of its file. An empty path stands for the first one.
-fn message_type(file: &FileDescriptor, body: &mut &[u8]) -> Option<MessageDescriptor> {
+fn read_path(body: &mut &[u8]) -> Option<Vec<usize>> {
     let mut next = || {
         let zigzag = decode_varint(body).ok().filter(|zigzag| zigzag % 2 == 0)?;
         usize::try_from(zigzag / 2).ok()
     };
-    let length = next()?;
-    let top = file.messages().nth(if length == 0 { 0 } else { next()? })?;
-    (1..length).try_fold(top, |outer, _| outer.child_messages().nth(next()?))
+    match next()? {
+        0 => Some(vec![0]),
+        length @ 1..=MAX_DEPTH => (0..length).map(|_| next()).collect(),
+        _ => None,
+    }
+}
+
+/// Returns the messages that a path may mean. Java's serializer counts the messages that the text declares. Others count
+/// those of the descriptor, which has one more for the entries of each map field, and no serializer means such an entry.
+fn message_types(file: &File, path: &[usize]) -> Vec<MessageDescriptor> {
+    let follow = |counts_entries: bool| {
+        let (top, rest) = path.split_first()?;
+        let child = |outer: MessageDescriptor, index: &usize| {
+            let child = outer.child_messages().filter(|it| counts_entries || !it.is_map_entry()).nth(*index);
+            child.filter(|it| !it.is_map_entry())
+        };
+        rest.iter().try_fold(file.descriptor.messages().nth(*top)?, child)
+    };
+    match (follow(false), follow(true)) {
+        (Some(declared), Some(counted)) if file.is_text && declared != counted => vec![declared, counted],
+        (declared, counted) => counted.or(declared).into_iter().collect(),
+    }
 }
 
 /// Input that ends after a number of reads. A few bytes can stand for a message, so their number does not bound the memory.
@@ -256,8 +290,13 @@ fn write_message(message: &DynamicMessage, out: &mut Writer) -> Written {
         return out.time(i128::from(seconds) * 1_000_000_000 + i128::from(nanos), seconds);
     }
     let shown: Vec<_> = kind.fields().filter(|field| !field.supports_presence() || message.has_field(field)).collect();
-    let named: Vec<_> = shown.iter().map(|field| (field.name(), field)).collect();
-    out.object(&named, &mut |out, field| write(&message.get_field(field), &field.kind(), out))
+    let mut named: Vec<_> = shown.iter().map(|field| (field.name(), Some(field))).collect();
+    let unknown: SortedSet<u32> = message.unknown_fields().map(|field| field.number()).collect();
+    named.extend((!unknown.is_empty()).then_some(("fields that the schema lacks", None)));
+    out.object(&named, &mut |out, field| match field {
+        Some(field) => write(&message.get_field(field), &field.kind(), out),
+        None => out.plain(&unknown),
+    })
 }
 
 fn write(value: &Value, kind: &Kind, out: &mut Writer) -> Written {

@@ -54,7 +54,7 @@ pub(super) struct Source {
 
 pub(super) enum Schema {
     Avro(Box<avro::Schemas>),
-    Protobuf(prost_reflect::FileDescriptor),
+    Protobuf(protobuf::File),
     /// Such a value is JSON already, so its schema is not needed.
     Json,
 }

@@ -9,13 +9,16 @@ const PIECE_BYTES: usize = 16 << 10;
 
 /// Looks for bytes, ignoring ASCII case. The empty search matches every record.
 pub struct Search {
-    finder: Finder<'static>,
+    /// The text, and the same without the blanks of indented JSON if it has any.
+    finders: Vec<Finder<'static>>,
     lowercase: Vec<u8>,
 }
 
 impl Search {
     pub fn new(text: &str) -> Self {
-        Self { finder: Finder::new(&text.to_ascii_lowercase()).into_owned(), lowercase: Vec::new() }
+        let mut texts = vec![text.to_ascii_lowercase(), without_indentation(text).to_ascii_lowercase()];
+        texts.dedup();
+        Self { finders: texts.iter().map(|text| Finder::new(text).into_owned()).collect(), lowercase: Vec::new() }
     }
 
     pub fn matches(&mut self, Shown { record, key, value }: &Shown<'_>) -> bool {
@@ -39,7 +42,7 @@ impl Search {
 
     /// The length of the text that is looked for.
     pub fn bytes(&self) -> usize {
-        self.finder.needle().len()
+        self.finders.first().map_or(0, |finder| finder.needle().len())
     }
 
     pub fn find(&mut self, bytes: &[u8]) -> Option<usize> {
@@ -48,7 +51,25 @@ impl Search {
         (0..bytes.len()).step_by(PIECE_BYTES).find_map(|from| {
             bytes.get(from..bytes.len().min(from + PIECE_BYTES + overlap))?.clone_into(&mut self.lowercase);
             self.lowercase.make_ascii_lowercase();
-            self.finder.find(&self.lowercase).map(|at| from + at)
+            self.finders.iter().find_map(|finder| finder.find(&self.lowercase)).map(|at| from + at)
         })
     }
+}
+
+/// People search for what the console shows, such as `"tier": "GOLD"`, and values are stored without that blank.
+fn without_indentation(text: &str) -> String {
+    if !text.contains('"') {
+        return text.to_owned();
+    }
+    let mut compact = String::new();
+    let mut rest = text;
+    while let Some((word, blanks_on)) = rest.find(char::is_whitespace).map(|at| rest.split_at(at)) {
+        compact.push_str(word);
+        rest = blanks_on.trim_start();
+        let is_before_item = compact.ends_with([',', '{', '[']) && rest.starts_with(['"', '{', '[']);
+        if !(is_before_item || compact.ends_with("\":") || rest.starts_with(['}', ']'])) {
+            compact.push_str(blanks_on.strip_suffix(rest).unwrap_or_default());
+        }
+    }
+    compact + rest
 }

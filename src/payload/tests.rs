@@ -254,3 +254,63 @@ fn no_option_hides_the_nesting_of_a_schema() {
         assert!(why.contains("nested deeper than 64"), "{before}: {why}");
     }
 }
+
+#[test]
+fn a_message_after_a_map_field_is_found_however_its_serializer_counts() {
+    let order =
+        |nested: &str| format!(r#"syntax = "proto3"; message Order {{ map<string, string> tags = 1; {nested} }}"#);
+    let one = order("message Created { string customer = 1; }");
+    let two = order("message Created { string customer = 1; } message Paid { int64 cents = 2; }");
+    let alike = order("message Created { string customer = 1; } message Shipped { string carrier = 1; }");
+    let deep = order("message Line { map<int32, int32> sizes = 1; message Part { string sku = 1; } }");
+    let either = r#"{"if it is Order.Shipped":{"carrier":"x"},"if it is Order.Created":{"customer":"x"}}"#;
+    for (text, body, expected) in [
+        (&one, &b"\x04\0\0\x0a\x01x"[..], r#"{"customer":"x"}"#),
+        (&one, b"\x04\0\x02\x0a\x01x", r#"{"customer":"x"}"#),
+        (&two, b"\x04\0\x02\x10\x07", r#"{"cents":7}"#),
+        (&two, b"\x04\0\x02\x0a\x01x", r#"{"customer":"x"}"#),
+        (&alike, b"\x04\0\x02\x0a\x01x", either),
+        (&deep, b"\x06\0\0\0\x0a\x01x", r#"{"sku":"x"}"#),
+        (&one, b"\x04\0\0\x48\x01", r#"{"customer":"","fields that the schema lacks":[9]}"#),
+    ] {
+        assert_eq!(schema("PROTOBUF", text).decode(body).as_deref(), Ok(expected), "{text}: {body:?}");
+    }
+    let descriptor = prost::Message::encode_to_vec(&protox_parse::parse("order.proto", &alike).unwrap());
+    let decoded = schema("PROTOBUF", &BASE64_STANDARD.encode(descriptor)).decode(b"\x04\0\x02\x0a\x01x");
+    assert_eq!(decoded.as_deref(), Ok(r#"{"customer":"x"}"#));
+}
+
+#[test]
+fn avro_takes_the_names_that_serializers_take() {
+    for (name, field, symbol) in
+        [("my-shop.Order-v2", "unit-price", "on-hold"), ("注文", "数量", "済"), ("a.1b.9", "2nd", "1")]
+    {
+        let choice = json!({"type": "enum", "name": "Größe", "symbols": [symbol]});
+        let fields = json!([{"name": field, "type": choice}, {"name": "again", "type": "Größe"}]);
+        let text = json!({"type": "record", "name": name, "fields": fields}).to_string();
+        assert_eq!(
+            schema("AVRO", &text).decode(&[0, 0]),
+            Ok(format!(r#"{{"{field}":"{symbol}","again":"{symbol}"}}"#))
+        );
+    }
+}
+
+#[test]
+fn the_text_of_an_edition_gets_a_plain_reason() {
+    let why = parse("PROTOBUF", "// Orders\nedition = \"2023\";\nmessage M { string s = 1; }", &[]).err().unwrap();
+    assert!(why.contains("of a Protobuf edition"), "{why}");
+}
+
+#[test]
+fn a_search_finds_json_as_the_console_lays_it_out() {
+    let stored = br#"{"tier":"GOLD","tags":["a b","c"],"note":"x: y"}"#;
+    for (text, is_found) in [
+        (r#""tier": "gold""#, true),
+        (r#"{ "tier": "GOLD", "tags": ["#, true),
+        (r#""a b",   "c" ]"#, true),
+        (r#""note": "x: y""#, true),
+        (r#""tier": "GO LD""#, false),
+    ] {
+        assert_eq!(super::Search::new(text).find(stored).is_some(), is_found, "{text}");
+    }
+}

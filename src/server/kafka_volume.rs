@@ -14,7 +14,8 @@ const SUBDIRS: &[&str] = &["", "data", "kafka/data", "kafka-logs", "kraft-combin
 /// The default data directories of those images.
 const DEFAULT_DIRS: &[&str] =
     &["/var/lib/kafka/data", "/bitnami/kafka/data", "/tmp/kraft-combined-logs", "/tmp/kafka-logs"];
-const ADVICE: &str = "copy the running Kafka into an empty data_dir with `oncelog import`, see docs/from-kafka.md";
+const ADVICE: &str =
+    "copy the running Kafka into an empty data_dir with `oncelog import`, see docs/guide/from-kafka.md";
 
 /// Refuses a directory that Kafka has used and oncelog has not. Nothing in it is changed.
 pub(super) fn refuse(root: &Path) -> Result<(), StartError> {

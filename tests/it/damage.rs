@@ -11,6 +11,7 @@ use crate::broker::TestBroker;
 use crate::cluster::{self, evict, large};
 use crate::process::child::{eventually, page, series};
 use crate::process::copies::copy_dir;
+use crate::produce_consume::start;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::ReadCommitted;
 use crate::raw::http::request;
@@ -121,6 +122,17 @@ fn whatever_has_found_it_the_next_start_reports_it_until_the_file_is_put_back() 
         // The partitions are checked in order, so the first has been checked by now too.
         await_reported(&broker, &[0]);
         assert!(!broker.is_broken());
+    }
+}
+
+#[test]
+fn consume_prints_what_is_readable_before_it_names_the_damage() {
+    let broker = filled();
+    flip_last_byte(&segment(&broker, 0));
+    for (flags, records) in [("", 7), (" --partition 0", 2), (" --from 1 --json", 5)] {
+        let said = start(&broker, &format!("consume t{flags}"), "").wait_with_output().unwrap();
+        assert_eq!((said.status.code(), String::from_utf8_lossy(&said.stdout).lines().count()), (Some(1), records));
+        assert!(String::from_utf8_lossy(&said.stderr).contains("t-0 from offset 2 on"), "{said:?}");
     }
 }
 

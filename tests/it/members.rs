@@ -420,6 +420,7 @@ fn a_follower_asks_for_its_own_token_and_a_leader_that_may_be_deposed_shows_noth
     leader.back_ends.journal.set_away(true);
     eventually("an outage", || (status(leader.admin(), "GET /readyz", &[]) == 503).then_some(()));
     assert_eq!(status(leader.running().console.unwrap(), "GET /v1/topics", &["Host: localhost"]), 503);
+    assert_eq!(status(leader.running().console.unwrap(), "GET /", &["Host: localhost"]), 200, "a page that says why");
     assert_eq!(status(leader.admin(), "GET /livez", &[]), 200);
 }
 

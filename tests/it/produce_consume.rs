@@ -36,7 +36,8 @@ pub(crate) fn start(broker: &TestBroker, line: &str, input: &str) -> Child {
 fn finish(child: Child) -> (i32, String) {
     let said = child.wait_with_output().unwrap();
     let (text, other) = if said.status.success() { (said.stdout, said.stderr) } else { (said.stderr, said.stdout) };
-    assert_eq!(String::from_utf8_lossy(&other), "");
+    let other = String::from_utf8_lossy(&other);
+    assert_eq!(other.lines().find(|line| !line.contains("not all of these records are committed")), None);
     (said.status.code().unwrap(), String::from_utf8(text).unwrap())
 }
 
@@ -117,7 +118,7 @@ fn a_failure_says_how_many_records_were_written() {
         ("produce t --json", "{\"value\":\"ok\"}\n{\"value\"", 1, "at column 8; wrote 1 record in topic t\n"),
         ("produce t --json", "{\"key\":\"k\"}", 1, "line 1: missing field `value`"),
         ("produce t --json", "{\"value\":\"v\",\"kye\":\"k\"}", 1, "line 1: unknown field `kye`"),
-        ("produce t --json", "{\"value\":7}", 1, "must be a string or"),
+        ("produce t --json", "\"v\"", 1, "expected an object such as"),
         ("produce t --json", "{\"value\":{\"base64\":\"!\"}}", 1, "line 1: bad base64"),
         ("produce t --json", "{\"value\":null,\"timestamp_unix_ms\":9223372036854775807}", 1, "is out of range"),
         ("consume t --from 50", "", 0, "ok\nok\nok\n"),
@@ -190,7 +191,7 @@ fn a_line_is_sent_at_once_and_a_signal_aborts() {
         told(&broker, &format!("topic create {topic}"));
         let producer = start(&broker, &format!("produce {topic}{flags}"), "typed\n");
         let follow = format!("consume {topic} --isolation read_uncommitted --follow --max-records 1");
-        assert_eq!(told(&broker, &follow), "typed\n");
+        play(&broker, &[(&follow, "", 0, "typed\n")]);
         signal(&producer, sent);
         assert_eq!(finish(producer), (1, format!("oncelog: {error}\n")));
         // An open transaction would hide this record.
@@ -204,7 +205,7 @@ fn a_fenced_producer_commits_nothing() {
     let broker = TestBroker::start();
     told(&broker, "topic create t");
     let old = start(&broker, "produce t --transactional-id a", "old\n");
-    told(&broker, "consume t --isolation read_uncommitted --follow --max-records 1");
+    told(&broker, "consume t --isolation read_uncommitted --follow --max-records 1 --json");
     play(&broker, &[("produce t --transactional-id a", "new\n", 0, "committed 1 record in topic t\n")]);
     let (code, error) = finish(old);
     assert!(code == 1 && error.contains("the transaction is over"), "{error}");

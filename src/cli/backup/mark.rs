@@ -56,7 +56,7 @@ pub(in crate::cli) fn effect_on_clients(completeness: Completeness) -> &'static 
         Completeness::Final => "The move is final, so nobody is fenced: clients go on as after a restart.",
         Completeness::MayLackWrites => {
             "The data may lack what clients were told, so the next start aborts all open transactions, fences all \
-             transactional producers and has all members of groups join again. docs/backup.md says what each client sees."
+             transactional producers and has all members of groups join again. docs/reference/backup.md says what each client sees."
         }
     }
 }

@@ -8,7 +8,9 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use oncelog_client::{ClientError, PartitionName, decompress};
-use oncelog_config::{ConfigError, SchemaRegistry};
+use oncelog_config::{Config, ConfigError, Environment, Flags, SchemaRegistry};
+use oncelog_engine::SortedMap;
+use oncelog_engine::batch::Header;
 use oncelog_payload::json_line::{self, Transaction};
 use oncelog_payload::{Decoder, Framed, Meaning, Registry, Search, Shown};
 
@@ -28,6 +30,8 @@ pub(in crate::cli) enum Stop {
     Output(#[from] io::Error),
     #[error("{0}")]
     Unsearched(String),
+    #[error("{0}")]
+    Damaged(String),
 }
 
 /// What the settings say about a schema registry.
@@ -39,8 +43,16 @@ pub(crate) enum Registered {
 }
 
 impl Registered {
-    pub(in crate::cli) fn of(found: Option<SchemaRegistry>) -> Self {
-        found.map_or(Self::Absent, Self::At)
+    /// Finds the registry in the settings, unless it is `named`. Unless the command line asks for settings, a mistake in
+    /// them is reported only if a value needs the registry.
+    pub(in crate::cli) fn find(named: Option<&str>, mut flags: Flags) -> Result<Self, ConfigError> {
+        let setting =
+            |url: &str| ("console.schema_registry".to_owned(), url.to_owned(), "--schema-registry".to_owned());
+        flags.set.extend(named.map(setting));
+        match Config::schema_registry(&flags, &Environment::of_process()) {
+            Err(error) if flags == Flags::default() => Ok(Self::Unknown(error)),
+            found => Ok(found?.map_or(Self::Absent, Self::At)),
+        }
     }
 }
 
@@ -59,6 +71,8 @@ pub(in crate::cli) struct Piece {
     /// Only these offsets of the batches are printed.
     pub(in crate::cli) offsets: Range<i64>,
     pub(in crate::cli) grouping: Grouping,
+    /// Without grouping: the transactions of the batches that are not known to be committed, by their base offsets.
+    pub(in crate::cli) uncommitted: SortedMap<i64, Transaction>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -66,6 +80,17 @@ pub(in crate::cli) enum Grouping {
     None,
     WithoutTransaction,
     In(Transaction),
+}
+
+impl Piece {
+    pub(in crate::cli) fn new(
+        part: PartitionName,
+        batches: Vec<Bytes>,
+        offsets: Range<i64>,
+        grouping: Grouping,
+    ) -> Self {
+        Self { part, batches, offsets, grouping, uncommitted: SortedMap::new() }
+    }
 }
 
 /// How far the printing of a piece has come.
@@ -143,6 +168,7 @@ impl Output {
         let mut decoder = Decoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
         let mut end = piece.offsets.end;
         'batches: for batch in &piece.batches {
+            let uncommitted = Header::read(batch).and_then(|header| piece.uncommitted.get(&header.base_offset));
             for record in decompress(batch, usize::MAX)?.records() {
                 let record = record.map_err(ClientError::from)?;
                 if record.offset >= end || printed.records == max_records {
@@ -158,7 +184,7 @@ impl Output {
                     self.pass_over(&shown);
                     continue;
                 }
-                self.format(piece, &shown)?;
+                self.format(piece, uncommitted, &shown)?;
                 printed.records += 1;
                 if self.text.len() >= WRITE_BYTES {
                     self.write()?;
@@ -186,10 +212,15 @@ impl Output {
         out.write_all(&text).and_then(|()| out.flush())
     }
 
-    fn format(&mut self, Piece { part, grouping, .. }: &Piece, shown: &Shown<'_>) -> io::Result<()> {
+    fn format(
+        &mut self,
+        Piece { part, grouping, .. }: &Piece,
+        uncommitted: Option<&Transaction>,
+        shown: &Shown<'_>,
+    ) -> io::Result<()> {
         let transaction = if let Grouping::In(transaction) = grouping { Some(transaction) } else { None };
         let Form::Text { key_separator } = &self.form else {
-            json_line::write(&part.topic, part.index, shown, transaction, &mut self.text)?;
+            json_line::write(&part.topic, part.index, shown, transaction.or(uncommitted), &mut self.text)?;
             return writeln!(self.text);
         };
         if *grouping != Grouping::None
@@ -234,5 +265,6 @@ fn label(Framed { schema_id, meaning }: &Framed, bytes: usize) -> String {
 
 fn describe(Transaction { producer_id, first_offset, marker_offset, state }: &Transaction) -> String {
     let marker = marker_offset.map(|offset| format!(", marker at {offset}")).unwrap_or_default();
-    format!("{state} transaction of producer {producer_id}, from offset {first_offset}{marker}")
+    let first = first_offset.map(|offset| format!(", from offset {offset}")).unwrap_or_default();
+    format!("{} transaction of producer {producer_id}{first}{marker}", state.name())
 }

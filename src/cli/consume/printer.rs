@@ -9,15 +9,20 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use tokio::time::{sleep, timeout};
 
 use oncelog_client::{ClientError, Cluster, Isolation, PartitionName, PartitionRead};
-use oncelog_payload::json_line::Transaction;
+use oncelog_engine::batch::Header;
+use oncelog_engine::log::outline::BatchHead;
+use oncelog_engine::{Outcome, SortedMap, SortedSet};
+use oncelog_payload::json_line::{State, Transaction};
 
 use super::group::{Group, HEARTBEAT_INTERVAL};
 use super::output::{Grouping, Output, Piece, Stop};
 use super::transactions::{MAX_KEPT_BYTES, Ready, Transactions};
-use super::{Bounds, Consume, Offsets};
+use super::{Bounds, Consume, NOWHERE, Offsets};
 use crate::cli::streaming::{Interrupt, retrying};
+use crate::cli::table::warn;
 
 const FETCH_WAIT: Duration = Duration::from_millis(500);
+const KAFKA_STORAGE_ERROR: i16 = 56;
 
 pub(super) struct Printer<'a> {
     args: &'a Consume,
@@ -31,6 +36,10 @@ pub(super) struct Printer<'a> {
     /// It is away while it prints.
     output: Option<Output>,
     transactions: Transactions,
+    /// The partitions that cannot be read on, with the first offset that is not printed.
+    damaged: Offsets,
+    /// Whether it has said that plain lines do not mark uncommitted records.
+    has_warned: bool,
 }
 
 impl<'a> Printer<'a> {
@@ -47,6 +56,8 @@ impl<'a> Printer<'a> {
             remaining,
             output: Some(output),
             transactions: Transactions::new(MAX_KEPT_BYTES),
+            damaged: Offsets::new(),
+            has_warned: false,
         }
     }
 
@@ -63,7 +74,7 @@ impl<'a> Printer<'a> {
         };
         match printed {
             Err(Stop::Client(failure)) => Err(self.args.explain(&failure)),
-            Err(Stop::Unsearched(why)) => Err(why),
+            Err(Stop::Unsearched(why) | Stop::Damaged(why)) => Err(why),
             Err(Stop::Output(error)) if error.kind() != io::ErrorKind::BrokenPipe => {
                 Err(Stop::Output(error).to_string())
             }
@@ -84,24 +95,56 @@ impl<'a> Printer<'a> {
                 }
             }
             let mut unread = self.positions.clone();
-            unread.retain(|part, position| *position < self.end_of(part));
-            if unread.is_empty() && !self.args.follow {
+            unread.retain(|part, position| *position < self.end_of(part) && !self.damaged.contains_key(part));
+            if unread.is_empty() && !(self.args.follow && self.damaged.is_empty()) {
                 let open = self.transactions.still_open();
-                return self.print_transactions(open).await;
+                self.print_transactions(open).await?;
+                break;
             }
             if unread.is_empty() {
                 // The group has more members than the topic has partitions.
                 sleep(FETCH_WAIT).await;
             }
-            for read in self.fetch(&unread).await? {
+            for read in self.fetch_readable(unread).await? {
                 self.print(read).await?;
             }
         }
-        Ok(())
+        if self.damaged.is_empty() { Ok(()) } else { Err(Stop::Damaged(describe_damage(&self.damaged))) }
     }
 
+    /// A partition without a known end is read until it fails.
     fn end_of(&self, part: &PartitionName) -> i64 {
-        if self.args.follow { i64::MAX } else { self.bounds.ends.get(part).copied().unwrap_or(0) }
+        self.bounds.ends.get(part).copied().filter(|_| !self.args.follow).unwrap_or(i64::MAX)
+    }
+
+    /// Sets damaged partitions aside, so that they keep no other record from being printed.
+    async fn fetch_readable(&mut self, mut from: Offsets) -> Result<Vec<PartitionRead>, ClientError> {
+        let is_damage = |failure: &ClientError| failure.code() == Some(KAFKA_STORAGE_ERROR);
+        let mut damaged = from.clone();
+        damaged.retain(|_, position| *position == NOWHERE);
+        from.retain(|_, position| *position != NOWHERE);
+        let reads = match self.fetch(&from).await {
+            Err(failure) if is_damage(&failure) => {
+                for (part, position) in from {
+                    let one = Offsets::from([(part, position)]);
+                    let read = self.cluster.read(&one, self.args.fetched_isolation(), Duration::ZERO).await;
+                    if read.is_err_and(|failure| is_damage(&failure)) {
+                        damaged.extend(one);
+                    }
+                }
+                Vec::new()
+            }
+            reads => reads?,
+        };
+        // A partition that has become readable again gives its end only now.
+        for read in reads.iter().filter(|read| read.next == read.from) {
+            self.bounds.ends.entry(read.part.clone()).or_insert(read.end);
+        }
+        if self.args.follow && !damaged.is_empty() {
+            warn(&describe_damage(&damaged));
+        }
+        self.damaged.extend(damaged);
+        Ok(reads)
     }
 
     async fn fetch(&mut self, from: &Offsets) -> Result<Vec<PartitionRead>, ClientError> {
@@ -118,7 +161,51 @@ impl<'a> Printer<'a> {
         } else if offsets.is_empty() {
             return Ok(());
         }
-        self.write(Piece { part: read.part, batches: read.batches, offsets, grouping: Grouping::None }).await
+        let mut piece = Piece::new(read.part, read.batches, offsets, Grouping::None);
+        if self.args.isolation == Isolation::ReadUncommitted && !self.has_warned {
+            self.mark_uncommitted(&mut piece, &read.hidden).await?;
+            if !self.args.json && !piece.uncommitted.is_empty() {
+                warn("not all of these records are committed, and only --json marks them for `oncelog produce`");
+                self.has_warned = true;
+            }
+        }
+        self.write(piece).await
+    }
+
+    /// An export must tell which records are not committed, or reading it back would commit them. Unless its marker came with it, only a
+    /// `read_committed` Fetch tells that, so the piece is cut to what one such Fetch covers.
+    async fn mark_uncommitted(&mut self, piece: &mut Piece, markers: &[BatchHead]) -> Result<(), ClientError> {
+        let headers: Vec<Header> =
+            piece.batches.iter().filter_map(|batch| Header::read(batch)).filter(Header::is_transactional).collect();
+        if headers.is_empty() {
+            return Ok(());
+        }
+        let from = Offsets::from([(piece.part.clone(), piece.offsets.start)]);
+        let fetch = async || self.cluster.read(&from, Isolation::ReadCommitted, Duration::ZERO).await;
+        let Some(stable) = retrying(self.args.broker.timeout, fetch).await?.pop() else {
+            piece.offsets.end = piece.offsets.start;
+            return Ok(());
+        };
+        if stable.next < stable.end {
+            piece.offsets.end = piece.offsets.end.min(stable.next);
+        }
+        // Compaction may have removed an aborted batch meanwhile, so only those that came again count as committed.
+        let committed: SortedSet<i64> =
+            stable.batches.iter().filter_map(|batch| Some(Header::read(batch)?.base_offset)).collect();
+        let aborted: SortedSet<i64> = stable.hidden.iter().map(|head| head.header.base_offset).collect();
+        let outcomes = outcomes(&headers, markers);
+        for header in headers.iter().filter(|header| !committed.contains(&header.base_offset)) {
+            let state = match outcomes.get(&header.base_offset) {
+                Some(Outcome::Commit) => continue,
+                Some(Outcome::Abort) => State::Aborted,
+                None if aborted.contains(&header.base_offset) => State::Aborted,
+                None => State::Unstable,
+            };
+            let transaction =
+                Transaction { producer_id: header.producer_id, first_offset: None, marker_offset: None, state };
+            piece.uncommitted.insert(header.base_offset, transaction);
+        }
+        Ok(())
     }
 
     async fn fetch_again(
@@ -172,6 +259,29 @@ impl<'a> Printer<'a> {
         }
         written.and(heartbeat.map_err(Stop::from))
     }
+}
+
+/// Returns the outcome of each batch, by its base offset, whose producer has a marker after it.
+fn outcomes(batches: &[Header], markers: &[BatchHead]) -> SortedMap<i64, Outcome> {
+    let place = |header: &Header| (header.producer_id, header.base_offset);
+    let markers: SortedMap<_, _> =
+        markers.iter().filter_map(|head| Some((place(&head.header), head.marker?))).collect();
+    let outcome = |batch: &Header| {
+        let (_, outcome) = markers.range(place(batch)..=(batch.producer_id, i64::MAX)).next()?;
+        Some((batch.base_offset, *outcome))
+    };
+    batches.iter().filter_map(outcome).collect()
+}
+
+fn describe_damage(damaged: &Offsets) -> String {
+    let place = |(part, offset): (&PartitionName, &i64)| match *offset {
+        NOWHERE => format!("{}-{}", part.topic, part.index),
+        offset => format!("{}-{} from offset {offset} on", part.topic, part.index),
+    };
+    let places = damaged.iter().map(place).collect::<Vec<_>>().join(", ");
+    format!(
+        "the broker cannot read {places} (its /readyz names the damage, and `oncelog repair` mends it): KAFKA_STORAGE_ERROR (56)"
+    )
 }
 
 /// Whether the reader of a pipe has gone. A consumer that follows a quiet topic would not learn that from a write.

@@ -8,7 +8,7 @@ use oncelog_client::{PartitionName, PartitionRead};
 use oncelog_engine::batch::Header;
 use oncelog_engine::log::outline::BatchHead;
 use oncelog_engine::{Outcome, SortedMap, sort_by_key};
-use oncelog_payload::json_line::Transaction;
+use oncelog_payload::json_line::{State, Transaction};
 
 use super::output::{Grouping, Piece};
 
@@ -62,7 +62,7 @@ impl Transactions {
                 (None, _) => {
                     let batches = vec![batch];
                     let grouping = Grouping::WithoutTransaction;
-                    ready.push(Ready::Kept(Piece { part: key.0, batches, offsets, grouping }));
+                    ready.push(Ready::Kept(Piece::new(key.0, batches, offsets, grouping)));
                 }
             }
         }
@@ -93,14 +93,14 @@ impl Transactions {
         let (part, producer_id) = key;
         self.room_bytes += batches.iter().flatten().map(Bytes::len).sum::<usize>();
         let state = match marker {
-            Some((_, Outcome::Commit)) => "committed",
-            Some((_, Outcome::Abort)) => "aborted",
-            None => "open",
+            Some((_, Outcome::Commit)) => State::Committed,
+            Some((_, Outcome::Abort)) => State::Aborted,
+            None => State::Open,
         };
         let marker_offset = marker.map(|(offset, _)| offset);
-        let transaction = Transaction { producer_id, first_offset: offsets.start, marker_offset, state };
+        let transaction = Transaction { producer_id, first_offset: Some(offsets.start), marker_offset, state };
         Some(match batches {
-            Some(batches) => Ready::Kept(Piece { part, batches, offsets, grouping: Grouping::In(transaction) }),
+            Some(batches) => Ready::Kept(Piece::new(part, batches, offsets, Grouping::In(transaction))),
             None => Ready::Dropped(part, transaction, offsets),
         })
     }
@@ -111,7 +111,7 @@ impl Ready {
     pub(super) fn is_committed(&self) -> bool {
         match self {
             Self::Kept(Piece { grouping: Grouping::In(transaction), .. }) | Self::Dropped(_, transaction, _) => {
-                transaction.state == "committed"
+                transaction.state == State::Committed
             }
             Self::Kept(_) => true,
         }
@@ -122,11 +122,6 @@ impl Piece {
     /// Takes one transaction's records below `end` from a `read_uncommitted` fetch.
     pub(in crate::cli) fn of_transaction(mut read: PartitionRead, transaction: Transaction, end: i64) -> Self {
         read.batches.retain(|batch| Header::read(batch).is_some_and(|it| it.producer_id == transaction.producer_id));
-        Self {
-            part: read.part,
-            batches: read.batches,
-            offsets: read.from..read.next.min(end),
-            grouping: Grouping::In(transaction),
-        }
+        Self::new(read.part, read.batches, read.from..read.next.min(end), Grouping::In(transaction))
     }
 }

@@ -18,13 +18,13 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
-use clap::{ArgAction, Args};
+use crate::cli::servers::Servers;
+use clap::Args;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval, sleep};
 
 use oncelog_client::{Bootstrap, ClientError};
-use oncelog_config::HostPort;
 
 use crate::cli::broker::run_to_end;
 use crate::cli::{Credentials, values};
@@ -38,12 +38,10 @@ const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Demo {
-    /// The bootstrap servers
-    #[arg(long, value_name = "HOST:PORT,…", required = true, action = ArgAction::Set, value_delimiter = ',')]
-    #[arg(allow_hyphen_values = true, value_parser = values::bootstrap)]
-    pub bootstrap: Vec<HostPort>,
+    #[command(flatten)]
+    pub servers: Servers,
     /// Stop after N seconds (default: run until interrupted)
-    #[arg(long = "seconds", value_name = "N", allow_hyphen_values = true, value_parser = values::seconds)]
+    #[arg(long = "seconds", alias = "for", value_name = "N", allow_hyphen_values = true, value_parser = values::seconds)]
     pub length: Option<Duration>,
     /// Instead of the demo, check that no acknowledged transaction is lost, partial or duplicated; exit 0 if none is
     #[arg(long)]
@@ -63,16 +61,17 @@ pub(crate) enum DemoError {
     /// The readable records differ from the acknowledged ones, or could not be compared with them.
     #[error("{0}")]
     Unverified(String),
-    /// The flags for TLS or SASL cannot be used.
+    /// The address, or the flags for TLS or SASL, cannot be used.
     #[error("{0}")]
-    Credentials(String),
+    Flags(String),
     #[error("the demo cannot run: {0}")]
     System(#[from] io::Error),
 }
 
 /// Runs until the duration has passed, or until SIGTERM or SIGINT.
 pub(crate) fn run(flags: &Demo, out: &mut (dyn Write + Send)) -> Result<(), DemoError> {
-    let bootstrap = flags.credentials.bootstrap(&flags.bootstrap).map_err(DemoError::Credentials)?;
+    let addresses = flags.servers.addresses().map_err(DemoError::Flags)?;
+    let bootstrap = flags.credentials.bootstrap(&addresses).map_err(DemoError::Flags)?;
     run_to_end(pin!(async {
         if flags.verify { verify::run(flags, bootstrap, out).await } else { run_load(flags, bootstrap, out).await }
     }))?

@@ -9,11 +9,12 @@ use std::io::{self, Write};
 use std::pin::pin;
 use std::time::Duration;
 
-use clap::{ArgAction, Args};
+use crate::cli::servers::Servers;
+use clap::Args;
 use tokio::time::{Instant, timeout_at};
 
 use oncelog_client::Bootstrap;
-use oncelog_config::{Cluster, ConfigError, HostPort};
+use oncelog_config::{Cluster, ConfigError};
 
 use crate::cli::broker::run_to_end;
 use crate::cli::{Credentials, cluster, values};
@@ -24,15 +25,13 @@ const CLEANUP_TIME: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Doctor {
-    /// The bootstrap servers
-    #[arg(long, value_name = "HOST:PORT,…", default_value = "localhost:9092", action = ArgAction::Set, value_delimiter = ',')]
-    #[arg(allow_hyphen_values = true, value_parser = values::bootstrap)]
-    pub bootstrap: Vec<HostPort>,
+    #[command(flatten)]
+    pub servers: Servers,
     /// Also commit one transaction, abort another, and check what a consumer reads
     #[arg(long)]
     pub transaction: bool,
-    /// Give up after N seconds
-    #[arg(long = "timeout-s", value_name = "N", default_value = "30", allow_hyphen_values = true)]
+    /// Give up after N seconds, or after a duration such as 2m
+    #[arg(long = "timeout-s", alias = "timeout", value_name = "N", default_value = "30", allow_hyphen_values = true)]
     #[arg(value_parser = values::seconds)]
     pub timeout: Duration,
     #[command(flatten)]
@@ -55,7 +54,11 @@ pub(crate) fn run(
     cluster: Result<&Cluster, &ConfigError>,
     out: &mut (dyn Write + Send),
 ) -> Result<(), DoctorError> {
-    let bootstrap = flags.credentials.bootstrap(&flags.bootstrap).map_err(DoctorError::Problem)?;
+    if flags.transaction {
+        flags.servers.announce();
+    }
+    let addresses = flags.servers.addresses().map_err(DoctorError::Problem)?;
+    let bootstrap = flags.credentials.bootstrap(&addresses).map_err(DoctorError::Problem)?;
     let mut report = Report::new(out);
     match cluster {
         Ok(cluster) if cluster.is_enabled => cluster::check(cluster, &mut report),

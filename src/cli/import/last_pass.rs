@@ -191,6 +191,7 @@ fn report(copier: &Copier<'_>, state: &State, config: &Config) -> Result<String,
     if !left_out.is_empty() {
         report += &format!("not brought:\n{}", left_out.iter().map(|line| format!("  {line}\n")).collect::<String>());
     }
+    report += &format!("the copy gets a cluster id of its own; the source's is {}\n", copier.target.source_id);
     if !stored.acls.is_empty() && !config.acl.enabled {
         report += "the ACLs are enforced only with acl.enabled = true\n";
     }

@@ -35,7 +35,7 @@ use oncelog_store::names::IMPORT_UNFINISHED;
 
 use super::broker::block_on;
 use super::progress::Display;
-use super::{Credentials, values};
+use super::{Credentials, size, values};
 use failure::Failure;
 use listing::Asked;
 use passes::{Copier, Depth};
@@ -69,7 +69,7 @@ pub(crate) struct Import {
     #[arg(long, conflicts_with = "follow")]
     verify: bool,
     /// Give up when the source has not answered for N seconds; --follow never does
-    #[arg(long = "timeout-s", value_name = "N", default_value = "30", value_parser = values::seconds)]
+    #[arg(long = "timeout-s", alias = "timeout", value_name = "N", default_value = "30", value_parser = values::seconds)]
     timeout: Duration,
     #[command(flatten)]
     credentials: Credentials,
@@ -140,7 +140,14 @@ impl Import {
         if !self.follow {
             return last_pass::run(copier, config, self.even_active).await;
         }
+        let mut told_bytes = None;
         loop {
+            if told_bytes.replace(copier.bytes) != Some(copier.bytes) {
+                let copied = size::decimal(copier.bytes);
+                copier
+                    .display
+                    .stage(&format!("caught up: {copied} copied; stop the clients, and run this without --follow"));
+            }
             tokio::time::sleep(FOLLOW_PAUSE).await;
             copier.pass(Depth::Quick).await?;
         }

@@ -22,6 +22,8 @@ use crate::cli::size;
 
 /// After this much, a log is flushed and gets a recovery point.
 const RECOVERY_POINT_BYTES: u64 = 512 << 20;
+/// A shorter pass shows no progress.
+const QUIET_MS: i64 = 1_000;
 /// How many producers of a partition are kept for the report.
 const NAMED_PRODUCERS: usize = 8;
 
@@ -58,8 +60,15 @@ pub(super) struct Copier<'a> {
     pub(super) refused_configs: SortedMap<String, Vec<String>>,
     /// All that this run has copied.
     pub(super) bytes: u64,
-    /// How many offsets this pass has to copy in the logs that it has not begun, and in all.
-    progress: (u64, u64),
+    progress: Progress,
+}
+
+/// How many offsets a pass has to copy.
+#[derive(Default)]
+struct Progress {
+    began_mono_ms: i64,
+    total: u64,
+    in_later_logs: u64,
 }
 
 /// Why the copy of a log has stopped short of its end.
@@ -123,9 +132,9 @@ impl<'a> Copier<'a> {
             }
         }
         let total = due.iter().map(|(part, offsets)| self.missing(part, offsets)).sum();
-        self.progress = (total, total);
+        self.progress = Progress { began_mono_ms: self.clock.mono_ms(), total, in_later_logs: total };
         for (part, offsets) in due {
-            self.progress.0 -= self.missing(&part, &offsets);
+            self.progress.in_later_logs -= self.missing(&part, &offsets);
             self.copy_log(&part, &offsets).await?;
         }
         Ok(())
@@ -138,8 +147,11 @@ impl<'a> Copier<'a> {
     }
 
     fn show_progress(&self, left_in_log: Offset) {
-        let (later, total) = self.progress;
-        let done = total.saturating_sub(later + u64::try_from(left_in_log).unwrap_or(0));
+        let Progress { began_mono_ms, total, in_later_logs } = self.progress;
+        if self.clock.mono_ms() < began_mono_ms + QUIET_MS {
+            return;
+        }
+        let done = total.saturating_sub(in_later_logs + u64::try_from(left_in_log).unwrap_or(0));
         self.display.share("copying", done, total, &format!("{total} offsets, {} so far", size::decimal(self.bytes)));
     }
 

@@ -1,137 +1,151 @@
-//! Turns the lines of standard input into records, on a thread of its own so that a signal can end the wait for them.
+//! Turns standard input into records, on a thread of its own so that a signal can end the wait for them.
 
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, Read};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
-use std::sync::Once;
-
-use crate::cli::table::warn;
 use clap::Args;
-use clap::builder::NonEmptyStringValueParser;
-use memchr::{memchr, memmem};
+use clap::builder::{NonEmptyStringValueParser, TypedValueParser};
+use memchr::memmem;
 
 use oncelog_client::Record;
-use oncelog_payload::json_line;
+use oncelog_payload::json_line::State;
+use oncelog_payload::json_record::Parsed;
 
+use super::encoding;
+use super::source::{Item, Kind, Source, unreadable};
+use crate::cli::table::warn;
 use crate::cli::values;
 
-/// The longest line. JSON needs up to six bytes for one, and brokers accept records of 1 MiB by default.
-const MAX_LINE_BYTES: usize = 16 << 20;
-
-/// Records are passed on when they take this much memory, or earlier if no further line has arrived.
+/// Records are passed on when they take this much memory, or earlier if no further one has arrived.
 const CHUNK_BYTES: usize = 512 << 10;
 
-/// How a line becomes a record.
+/// How the input becomes records.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub(super) struct LineFormat {
-    /// Read each line as a JSON record, as `oncelog consume --json` prints it (default: each line is a value)
-    #[arg(long, conflicts_with_all = ["key", "key_separator"])]
+#[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
+pub(super) struct Format {
+    /// Read JSON records, as `oncelog consume --json` and `kcat -J` print them (default: each line is a value)
+    #[arg(long, short = 'J', conflicts_with_all = ["key", "key_separator"])]
     json: bool,
+    /// Write each JSON record to the partition that it names
+    #[arg(long, requires = "json", conflicts_with = "partition")]
+    keep_partitions: bool,
+    /// Keep every byte of each line, also a carriage return or a byte order mark
+    #[arg(long, conflicts_with = "json")]
+    raw: bool,
     /// The key of every record
-    #[arg(long, value_name = "KEY", conflicts_with = "key_separator")]
+    #[arg(long, short, value_name = "KEY", conflicts_with = "key_separator")]
     key: Option<String>,
-    /// Split each line into key and value at the first TEXT
-    #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
+    /// Split each line into key and value at the first TEXT, such as : or '\t'
+    #[arg(long, short = 'K', value_name = "TEXT")]
+    #[arg(value_parser = NonEmptyStringValueParser::new().map(|text| values::separator(&text)))]
     key_separator: Option<String>,
     /// Add a header to every record; may be repeated
-    #[arg(long = "header", value_name = "NAME=VALUE", value_parser = values::setting)]
+    #[arg(long = "header", short = 'H', value_name = "NAME=VALUE", value_parser = values::setting)]
     headers: Vec<(String, String)>,
 }
 
-impl LineFormat {
-    /// Returns `None` for a blank line between JSON records, and for an aborted record.
-    fn parse(&self, line: &[u8]) -> Result<Option<Record>, String> {
-        let record = |key: Option<&[u8]>, value: &[u8]| Record {
-            key: key.map(<[u8]>::to_vec),
-            value: Some(value.to_vec()),
-            ..Record::default()
-        };
-        let mut record = match &self.key_separator {
-            _ if line.len() > MAX_LINE_BYTES => return Err(format!("it is longer than {} MiB", MAX_LINE_BYTES >> 20)),
-            None if self.json && line.trim_ascii().is_empty() => return Ok(None),
-            None if self.json => {
-                static TOLD: Once = Once::new();
-                let Some(record) = json_line::read(line)? else {
-                    TOLD.call_once(|| warn("the records that the input marks as aborted are left out"));
-                    return Ok(None);
-                };
-                record
-            }
-            None => record(self.key.as_deref().map(str::as_bytes), line),
-            Some(separator) => {
-                let at = memmem::find(line, separator.as_bytes());
-                let (key, rest) = line.split_at(at.ok_or_else(|| format!("it lacks the key separator {separator:?}"))?);
-                let (_, value) = rest.split_at(separator.len());
-                record(Some(key), value)
-            }
-        };
-        record
-            .headers
-            .extend(self.headers.iter().map(|(name, value)| (name.clone().into(), Some(value.clone().into()))));
-        Ok(Some(record))
-    }
+/// A record, and its partition if the input decides that.
+pub(super) struct Addressed {
+    pub(super) record: Record,
+    pub(super) partition: Option<i32>,
 }
 
 pub(super) enum Input {
-    Records(Vec<Record>),
+    Records(Vec<Addressed>),
     /// The input has ended, or a line cannot be used. All earlier records have been passed on.
     End(Result<(), String>),
 }
 
-/// Starts the thread. It reads only one chunk ahead, which bounds the memory.
-pub(super) fn spawn(format: LineFormat) -> Result<Receiver<Input>, String> {
+/// Starts the thread. It reads only one chunk ahead, which bounds the memory. `partitions` is the topic's number of them.
+pub(super) fn spawn(format: Format, partitions: i32) -> Result<Receiver<Input>, String> {
     let (sender, receiver) = sync_channel(0);
-    let thread = std::thread::Builder::new().spawn(move || read_all(&format, &sender));
+    let reader = Reader { format, partitions, sender, chunk: Vec::new(), left_out: Vec::new() };
+    let thread = std::thread::Builder::new().spawn(move || reader.run());
     thread.map(|_| receiver).map_err(|error| format!("the thread that reads standard input cannot start: {error}"))
 }
 
-fn read_all(format: &LineFormat, sender: &SyncSender<Input>) {
-    let mut lines = Lines { reader: BufReader::with_capacity(CHUNK_BYTES, io::stdin().lock()), format, number: 0 };
-    loop {
-        let mut records = Vec::new();
-        let end = lines.read_chunk(&mut records);
+struct Reader {
+    format: Format,
+    partitions: i32,
+    sender: SyncSender<Input>,
+    chunk: Vec<Addressed>,
+    /// The states of the records that were not taken.
+    left_out: Vec<State>,
+}
+
+impl Reader {
+    fn run(mut self) {
+        let ended = self.read_all();
         // A send fails only if the command has ended.
-        if sender.send(Input::Records(records)).is_err() {
-            return;
-        }
-        match end {
-            Ok(Progress::More) => {}
-            end @ (Ok(Progress::End) | Err(_)) => return drop(sender.send(Input::End(end.map(drop)))),
-        }
+        drop(self.sender.send(Input::Records(self.chunk)).and_then(|()| self.sender.send(Input::End(ended))));
     }
-}
 
-enum Progress {
-    More,
-    End,
-}
-
-struct Lines<'a> {
-    reader: BufReader<io::StdinLock<'static>>,
-    format: &'a LineFormat,
-    /// The number of the last line that was read, from 1.
-    number: u64,
-}
-
-impl Lines<'_> {
-    /// Waits for one line, and then takes only those that have arrived.
-    fn read_chunk(&mut self, records: &mut Vec<Record>) -> Result<Progress, String> {
-        let mut line = Vec::new();
+    fn read_all(&mut self) -> Result<(), String> {
+        let input: Box<dyn Read> =
+            if self.format.raw { Box::new(io::stdin()) } else { encoding::decoded(io::stdin()).map_err(unreadable)? };
+        let kind = if self.format.raw {
+            Kind::Raw
+        } else if self.format.json {
+            Kind::Json
+        } else {
+            Kind::Text
+        };
+        let mut source = Source::new(input, kind);
         let mut bytes = 0;
         loop {
-            line.clear();
-            let read = self.reader.by_ref().take(MAX_LINE_BYTES as u64 + 1).read_until(b'\n', &mut line);
-            if read.map_err(|error| format!("standard input cannot be read: {error}"))? == 0 {
-                return Ok(Progress::End);
+            let taken = source.next().and_then(|item| item.map(|item| self.take(item)).transpose());
+            let Some(taken_bytes) = taken.map_err(|why| format!("line {}: {why}", source.line))? else { return Ok(()) };
+            bytes += taken_bytes;
+            if bytes >= CHUNK_BYTES || !source.has_more() {
+                bytes = 0;
+                let sent = self.sender.send(Input::Records(std::mem::take(&mut self.chunk)));
+                sent.map_err(|_| "the command has ended")?;
             }
-            self.number += 1;
-            let record = self.format.parse(line.strip_suffix(b"\n").unwrap_or(&line));
-            let record = record.map_err(|why| format!("line {}: {why}", self.number))?;
-            bytes += record.as_ref().map_or(0, memory_bytes);
-            records.extend(record);
-            if bytes >= CHUNK_BYTES || memchr(b'\n', self.reader.buffer()).is_none() {
-                return Ok(Progress::More);
+        }
+    }
+
+    /// Adds the item to the chunk, and returns the memory that it takes there.
+    fn take(&mut self, item: Item) -> Result<usize, String> {
+        let Parsed { mut record, partition, state } = match item {
+            Item::Line(line) => Parsed { record: self.split(line)?, partition: None, state: State::Committed },
+            Item::Object(fields) => fields.parse()?,
+        };
+        // Written again, it would be a committed record.
+        if state != State::Committed {
+            if !self.left_out.contains(&state) {
+                self.left_out.push(state);
+                let doubt = "; some may have been committed, which `oncelog consume --json --by-transaction` tells";
+                let doubt = if state == State::Unstable { doubt } else { "" };
+                warn(&format!("the records that the input marks as {} are left out{doubt}", state.name()));
             }
+            return Ok(0);
+        }
+        let headers = self.format.headers.iter();
+        record.headers.extend(headers.map(|(name, value)| (name.clone().into(), Some(value.clone().into()))));
+        let partition = self.format.keep_partitions.then(|| self.kept(partition)).transpose()?;
+        let bytes = memory_bytes(&record);
+        self.chunk.push(Addressed { record, partition });
+        Ok(bytes)
+    }
+
+    fn split(&self, mut line: Vec<u8>) -> Result<Record, String> {
+        let mut key = self.format.key.clone().map(String::into_bytes);
+        if let Some(separator) = &self.format.key_separator {
+            let at = memmem::find(&line, separator.as_bytes());
+            key = Some(line.drain(..at.ok_or_else(|| format!("it lacks the key separator {separator:?}"))?).collect());
+            line.drain(..separator.len());
+        }
+        Ok(Record { key, value: Some(line), ..Record::default() })
+    }
+
+    fn kept(&self, partition: Option<i32>) -> Result<i32, String> {
+        match partition {
+            Some(index) if (0..self.partitions).contains(&index) => Ok(index),
+            Some(index) => Err(format!(
+                "it names partition {index}, but the topic's last is {}: `oncelog topic add-partitions` adds more",
+                self.partitions - 1
+            )),
+            None => Err("it has no \"partition\", which --keep-partitions needs".to_owned()),
         }
     }
 }
@@ -139,5 +153,5 @@ impl Lines<'_> {
 fn memory_bytes(record: &Record) -> usize {
     let length = |field: &Option<Vec<u8>>| field.as_ref().map_or(0, Vec::len);
     let headers = record.headers.iter().map(|header @ (name, value)| size_of_val(header) + name.len() + length(value));
-    size_of::<Record>() + length(&record.key) + length(&record.value) + headers.sum::<usize>()
+    size_of::<Addressed>() + length(&record.key) + length(&record.value) + headers.sum::<usize>()
 }

@@ -3,14 +3,15 @@
 use std::io::{self, Write};
 use std::time::Duration;
 
+use crate::cli::servers::Servers;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName};
-use oncelog_config::{Config, Environment, Flags, HostPort};
+use oncelog_config::Flags;
 use oncelog_http::v1::{SentOffset, WholeTransaction, WrittenPartition};
-use oncelog_payload::json_line::Transaction;
+use oncelog_payload::json_line::{State, Transaction};
 
-use super::{Txn, partition_name, producer};
+use super::{Show, Txn, partition_name, producer};
 use crate::cli::broker::{BrokerArgs, Offsets, block_on};
 use crate::cli::consume::output::{Form, Output, Piece, Registered, Stop};
 use crate::cli::table::{escape, table, warn, with_header};
@@ -78,17 +79,15 @@ fn offsets(written: &WrittenPartition) -> String {
 }
 
 /// Prints the description and then the records. With `--json`, it prints only the records, as `oncelog consume` does.
-pub(super) fn print_records(
-    args: &Txn,
-    bootstrap: &[HostPort],
-    txn: &WholeTransaction,
-    flags: &Flags,
-) -> Result<(), String> {
+pub(super) fn print_records(args: &Txn, show: &Show, txn: &WholeTransaction, flags: &Flags) -> Result<(), String> {
     let registry =
-        Config::schema_registry(flags, &Environment::of_process()).map_or_else(Registered::Unknown, Registered::of);
+        Registered::find(show.schema_registry.as_deref(), flags.clone()).map_err(|error| error.to_string())?;
     let form = if args.json { Form::Json } else { Form::Text { key_separator: Some("\t".to_owned()) } };
-    let broker =
-        BrokerArgs { bootstrap: bootstrap.to_vec(), timeout: REQUEST_TIMEOUT, credentials: args.credentials.clone() };
+    let broker = BrokerArgs {
+        servers: Servers { given: show.bootstrap.clone() },
+        timeout: REQUEST_TIMEOUT,
+        credentials: args.credentials.clone(),
+    };
     let heading = if args.json { String::new() } else { describe(txn) + "\n" };
     block_on(async {
         let mut cluster = broker.connect(REQUEST_TIMEOUT).await?;
@@ -102,12 +101,13 @@ pub(super) fn print_records(
 
 async fn print(cluster: &mut Cluster, mut output: Output, heading: &str, txn: &WholeTransaction) -> Result<(), Stop> {
     io::stdout().write_all(heading.as_bytes())?;
-    let state = ["committed", "aborted"].into_iter().find(|state| *state == txn.state).unwrap_or("open");
+    let state =
+        [State::Committed, State::Aborted].into_iter().find(|state| state.name() == txn.state).unwrap_or(State::Open);
     for written in &txn.partitions {
         let part = PartitionName::new(&written.topic, written.partition);
         let mut left = written.first_offset..written.last_offset + 1;
         let transaction =
-            Transaction { producer_id: txn.producer_id, first_offset: left.start, marker_offset: None, state };
+            Transaction { producer_id: txn.producer_id, first_offset: Some(left.start), marker_offset: None, state };
         let start = cluster.offset(&part, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
         if start > left.start {
             warn(&format!("the records of {}-{} below offset {start} are deleted", part.topic, part.index));

@@ -106,7 +106,11 @@ pub(super) fn ok(body: &impl Serialize) -> RouteResult {
 
 /// Converts an error with the admin port's wording. `From` has the console's.
 pub(super) fn refused(why: OpsError) -> ApiError {
-    if why == OpsError::Unknown { ApiError::unknown("there is no such transactional id") } else { why.into() }
+    if why == OpsError::Unknown {
+        ApiError::unknown("there is no such transactional id (`oncelog txn list` shows those that exist)")
+    } else {
+        why.into()
+    }
 }
 
 /// Segments are matched as they are written, without decoding.

@@ -12,14 +12,15 @@ use tokio::sync::mpsc::{self, Sender};
 use tokio::time::{Instant, sleep, timeout};
 
 use oncelog_engine::access::Operation;
-use oncelog_engine::batch::RecordsError;
 use oncelog_engine::batch::contents::Contents;
-use oncelog_engine::partition::Aborted;
+use oncelog_engine::batch::{Header, RecordsError};
 use oncelog_engine::{Offset, PartitionId, Refusal};
+use oncelog_payload::json_line::{State, Transaction};
 use oncelog_payload::{Decoder, Search, csv, json_line};
 use oncelog_runtime::owners::partition::readable::Readable;
 use oncelog_runtime::owners::partition::readable::whole_bounds;
 
+use super::outcomes::{OpenTxns, open_in};
 use super::parameters::{Rows, Start};
 use super::routes::{ReadRoute, get, read};
 use super::stream::Piece;
@@ -83,6 +84,27 @@ struct Left {
     index: i32,
     part: PartitionId,
     offsets: Range<Offset>,
+    /// The transactions that were open when the current slice began.
+    open: OpenTxns,
+}
+
+impl Left {
+    /// Returns the transaction of a batch that is not aborted, unless it is committed too.
+    fn undecided(&self, batch: &Header, last_stable: Offset) -> Option<Transaction> {
+        if !batch.is_transactional() || batch.base_offset < last_stable {
+            return None;
+        }
+        let unstable = Transaction {
+            producer_id: batch.producer_id,
+            first_offset: None,
+            marker_offset: None,
+            state: State::Unstable,
+        };
+        let Some(open) = &self.open else { return Some(unstable) };
+        let (first, _) =
+            open.iter().find(|(first, producer)| producer.id == batch.producer_id && **first <= batch.base_offset)?;
+        Some(Transaction { first_offset: Some(*first), state: State::Open, ..unstable })
+    }
 }
 
 impl Console {
@@ -101,7 +123,12 @@ impl Console {
         for (index, part) in self.parts(topic, partition)? {
             let log = self.broker.reader().readable(part).await?;
             whole_bounds(&log.published)?;
-            view.push(Left { index, part, offsets: self.offsets_in_view(&from, &rows, index, &log).await? });
+            view.push(Left {
+                index,
+                part,
+                offsets: self.offsets_in_view(&from, &rows, index, &log).await?,
+                open: None,
+            });
         }
         let (extension, kind, heading) = match format {
             Format::JsonLines => ("jsonl", "application/jsonl", ""),
@@ -141,6 +168,7 @@ impl Export {
                 let log = console.broker.reader().readable(left.part).await?;
                 caller = caller.renewed(&console.broker)?;
                 caller.needs_on_topic(Operation::Read, &self.topic)?;
+                left.open = open_in(&console.broker, &log).await?;
                 let worked;
                 (worked, self, left) = console.blocking(move |_| (self.slice(&log, &mut left), self, left)).await?;
                 sleep(worked? * PAUSE_FACTOR).await;
@@ -190,7 +218,14 @@ impl Export {
                 let unread = |why| unreadable(left.index, header.base_offset, why);
                 header.size().filter(|size| *size <= max_bytes).ok_or_else(|| unread(RecordsError::OverBudget))?;
                 let batch = broker.reader().read_batch(log, &header)?;
-                self.write_records(&Contents::of(&batch, max_bytes).map_err(unread)?, abort, left, decoder)?;
+                let aborted = abort.map(|txn| Transaction {
+                    producer_id: txn.producer_id,
+                    first_offset: Some(txn.first_offset),
+                    marker_offset: Some(txn.last_offset),
+                    state: State::Aborted,
+                });
+                let transaction = aborted.or_else(|| left.undecided(&header, log.published.last_stable));
+                self.write_records(&Contents::of(&batch, max_bytes).map_err(unread)?, transaction, left, decoder)?;
             }
             left.offsets.start = header.next_offset();
             if self.began.elapsed() >= SLICE {
@@ -204,22 +239,17 @@ impl Export {
     fn write_records(
         &mut self,
         batch: &Contents<'_>,
-        abort: Option<&Aborted>,
+        transaction: Option<Transaction>,
         left: &mut Left,
         decoder: &mut Decoder,
     ) -> Result<(), ApiError> {
-        let transaction = abort.map(|txn| json_line::Transaction {
-            producer_id: txn.producer_id,
-            first_offset: txn.first_offset,
-            marker_offset: Some(txn.last_offset),
-            state: "aborted",
-        });
+        let state = transaction.map_or(State::Committed, |transaction| transaction.state);
         for record in batch.records() {
             let record = record.map_err(|why| unreadable(left.index, left.offsets.start, why))?;
             let Some(shown) = left.offsets.contains(&record.offset).then(|| decoder.show(&record)) else { continue };
             match self.format {
                 _ if !self.search.decide(&shown).map_err(ApiError::unavailable)? => {}
-                Format::Csv => csv::write(left.index, &shown, abort.is_some(), &mut self.text),
+                Format::Csv => csv::write(left.index, &shown, state, &mut self.text),
                 Format::JsonLines => {
                     json_line::write(&self.topic, left.index, &shown, transaction.as_ref(), &mut self.text)
                         .map_err(ApiError::internal)?;

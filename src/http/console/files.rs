@@ -19,7 +19,12 @@ struct File {
 
 include!(concat!(env!("OUT_DIR"), "/console.rs"));
 
-pub(super) fn serve(request: &Parts) -> Result<FullResponse, ApiError> {
+/// Whether the path is that of one of this program's own files. Those of another release have another hash.
+pub(crate) fn is_own(path: &str) -> bool {
+    path.starts_with(&format!("/{HASH}/"))
+}
+
+pub(crate) fn serve(request: &Parts) -> Result<FullResponse, ApiError> {
     let path = request.uri.path();
     if path == "/" {
         return index(request);

@@ -12,7 +12,8 @@ use oncelog_engine::catalog::{Catalog, ConfigSource, ConfigValue};
 use oncelog_engine::coordinator::groups::AssignmentMode;
 use oncelog_engine::coordinator::offsets::GroupProgress;
 use oncelog_engine::group::GroupType;
-use oncelog_engine::{GroupId, Offset, PartitionId, SortedMap, SortedSet, sort_by, sort_by_key};
+use oncelog_engine::group::share::letters::REDRIVE_SUFFIX;
+use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, SortedSet, sort_by, sort_by_key};
 use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::messages::ShareDetails;
 
@@ -47,6 +48,9 @@ pub(super) const READS: &[ReadRoute] = &[
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum Diagnosis {
+    Dropping,
+    /// The group only keeps the position of a redrive.
+    Redrive,
     Stopped,
     Rebalancing,
     Held,
@@ -136,6 +140,15 @@ impl Console {
             let catalog = self.broker.catalog();
             groups.iter_mut().for_each(|group| redact(group, caller, &catalog));
             let ends = self.ends_for(&groups, &catalog).await;
+            let mut dropping = SortedSet::new();
+            for group in groups.iter().filter(|group| group.group_type == GroupType::Share) {
+                let details = match self.broker.share_details(group.id.clone()).await {
+                    // The group has been deleted meanwhile, or has changed its type.
+                    Err(Refusal::GroupIdNotFound) => continue,
+                    details => details?,
+                };
+                dropping.extend(self.is_dropping(&details, &catalog, caller).then(|| group.id.clone()));
+            }
             let caller = caller.clone();
             let summaries = self.blocking(move |console| {
                 let summarize = |group: &GroupProgress| {
@@ -144,6 +157,7 @@ impl Console {
                         &console.lags(group, &ends, deadline, &caller),
                         &catalog,
                         group.description.members.len(),
+                        dropping.contains(&group.id),
                     )
                 };
                 groups.iter().map(summarize).collect::<Vec<_>>()
@@ -195,8 +209,9 @@ impl Console {
         });
         let mut offsets: Vec<_> = offsets.collect();
         sort_by_key(&mut offsets, |row| (row.topic, row.partition));
+        let is_dropping = details.as_ref().is_some_and(|details| self.is_dropping(details, &catalog, caller));
         self.reply(GroupDetail {
-            group: summary(&group, &lags, &catalog, members),
+            group: summary(&group, &lags, &catalog, members, is_dropping),
             offsets,
             share: details.as_ref().map(|details| self.describe_queue(id, details, &catalog, caller)),
             denied: caller.denied(ResourceType::Group, id),
@@ -337,7 +352,13 @@ fn parts_read(group: &GroupProgress, catalog: &Catalog) -> SortedSet<PartitionId
     parts
 }
 
-fn summary<Members>(group: &GroupProgress, lags: &Lags, catalog: &Catalog, members: Members) -> GroupJson<Members> {
+fn summary<Members>(
+    group: &GroupProgress,
+    lags: &Lags,
+    catalog: &Catalog,
+    members: Members,
+    is_dropping: bool,
+) -> GroupJson<Members> {
     let sum = |of: fn(&Lag) -> Option<u64>| lags.values().map(|(_, lag)| of(lag)).sum();
     GroupJson {
         group_id: group.id.to_string(),
@@ -346,7 +367,7 @@ fn summary<Members>(group: &GroupProgress, lags: &Lags, catalog: &Catalog, membe
         protocol: group.description.protocol_type.clone(),
         assignor: group.description.protocol.clone(),
         generation: group.generation,
-        diagnosis: diagnose(group, lags),
+        diagnosis: if is_dropping { Diagnosis::Dropping } else { diagnose(group, lags) },
         members,
         topics: lags.keys().filter_map(|part| Some(catalog.part(*part)?.0.name.to_string())).collect(),
         lag: Lag {
@@ -365,7 +386,9 @@ fn diagnose(group: &GroupProgress, lags: &Lags) -> Diagnosis {
         let is_beyond = group.offsets.get(part).map(|commit| commit.offset) > ends.map(|ends| ends.last_stable);
         !is_beyond && lag.is_held && lag.readable() == Some(0) && lag.lag_high_watermark > lag.lag_stable
     };
-    if !group.reads.has_members && any(|lag| lag.readable() > Some(0)) {
+    if !group.reads.has_members && group.id.as_str().ends_with(REDRIVE_SUFFIX) {
+        Diagnosis::Redrive
+    } else if !group.reads.has_members && any(|lag| lag.readable() > Some(0)) {
         Diagnosis::Stopped
     } else if group.keeps_rebalancing {
         Diagnosis::Rebalancing

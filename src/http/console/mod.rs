@@ -8,7 +8,7 @@ mod access;
 mod broker;
 mod counts;
 mod export;
-mod files;
+pub(super) mod files;
 mod group_changes;
 mod groups;
 pub(super) mod guard;

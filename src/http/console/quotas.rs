@@ -1,5 +1,6 @@
 //! Lists and changes the quotas of users and client ids.
 
+use oncelog_config::units::size_bytes;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -9,7 +10,7 @@ use oncelog_engine::quota::{Entity, QuotaChange, Rates};
 use oncelog_runtime::audit::Author;
 
 use super::routes::{Audit, ChangeRoute, ReadRoute, change, get, on, read};
-use super::topic_changes::{Settings, size_bytes, written};
+use super::topic_changes::{Settings, written};
 use super::{ApiError, ApiResult, Console};
 use crate::v1::{DEFAULT_LIMIT, MAX_LIMIT, Page};
 

@@ -1,4 +1,4 @@
-//! The routes of the console's API, which `docs/console-api.md` describes.
+//! The routes of the console's API, which `docs/reference/api.md` describes.
 //!
 //! A route parses its request and returns the right that it needs together with its work, which has not begun. The right
 //! is that of the corresponding Kafka request. It is checked before anything is looked up, so a refusal does not tell

@@ -3,7 +3,7 @@
 use hyper::StatusCode;
 use serde::Deserialize;
 
-use oncelog_config::duration::duration_ms;
+use oncelog_config::units::config_value;
 use oncelog_engine::access::Operation::{Alter, AlterConfigs, Create, Delete};
 use oncelog_engine::catalog::{self, CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind};
 use oncelog_engine::{Refusal, SortedMap};
@@ -143,24 +143,8 @@ impl From<CatalogError> for ApiError {
     }
 }
 
-/// Converts a value such as `7d`, `forever`, `512MiB` or `any` to Kafka's form. Returns `None` for the broker's
-/// default.
+/// Returns `None` for the broker's default.
 fn setting_value(key: &str, written: &str) -> Result<Option<String>, ApiError> {
-    let written = written.trim();
-    let wrong = |such_as| ApiError::invalid(format!("{key} is {written:?}: write a number, or such as {such_as}."));
-    let number = match (key.rsplit('.').next(), written.to_ascii_lowercase().as_str()) {
-        (_, "") => return Ok(None),
-        (Some("ms"), "forever") | (Some("bytes"), "any") => -1,
-        (Some("ms"), time) => time.parse().or_else(|_| duration_ms(time)).map_err(|_| wrong("7d, 12h or forever"))?,
-        (Some("bytes"), size) => size_bytes(size).ok_or_else(|| wrong("512MiB, 1GiB or any"))?,
-        _ => return Ok(Some(written.to_owned())),
-    };
-    Ok(Some(number.to_string()))
-}
-
-pub(super) fn size_bytes(lowercase: &str) -> Option<i64> {
-    let (number, unit) = lowercase.split_at(lowercase.find(char::is_alphabetic).unwrap_or(lowercase.len()));
-    let units = [("", "b"), ("kib", "kb"), ("mib", "mb"), ("gib", "gb"), ("tib", "tb")];
-    let (power, (binary, _)) = (0..).zip(units).find(|(_, (binary, decimal))| unit == *binary || unit == *decimal)?;
-    number.trim().parse::<i64>().ok()?.checked_mul(if unit == binary { 1_024_i64 } else { 1_000 }.pow(power))
+    let given = Some(written.trim()).filter(|written| !written.is_empty());
+    given.map(|written| config_value(key, written)).transpose().map_err(|why| ApiError::invalid(format!("{why}.")))
 }

@@ -35,10 +35,11 @@ fn only_produce_lists_what_it_does_not_serve_and_runs_ahead() {
     assert_eq!(Api::from_key(4), None, "LeaderAndIsr is between brokers");
 }
 
-/// `docs/protocol.md` lists every API with the versions that are served, and nothing else.
+/// `docs/reference/protocol.md` lists every API with the versions that are served, and nothing else.
 #[test]
 fn the_documentation_has_this_table() {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/protocol.md")).unwrap();
+    let page =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/protocol.md")).unwrap();
     let rows = page.lines().filter(|line| line.starts_with("| ") && line.as_bytes()[2].is_ascii_digit());
     let documented: Vec<String> = rows.map(|row| row.split(" | ").take(3).collect::<Vec<_>>().join(" | ")).collect();
     let row = |api: &Api| {

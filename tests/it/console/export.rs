@@ -40,7 +40,7 @@ fn an_export_has_the_whole_view_and_is_read_back() {
     play(&broker, &[("produce copy --json", &committed, 0, "wrote 2 records in topic copy\n")]);
     assert_eq!(told(&broker, "consume copy --json").replace("\"copy\"", "\"t\""), committed);
     let said = start(&broker, "produce other --json", &export(&broker, "partition=0")).wait_with_output().unwrap();
-    assert_eq!(said.stdout, b"wrote 3 records in topic other\n");
+    assert_eq!(said.stdout, b"wrote 2 records in topic other\n");
     assert!(String::from_utf8_lossy(&said.stderr).contains("aborted are left out"));
     let csv = "partition,offset,time,aborted,key,value,headers\r\n\
                0,0,2023-11-14T22:13:20Z,false,\"base64:/w==\",\"\",\"h: v\"\r\n\

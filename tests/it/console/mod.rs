@@ -21,7 +21,7 @@ const OWN: [&str; 4] =
     ["Host: localhost:1", "Origin: http://localhost:1", "Content-Type: application/json", "X-Oncelog-Operator: me"];
 
 impl TestBroker {
-    fn ask(&self, line: &str, headers: &[&str], body: &str) -> Answer {
+    pub(crate) fn ask(&self, line: &str, headers: &[&str], body: &str) -> Answer {
         request(self.running().console.unwrap(), line, headers, body)
     }
 
@@ -54,7 +54,7 @@ fn with_topic(partitions: i32) -> (TestBroker, Client) {
 }
 
 /// Opens a transaction with this many records in `t-0`.
-fn open(client: &mut Client, id: &str, records: usize) -> Pid {
+pub(crate) fn open(client: &mut Client, id: &str, records: usize) -> Pid {
     let owner = client.owner(id);
     assert_eq!(client.add_partitions(id, owner, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some(id), &Batch::transactional(owner, 0, records)).code, 0);

@@ -100,6 +100,7 @@ fn without_a_usable_topic_records_are_dropped_counted_and_shown() {
             "{said:?}"
         );
         assert_eq!(fields(&group["share"]["given_up"][0], "first_offset cause dropped"), json!([3, "rejected", true]));
+        assert_eq!([&group["diagnosis"], &broker.get("groups")["items"][0]["diagnosis"]], ["dropping"; 2]);
         assert_eq!(
             (given_up(&broker), read(&broker, "other"), read(&broker, "dlq.plain")),
             ([0.0, 2.0], vec![], vec![]),

@@ -37,7 +37,7 @@ pub(super) async fn run(flags: &Demo, bootstrap: Bootstrap, out: &mut (dyn Write
     let mut signals = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let path = match &flags.state {
         Some(path) => path.clone(),
-        None => acks::default_path(flags.bootstrap.first()).map_err(DemoError::Unverified)?,
+        None => acks::default_path(bootstrap.addresses.first()).map_err(DemoError::Unverified)?,
     };
     let (mut state_file, acks) = StateFile::open(&path).map_err(DemoError::Unverified)?;
     let before = acks.answered();

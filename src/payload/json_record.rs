@@ -1,0 +1,160 @@
+//! Reads a record from JSON: as [`json_line`](super::json_line) or `kcat -J` writes it, or as a person does.
+
+use std::fmt;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use serde::de::{IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
+
+use oncelog_engine::batch::build::Record;
+
+use super::json_line::State;
+
+type Json = Box<RawValue>;
+
+/// A record with what its source says about it.
+pub struct Parsed {
+    pub record: Record,
+    pub partition: Option<i32>,
+    /// A record without a transaction counts as committed.
+    pub state: State,
+}
+
+/// The fields of one object.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "an object such as {\"key\":\"k\",\"value\":\"v\"}")]
+pub struct Fields {
+    key: Option<Json>,
+    /// It must be present, so that no record becomes a tombstone by an oversight.
+    #[serde(alias = "payload", deserialize_with = "Option::deserialize")]
+    value: Option<Json>,
+    headers: Option<Headers>,
+    #[serde(alias = "ts")]
+    timestamp_unix_ms: Option<i64>,
+    partition: Option<i32>,
+    transaction: Option<Transaction>,
+    // These say where the record was read, or explain it.
+    #[serde(default, rename = "topic")]
+    _topic: IgnoredAny,
+    #[serde(default, rename = "offset")]
+    _offset: IgnoredAny,
+    #[serde(default, rename = "broker")]
+    _broker: IgnoredAny,
+    #[serde(default, rename = "tstype")]
+    _timestamp_type: IgnoredAny,
+    #[serde(default, rename = "key_schema")]
+    _key_schema: IgnoredAny,
+    #[serde(default, rename = "value_schema")]
+    _value_schema: IgnoredAny,
+}
+
+#[derive(Deserialize)]
+struct Transaction {
+    state: Option<State>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Header {
+    #[serde(alias = "key")]
+    name: Json,
+    value: Option<Json>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Binary {
+    base64: Json,
+}
+
+/// They keep their order, and names may repeat.
+struct Headers(Vec<Header>);
+
+impl<'de> Deserialize<'de> for Headers {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        from.deserialize_any(Self(Vec::new()))
+    }
+}
+
+impl<'de> Visitor<'de> for Headers {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("headers such as [{\"name\":\"n\",\"value\":\"v\"}] or {\"n\":\"v\"}")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut entries: A) -> Result<Self, A::Error> {
+        while let Some((name, value)) = entries.next_entry::<String, _>()? {
+            let name = serde_json::value::to_raw_value(&name).map_err(serde::de::Error::custom)?;
+            self.0.push(Header { name, value });
+        }
+        Ok(self)
+    }
+
+    /// kcat writes each name and then its value into one list.
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut items: A) -> Result<Self, A::Error> {
+        while let Some(item) = items.next_element::<Json>()? {
+            let header = if item.get().starts_with('"') {
+                let value = items.next_element()?;
+                value.map(|value| Header { name: item, value })
+            } else {
+                serde_json::from_str(item.get()).ok()
+            };
+            let wrong = || serde::de::Error::custom("a header must be like {\"name\":\"n\",\"value\":\"v\"}");
+            self.0.push(header.ok_or_else(wrong)?);
+        }
+        Ok(self)
+    }
+}
+
+impl Fields {
+    pub fn parse(self) -> Result<Parsed, String> {
+        // Kafka writes -1 for a record without a timestamp. A batch stores differences, which must not overflow.
+        if self.timestamp_unix_ms.is_some_and(|timestamp| !(-1..i64::MAX).contains(&timestamp)) {
+            return Err("timestamp_unix_ms is out of range".to_owned());
+        }
+        let optional = |json: Option<Json>| json.as_deref().map(bytes).transpose();
+        let header = |Header { name, value }| Ok((bytes(&name)?, optional(value)?));
+        let headers =
+            self.headers.into_iter().flat_map(|Headers(all)| all).map(header).collect::<Result<_, String>>()?;
+        let record = Record {
+            key: optional(self.key)?,
+            value: optional(self.value)?,
+            headers,
+            timestamp_ms: self.timestamp_unix_ms,
+        };
+        let state = self.transaction.and_then(|transaction| transaction.state).unwrap_or(State::Committed);
+        Ok(Parsed { record, partition: self.partition, state })
+    }
+}
+
+/// A string stands for its text, `{"base64":"…"}` for its bytes, and all else for itself, as JSON without blanks.
+fn bytes(json: &RawValue) -> Result<Vec<u8>, String> {
+    let text = |json: &RawValue| serde_json::from_str::<String>(json.get());
+    let invalid = |_| "a string has half of a surrogate pair".to_owned();
+    if json.get().starts_with('"') {
+        return text(json).map(String::into_bytes).map_err(invalid);
+    }
+    match serde_json::from_str::<Binary>(json.get()) {
+        Ok(Binary { base64 }) if json.get().starts_with('{') => {
+            let encoded = text(&base64).map_err(|_| "bad base64: it is not a string")?;
+            BASE64_STANDARD.decode(encoded).map_err(|error| format!("bad base64: {error}"))
+        }
+        Ok(_) | Err(_) => compact(json.get()).map_err(invalid),
+    }
+}
+
+/// Leaves out blanks and needless escapes. Numbers keep their digits, and fields their order.
+fn compact(mut json: &str) -> Result<Vec<u8>, serde_json::Error> {
+    let mut out = Vec::new();
+    loop {
+        let (plain, rest) = json.split_at(json.find('"').unwrap_or(json.len()));
+        out.extend(plain.bytes().filter(|byte| !byte.is_ascii_whitespace()));
+        let mut strings = serde_json::Deserializer::from_str(rest).into_iter::<String>();
+        let Some(string) = strings.next() else { return Ok(out) };
+        serde_json::to_writer(&mut out, &string?)?;
+        (_, json) = rest.split_at(strings.byte_offset());
+    }
+}
