@@ -19,7 +19,7 @@ import { Notice } from './ui/bits.js';
 import { Dialog } from './ui/dialog.js';
 import { Palette } from './ui/palette.js';
 import { visible } from './ui/text.js';
-import { counted } from './words.js';
+import { counted, sentence } from './words.js';
 
 /** @import { Route } from './router.js' */
 
@@ -52,6 +52,9 @@ function Help({ onClose }) {
     <label class="switch"><input type="checkbox" checked=${on} onChange=${() => { setKeysOn(!on); set(!on); }} /><span>Single keys work</span></label></${Dialog}>`;
 }
 
+/** The broker puts commands in backticks. @param {string} text */
+const withCode = (text) => text.split('`').map((part, at) => (at % 2 ? html`<code>${part}</code>` : part));
+
 function Console() {
   const route = useRoute();
   const [over, setOver] = useState(/** @type {'palette' | 'help' | null} */ (null));
@@ -74,11 +77,11 @@ function Console() {
     <header class="top"><${Link} class="brand" to=${['topics']}>oncelog</${Link}>
       <nav aria-label="Pages">${NAV.map(([key, text]) => html`<${Link} to=${[key]} aria-current=${at === key ? 'page' : undefined}>${text}</${Link}>`)}</nav><span class="push"></span>
       ${broker?.read_only && html`<span class="dim only-wide">read only</span>`}
-      ${problem ? html`<span class="bad-text">no answer</span>` : held > 0 && html`<${Link} class="held" to=${['transactions']}><span class="only-wide">${counted(held, 'partition holds', 'partitions hold')} readers back</span><span class="only-phone">${held} held back</span></${Link}>`}
+      ${problem ? html`<span class="bad-text">${problem.status === 503 ? 'not available' : 'no answer'}</span>` : held > 0 && html`<${Link} class="held" to=${['transactions']}><span class="only-wide">${counted(held, 'partition holds', 'partitions hold')} readers back</span><span class="only-phone">${held} held back</span></${Link}>`}
       <button type="button" class="find" onClick=${() => setOver('palette')}>Go to <kbd>Ctrl K</kbd></button>
-      <button type="button" class="quiet" aria-label="Look: ${look}" title="Light, dark, or as the system is" onClick=${() => { show(THEMES[look]); setLook(THEMES[look]); }}>${look === 'auto' ? 'Auto' : look === 'light' ? 'Light' : 'Dark'}</button>
+      <button type="button" class="quiet" aria-label="Theme: ${look === 'auto' ? 'system' : look}" title="Light, dark, or as the system is" onClick=${() => { show(THEMES[look]); setLook(THEMES[look]); }}>Theme<span class="only-wide">: ${look === 'auto' ? 'system' : look}</span></button>
       ${broker?.user && html`<${SignOut} user=${broker.user} />`}</header>
-    <main id="main" tabindex="-1">${broker?.reasons.map((reason) => html`<${Notice} key=${reason} kind="bad"><p class="reason">${reason}</p></${Notice}>`)}${page(route)}</main>
+    <main id="main" tabindex="-1">${broker?.reasons.map((reason) => html`<${Notice} key=${reason} kind="bad"><p class="reason">${withCode(sentence(reason))}</p></${Notice}>`)}${page(route)}</main>
     ${over === 'palette' && html`<${Palette} onClose=${() => setOver(null)} />`}${over === 'help' && html`<${Help} onClose=${() => setOver(null)} />`}`;
 }
 

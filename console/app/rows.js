@@ -24,33 +24,67 @@ export function arrange({ partitions, items, transactions }, { view = 'all', ope
   const txns = new Map(transactions.map((txn) => [txn.ref, txn]));
   const bounds = new Map(partitions.map((each) => [each.partition, each]));
   const boundsOf = (/** @type {{ partition: number }} */ { partition }) => bounds.get(partition) ?? partitions[0];
+  const whole = single || found ? new Map() : joined(items, txns);
   /** @type {T.Row[]} */
   const rows = [];
+  /** The one row of each aborted transaction, if there are several partitions. @type {Map<string, T.Row & { kind: 'fold' }>} */
+  const folds = new Map();
   for (const item of items) {
-    const txn = txns.get(item.txn ?? '') ?? null;
+    const txn = whole.get(item.txn) ?? txns.get(item.txn ?? '') ?? null;
     const where = item.kind === 'marker' ? 'marker' : standing(item, txn, boundsOf(item));
     if (view === 'committed' && where !== 'seen') continue;
     const before = rows.at(-1);
     const commit = item.kind === 'marker' && item.outcome === 'commit';
     if (!single && commit && before?.kind === 'marker' && before.ends.length > 0) { before.ends.push(txn); continue; }
     const aborted = where === 'never' || (where === 'marker' && txn?.state === 'aborted');
-    if (aborted && !found && !opened.has(item.txn ?? '')) {
-      if (before?.kind === 'fold' && before.txn === txn) { before.items.push(item); continue; }
-      rows.push({ kind: 'fold', txn, items: [item], partition: item.partition });
+    if (aborted && !found && txn && !opened.has(txn.ref)) {
+      const earlier = single ? before : folds.get(txn.ref);
+      if (earlier?.kind === 'fold' && earlier.txn === txn) { earlier.items.push(item); continue; }
+      const fold = { kind: /** @type {const} */ ('fold'), txn, items: [item], partition: item.partition };
+      folds.set(txn.ref, fold);
+      rows.push(fold);
     } else {
       const { partition } = item;
       rows.push(item.kind === 'record' ? { kind: 'record', item, txn, standing: where, partition } : { kind: 'marker', item, txn, standing: where, partition, ends: commit ? [txn] : [] });
     }
   }
-  for (const row of rows) row.beyond = lowest(row) >= boundsOf(row).last_stable_offset;
-  if (!single) return { rows, tracks: view === 'committed' ? 0 : dots(rows) };
+  for (const row of rows) row.beyond = itemsOf(row).every((item) => item.offset >= boundsOf(item).last_stable_offset);
+  if (!single) return { rows, tracks: view === 'committed' ? 0 : found ? dots(rows) : drawTracks(rows, newest, false) };
   const lined = withLines(rows, partitions[0], { newest, view, atEnd, open: transactions.filter((txn) => txn.state === 'open') });
-  return { rows: lined, tracks: view === 'committed' ? 0 : drawTracks(lined, newest) };
+  return { rows: lined, tracks: view === 'committed' ? 0 : drawTracks(lined, newest, true) };
 }
 
 /** Returns the log items in this row. @param {T.Row} row @returns {T.Item[]} */
 const itemsOf = (row) => (row.kind === 'fold' ? row.items : row.kind === 'record' || row.kind === 'marker' ? [row.item] : []);
-const lowest = (/** @type {T.Row} */ row) => Math.min(...itemsOf(row).map((item) => item.offset));
+/** One row may have the commit markers of several transactions. @param {T.Row} row */
+const txnsOf = (row) => (row.kind === 'marker' && row.ends.length > 0 ? row.ends : [row.txn]).filter((txn) => txn !== null);
+
+/**
+ * Maps the parts of a transaction in several partitions to one transaction. A producer has one at a time, and all its
+ * markers follow all its records, so the rows of its parts overlap.
+ * @param {T.Item[]} items @param {Map<string, T.Txn>} txns @returns {Map<string | null, T.Txn>}
+ */
+function joined(items, txns) {
+  const ends = new Map(items.map((item, at) => [item.txn, at]));
+  const whole = new Map();
+  /** The latest transaction of each producer. @type {Map<number, { txn: T.Txn, partitions: Set<number>, until: number }>} */
+  const latest = new Map();
+  items.forEach((item, at) => {
+    const part = txns.get(item.txn ?? '');
+    if (!part || whole.has(part.ref)) return;
+    let same = latest.get(part.producer_id);
+    if (!same || same.txn.state !== part.state || same.partitions.has(part.partition) || (same.until < at && part.state !== 'open')) {
+      same = { txn: { ...part, records: 0 }, partitions: new Set(), until: at };
+      latest.set(part.producer_id, same);
+    }
+    same.partitions.add(part.partition);
+    same.until = Math.max(same.until, ends.get(part.ref) ?? at);
+    same.txn.records += part.records;
+    same.txn.records_exact &&= part.records_exact;
+    whole.set(part.ref, same.txn);
+  });
+  return whole;
+}
 
 /** Puts the last stable offset and the high watermark where they stand, if the page reaches them. @param {T.Row[]} rows @param {T.Bounds} bounds @param {{ newest: boolean, view: string, atEnd: boolean, open: T.Txn[] }} how */
 function withLines(rows, bounds, { newest, view, atEnd, open }) {
@@ -70,7 +104,7 @@ function withLines(rows, bounds, { newest, view, atEnd, open }) {
   return newest ? lined : lined.reverse();
 }
 
-/** With several partitions the tracks would cross too often, so a dot marks each row that is not committed. @param {T.Row[]} rows */
+/** What a search has found is far apart, so a dot marks each row that is not committed. @param {T.Row[]} rows */
 function dots(rows) {
   for (const row of rows) {
     if (row.txn && row.kind !== 'marker' && row.txn.state !== 'committed') row.tracks = [{ track: 0, state: row.txn.state, ref: row.txn.ref, mark: row.kind }];
@@ -78,20 +112,23 @@ function dots(rows) {
   return 1;
 }
 
-/** Gives each transaction a track from its first row to its marker; one that goes on beyond the page runs to its edge. @param {T.Row[]} rows @param {boolean} newest */
-function drawTracks(rows, newest) {
+/** Gives each transaction a track from its first row to its marker; one that goes on beyond the page runs to its edge. @param {T.Row[]} rows @param {boolean} newest @param {boolean} single */
+function drawTracks(rows, newest, single) {
   /** @type {Map<string, { txn: T.Txn, from: number, to: number, track: number, above?: boolean, below?: boolean }>} */
   const spans = new Map();
   rows.forEach((row, at) => {
-    if (!row.txn) return;
-    const span = spans.get(row.txn.ref) ?? { txn: row.txn, from: at, to: at, track: 0 };
-    span.to = at;
-    spans.set(row.txn.ref, span);
+    for (const txn of txnsOf(row)) {
+      const span = spans.get(txn.ref) ?? { txn, from: at, to: at, track: 0 };
+      span.to = at;
+      spans.set(txn.ref, span);
+    }
   });
   const has = (/** @type {{ from: number, to: number }} */ span, /** @type {number} */ offset) => [rows[span.from], rows[span.to]].some((row) => itemsOf(row).some((item) => item.offset === offset));
   for (const span of spans.values()) {
-    const ends = span.txn.marker_offset === null ? rows[newest ? span.from : span.to].kind === 'open' : has(span, span.txn.marker_offset);
-    const begins = has(span, span.txn.first_offset);
+    const last = rows[newest ? span.from : span.to];
+    const ends = single && span.txn.marker_offset !== null ? has(span, span.txn.marker_offset) : last.kind === 'open' || (!single && last.kind !== 'record');
+    // Offsets of several partitions do not tell where a transaction begins, so its track ends at its oldest row.
+    const begins = !single || has(span, span.txn.first_offset);
     const [top, bottom] = newest ? [ends, begins] : [begins, ends];
     if (!top) { span.from = 0; span.above = true; }
     if (!bottom) { span.to = rows.length - 1; span.below = true; }
@@ -108,7 +145,7 @@ function drawTracks(rows, newest) {
   rows.forEach((row, at) => {
     row.tracks = all.filter((span) => span.from <= at && at <= span.to).map((span) => ({
       track: span.track, state: span.txn.state, ref: span.txn.ref,
-      up: at > span.from || span.above, down: at < span.to || span.below, mark: row.txn !== span.txn ? null : row.kind === 'fold' && row.items.some((item) => item.kind === 'marker') ? 'marker' : row.kind,
+      up: at > span.from || span.above, down: at < span.to || span.below, mark: !txnsOf(row).includes(span.txn) ? null : row.kind === 'fold' && row.items.some((item) => item.kind === 'marker') ? 'marker' : row.kind,
     }));
   });
   return free.length;

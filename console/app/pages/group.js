@@ -5,7 +5,7 @@ import { may, needs } from '../rights.js';
 import { go, Link } from '../router.js';
 import { Failed, Notice, Waiting } from '../ui/bits.js';
 import { Confirm } from '../ui/dialog.js';
-import { WaitedFor } from '../ui/names.js';
+import { GroupLink, WaitedFor } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
 import { ago, count, counted, countOrUnknown, GROUP_STATES, GROUP_TYPES, isLong, left, place } from '../words.js';
@@ -31,13 +31,15 @@ function Why({ group }) {
   });
   const own = group.offsets.reduce((total, each) => total + (left(each) ?? 0), 0);
   const held = waits.map(({ at, done, waiting, holder }) => html`<p><strong>${at}: ${done ? 'this group has read all it may.' : `${counted(waiting, 'offset is', 'offsets are')} held back.`}</strong> ${done ? `${counted(waiting, 'offset waits', 'offsets wait')} for ` : 'They wait for '}<${WaitedFor} holder=${holder} /></p>`);
+  if (group.diagnosis === 'redrive') return html`<${Notice}><p><strong>It needs no members.</strong> It keeps how far the dead letters of <${GroupLink} id=${group.group_id.replace(/\.redrive$/, '')} /> have been sent back${own > 0 && `; ${counted(own, 'offset has', 'offsets have')} come since`}.</p></${Notice}>`;
+  if (group.diagnosis === 'dropping') return html`<${Notice} kind="bad"><p><strong>It drops records.</strong> ${counted(group.offsets.reduce((total, each) => total + (each.dropped ?? 0), 0), 'record was', 'records were')} given up without a dead letter, and so will the next be. Give it a usable dead-letter topic in its settings.</p>${held}</${Notice}>`;
   if (group.diagnosis === 'stopped') return html`<${Notice} kind="bad"><p><strong>Nobody reads.</strong> The group has no members; ${counted(own, 'offset waits', 'offsets wait')} for one.</p></${Notice}>`;
   if (group.diagnosis === 'rebalancing') return html`<${Notice} kind="bad"><p><strong>The group keeps rebalancing.</strong> Generation ${group.generation}; nobody reads while partitions are handed out. Most often a member takes longer than its <code>max.poll.interval.ms</code>, or starts and ends in a loop.</p></${Notice}>`;
-  if (group.diagnosis === 'slow') return html`<${Notice} kind="open"><p><strong>The consumers fall behind.</strong> ${counted(own, 'offset')} could be ${group.share ? 'done' : 'read'} now. No transaction holds ${waits.length > 0 ? 'these' : 'them'} back: it is the members' own work.</p>${held}</${Notice}>`;
+  if (group.diagnosis === 'slow') return html`<${Notice} kind="open"><p><strong>The consumers fall behind.</strong> ${counted(own, 'offset waits', 'offsets wait')} for them. No transaction holds ${waits.length > 0 ? 'these' : 'them'} back: it is the members' own work.</p>${held}</${Notice}>`;
   if (waits.length > 0) return html`<${Notice} kind="open">${held}</${Notice}>`;
   const unknown = group.offsets.filter((each) => left(each) === null && each.high_watermark !== 0).length;
   if (unknown > 0) return html`<${Notice}><p><strong>Its lag is not known in ${counted(unknown, 'partition')}.</strong> It has committed nothing there yet, or the partition cannot be read.${own > 0 && ` Elsewhere: ${counted(own, 'offset')} to go.`}</p></${Notice}>`;
-  return html`<${Notice} kind="good"><p><strong>It keeps up.</strong> ${own === 0 ? 'Everything that can be read has been read.' : `${counted(own, 'offset')} to go.`}</p></${Notice}>`;
+  return html`<${Notice} kind=${group.share?.dead_letters?.problem ? '' : 'good'}><p><strong>It keeps up.</strong> ${own === 0 ? 'Everything that can be read has been read.' : `${counted(own, 'offset')} to go.`}</p></${Notice}>`;
 }
 
 /** @param {T.Committed} each */

@@ -73,9 +73,11 @@ export function Messages({ topic, query, round, lost, onSent, onEdit }) {
 function Bar({ topic, query, live, again }) {
   const { partition = '', from = 'newest', search = '', view = 'all' } = query;
   const [exporting, setExporting] = useState(false);
+  // A phone shows the search alone at first, so that the records begin on the first screen.
+  const [unfolded, unfold] = useState(false);
   const [kind, value] = from.split(/:(.*)/s);
   const start = (/** @type {string} */ next) => adjust({ from: next === 'newest' ? undefined : next === 'oldest' ? 'oldest' : next === 'offset' ? 'offset:0' : `time:${Math.floor(now() - 60_000)}`, record: undefined, follow: undefined });
-  return html`<div class="bar" role="search">
+  return html`<div class=${unfolded ? 'bar' : 'bar folded'} role="search">
     <label class="pair"><span>Partition</span><select value=${topic.partitions > 1 ? partition : ''} onChange=${(/** @type {T.Typed} */ event) => adjust({ partition: event.target.value, record: undefined })}>
       ${topic.partitions > 1 && html`<option value="">all ${topic.partitions}</option>`}${Array.from({ length: topic.partitions }, (_, n) => html`<option value=${topic.partitions > 1 ? n : ''}>${n}</option>`)}</select></label>
     <label class="pair"><span>Start at</span><select value=${kind} onChange=${(/** @type {T.Typed} */ event) => start(event.target.value)}>
@@ -83,7 +85,8 @@ function Bar({ topic, query, live, again }) {
     ${kind === 'offset' && html`<input class="short" type="number" min="0" aria-label="Offset" value=${value} onChange=${(/** @type {T.Typed} */ event) => adjust({ from: `offset:${event.target.value || 0}` })} />`}
     ${kind === 'time' && html`<input type="datetime-local" step="1" aria-label="Time" value=${localTime(Number(value))} onChange=${(/** @type {T.Typed} */ event) => event.target.value && adjust({ from: `time:${new Date(event.target.value).getTime()}` })} />`}
     <input id="search" type="search" placeholder="Search keys, values and headers" aria-label="Search keys, values and headers" value=${search} onChange=${(/** @type {T.Typed} */ event) => adjust({ search: event.target.value, record: undefined })} onInput=${(/** @type {T.Typed} */ event) => event.target.value === '' && adjust({ search: undefined })} />
-    ${again && html`<button type="button" class="quiet" title="The log has changed since these rows were read" onClick=${again}>Read again</button>`}<span class="push"></span>
+    <button type="button" class="only-phone kept" aria-expanded=${unfolded} onClick=${() => unfold(!unfolded)}>Options</button>
+    ${again && html`<button type="button" class="quiet kept" title="The log has changed since these rows were read" onClick=${again}>Read again</button>`}<span class="push"></span>
     <${Choice} label="Show" name="view" value=${view} options=${VIEWS} onChange=${(/** @type {string} */ next) => adjust({ view: next === 'all' ? undefined : next })} />
     <label class="switch"><input type="checkbox" checked=${live} onChange=${() => follow(!live)} /><span>Follow</span></label>
     <button type="button" onClick=${() => setExporting(true)}>Download…</button>
@@ -123,9 +126,10 @@ function Log({ rows, tracks, topic, single, turn, opened, record, search, at_ms 
       if (row.kind === 'fold') {
         const records = row.items.filter((item) => item.kind === 'record').length;
         const marker = row.items.find((item) => item.kind === 'marker');
-        return html`<tr key=${key} class=${`fold ${tone(row)}`} ...${hover(row)}><${Tracks} row=${row} lit=${lit} />${part}
-          <td class="number offset">${(marker ?? first).offset}</td><td colspan="4"><span class="ended">
-          ${marker ? html`<${Ended} txn=${row.txn} outcome=${marker.outcome} />` : html`<s>${counted(records, 'aborted record')}</s>`}
+        const partitions = new Set(row.items.map((item) => item.partition)).size;
+        return html`<tr key=${key} class=${`fold ${tone(row)}`} ...${hover(row)}><${Tracks} row=${row} lit=${lit} />${partitions > 1 ? html`<td class="part"></td>` : part}
+          <td class="number offset">${partitions > 1 ? '' : (marker ?? first).offset}</td><td colspan="4"><span class="ended">
+          ${marker ? html`<${Ended} txn=${row.txn} outcome=${marker.outcome} />` : html`<s>${counted(records, 'aborted record')}</s>`}${partitions > 1 && html`<span>${counted(partitions, 'partition')}</span>`}
           <button type="button" class="quiet" data-row aria-expanded="false" onClick=${() => row.txn && turn(row.txn.ref)}>Show</button></span></td></tr>`;
       }
       const { item } = row;
@@ -134,8 +138,18 @@ function Log({ rows, tracks, topic, single, turn, opened, record, search, at_ms 
         <${Tracks} row=${row} lit=${lit} />${part}
         <td class="number offset"><${Link} data-row to=${['topics', topic.name]} query=${{ ...query, record: at }} aria-current=${record === at ? 'true' : undefined}>${item.offset}</${Link}></td>
         <td class="time" title=${iso(item.timestamp_unix_ms)}>${clock(item.timestamp_unix_ms, now())}</td>
-        <td class="key"><${Short} bytes=${item.key} none="no key" find=${search} /></td><td class="value"><${Short} bytes=${item.value} none="tombstone" find=${search} />${row.standing === 'open' && html`<span class="aside">, not committed yet</span>`}${row.standing === 'never' && html`<span class="aside">, aborted</span>`}</td><td class="number size">${item.value && size(item.value.size)}</td></tr>`;
+        <td class="key"><${Short} bytes=${item.key} none="no key" find=${search} /></td><td class="value"><${Origin} headers=${item.headers} /><${Short} bytes=${item.value} none=${isLetter(item) ? 'no copy' : 'tombstone'} find=${search} />${row.standing === 'open' && html`<span class="aside">, not committed yet</span>`}${row.standing === 'never' && html`<span class="aside">, aborted</span>`}</td><td class="number size">${item.value && size(item.value.size)}</td></tr>`;
     })}</tbody></table>`;
+}
+
+const isLetter = (/** @type {T.Entry} */ item) => item.headers.some((each) => each.name === '__dlq.errors.topic');
+
+/** Says where a dead letter's record is, and why it was given up. @param {{ headers: T.Header[] }} props */
+function Origin({ headers }) {
+  const [topic, partition, offset, message, attempts] = ['topic', 'partition', 'offset', 'message', 'delivery.count'].map((name) => headers.find((each) => each.name === `__dlq.errors.${name}`)?.value?.text);
+  if (topic === undefined) return null;
+  const why = message?.includes('rejected') ? 'rejected' : `not done after ${counted(Number(attempts), 'attempt')}`;
+  return html`<span class="origin"><${Link} to=${['topics', topic]} query=${{ partition, from: `offset:${offset}`, record: `${partition}.${offset}` }}><${Raw} text=${`${topic}-${partition} at ${offset}`} cut=${120} /></${Link}>, ${why}:</span>`;
 }
 
 /** @param {{ row: T.Row, lit: string | null }} props */

@@ -1,4 +1,4 @@
-// One topic: its messages first, then partitions, groups and settings.
+// One topic: its records first, then partitions, groups and settings.
 import { change, MOST_ITEMS, useAsk, useTick } from '../api.js';
 import { html, useState } from '../html.js';
 import { useKeys } from '../keys.js';
@@ -20,7 +20,7 @@ import { Settings } from './settings.js';
 
 /** How many blocked partitions are described individually. */
 const MOST_HELD = 3;
-const TABS = [['', 'Messages'], ['partitions', 'Partitions'], ['groups', 'Groups'], ['settings', 'Settings']];
+const TABS = [['', 'Records'], ['partitions', 'Partitions'], ['groups', 'Groups'], ['settings', 'Settings']];
 
 /** @param {{ name: string, tab?: string, query: T.Given }} props */
 export function Topic({ name, tab = '', query }) {

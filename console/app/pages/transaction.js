@@ -8,7 +8,7 @@ import { Confirm } from '../ui/dialog.js';
 import { GroupLink, WholeLink } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
-import { ago, clock, count, counted, countOrUnknown, isLong, iso, lasting, place } from '../words.js';
+import { clock, count, counted, countOrUnknown, isLong, iso, lasting, place } from '../words.js';
 import { Missing } from './missing.js';
 import { Fencings } from './transactions.js';
 
@@ -82,7 +82,7 @@ export function Transaction({ id }) {
         ]} /></section></div>
       <h2 class="section">Fenced producers of this id</h2><${Fencings} own items=${txn.fencings} since_unix_ms=${txn.history_since_unix_ms} />
       <h2 class="section">Before</h2>${txn.history.length ? html`<${Table} caption="Earlier transactions" columns=${HISTORY} items=${txn.history} keyOf=${(/** @type {T.Earlier} */ _, /** @type {number} */ at) => at} />
-        <p class="scan legend">${PHASES.map(([name, words]) => html`<span><i class=${name}></i>${words}</span>`)}</p>` : html`<p class="dim">Nothing since ${ago(now() - txn.history_since_unix_ms)}, which is as far back as the broker remembers.</p>`}`}
+        <p class="scan legend">${PHASES.map(([name, words]) => html`<span><i class=${name}></i>${words}</span>`)}</p>` : html`<p class="dim">Nothing in the last ${lasting(now() - txn.history_since_unix_ms)}, which is as far back as the broker remembers.</p>`}`}
     ${txn && asked === 'abort' && html`<${Confirm} title="Abort the transaction of ${id}?" action="Abort transaction" onClose=${() => setAsked(null)} onDo=${act('abort')}>
       <p>Its records in ${counted(txn.partitions.length, 'partition')} will never reach read_committed consumers${txn.groups.length ? `, and ${visible(txn.groups.join(', '))} reads its input again` : ''}. Readers go on at once.</p>
       <p><strong>Its producer is fenced:</strong> the next call of ${visible(txn.client?.client_id ?? 'the client')} fails for good, and the application has to start a new producer.</p></${Confirm}>`}

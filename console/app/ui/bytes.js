@@ -44,18 +44,30 @@ function hex(bytes) {
 /** Folds only ASCII case, as the broker does, so that positions do not shift. */
 const folded = (/** @type {string} */ text) => text.replaceAll(/[A-Z]+/g, (each) => each.toLowerCase());
 
+/** Java's serializers write a Long as eight bytes and an Integer as four. @param {T.Bytes} value */
+function asNumber(value) {
+  if (value.cut || ![4, 8].includes(value.size)) return null;
+  const view = new DataView(bytesOf(value).buffer);
+  const number = value.size === 8 ? `Long ${view.getBigInt64(0)}` : `Integer ${view.getInt32(0)}`;
+  return [0, 255].includes(view.getUint8(0)) ? number : null;
+}
+
 /** Bytes on one line of a list. @param {{ bytes: T.Bytes | null, none: string, find?: string }} props @returns {T.Content} */
 export function Short({ bytes, none, find = '' }) {
   if (bytes === null) return html`<span class="tag">${none}</span>`;
   if (bytes.size === 0) return html`<span class="tag">empty</span>`;
   if (bytes.schema?.decoded) return html`<${Short} bytes=${bytes.schema.decoded} find=${find} />`;
+  const number = asNumber(bytes);
+  if (number) return html`<span class="tag">${bytes.size} B, as a Java</span> ${number}`;
   if (bytes.schema) return html`<span class="tag" title=${bytes.schema.error ?? undefined}>schema ${bytes.schema.id}, ${size(bytes.size)}${bytes.schema.error && ', not decoded'}</span>`;
   if (bytes.text === undefined) return html`<span class="tag">${bytes.size} B binary</span>`;
   // The match is shown even if it is far into the value.
-  const at = find ? folded(bytes.text).indexOf(folded(find)) : -1;
+  const text = folded(bytes.text);
+  const wanted = text.includes(folded(find)) ? find : find.replaceAll(/(?<=":)\s+/g, '');
+  const at = find ? text.indexOf(folded(wanted)) : -1;
   if (at < 0) return html`<${Raw} text=${bytes.text} />${bytes.cut && '…'}`;
   const from = at < 40 ? 0 : at - 20;
-  const end = at + find.length;
+  const end = at + wanted.length;
   return html`${from + (bytes.skipped ?? 0) > 0 && '…'}<${Raw} text=${bytes.text.slice(from, at)} /><mark><${Raw} text=${bytes.text.slice(at, end)} /></mark><${Raw} text=${bytes.text.slice(end, end + 200)} />`;
 }
 
@@ -68,7 +80,8 @@ export function Bytes({ value, what, download }) {
   const readable = value?.schema?.decoded ?? value;
   const text = readable?.text;
   const tokens = useMemo(() => { try { return text && text.length <= MOST_CHARACTERS && /^\s*[[{]/.test(text) ? indent(text) : null; } catch { return null; } }, [text]);
-  const best = tokens ? 'json' : text === undefined || readable?.schema ? 'hex' : 'text';
+  const number = value && !value.schema?.decoded && asNumber(value);
+  const best = tokens ? 'json' : text === undefined || number || readable?.schema ? 'hex' : 'text';
   const [wanted, want] = useState(/** @type {string | null} */ (null));
   const shown = wanted ?? best;
   const content = useMemo(() => value && (shown === 'json' ? tokens?.map(([kind, token]) => (kind ? html`<span class=${`json-${kind}`}><${Raw} text=${token} cut=${MOST_CHARACTERS} lines /></span>` : token))
@@ -82,6 +95,7 @@ export function Bytes({ value, what, download }) {
       <span class="push"></span>${text !== undefined && !readable?.cut && html`<${Copy} text=${text} title="Copy ${what}" />`}
       ${download && html`<a class="quiet" href=${download} download>Download</a>`}</header>
     <pre tabindex="0" role="group" aria-label=${what}>${content}</pre>
+    ${number && html`<p class="dim">As Java writes numbers, this is the ${number}.</p>`}
     ${value.schema && html`<${Described} schema=${value.schema} />`}
     ${part && html`<p class="dim">This is the beginning of ${size(value.size)}. Download has all of it.</p>`}</section>`;
 }

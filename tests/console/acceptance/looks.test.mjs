@@ -51,12 +51,28 @@ scene('axe and widths: not found, keys, empty, and no answer', async (tab) => {
   await inspect(tab, 'no answer');
 });
 
+scene('several partitions share their rails, and a phone shows records on its first screen', async (tab) => {
+  await tab.open('topics/demo-payments');
+  await tab.says('.log', /aborted/i);
+  await inspect(tab, 'several partitions', { picture: true });
+  await tab.page.setViewportSize({ width: 390, height: 844 });
+  assert.ok(Number((await tab.page.locator('.log tbody tr').first().boundingBox())?.y) < 844 / 2);
+  await tab.click('Options');
+  await tab.page.getByLabel('Partition').waitFor();
+  await tab.open('topics/payments?record=0.13');
+  await tab.says('.drawer', 'Hex');
+  await inspect(tab, 'record pane', { picture: true });
+  await tab.open('transactions');
+  await tab.says('main', 'taken over');
+  await inspect(tab, 'transactional ids', { picture: true });
+});
+
 scene('the look follows the system, or the button, also after a reload', async (tab) => {
   const scheme = () => tab.page.evaluate(() => getComputedStyle(document.documentElement).colorScheme);
   await tab.page.emulateMedia({ colorScheme: 'dark' });
   await tab.open('access');
   assert.equal(await scheme(), 'dark');
-  await tab.click('Look: auto');
+  await tab.click('Theme: system');
   await tab.page.reload();
   assert.equal(await scheme(), 'light');
 });

@@ -54,6 +54,12 @@ scene('the members, through a take-over, a hand-over and an outage of the databa
     await tab.says('.head', 'led last');
     await tab.counts(ROWS, 2);
     await inspect(tab, 'no leader');
+    await tab.open('topics');
+    await tab.page.reload();
+    await tab.says('header', 'not available');
+    await tab.says('[role=alert]', /lead|database/);
+    await inspect(tab, 'topics without a leader', { picture: true });
+    await tab.open('cluster');
     await members.startDatabase();
     await settled(tab, [2, 3]);
     await (tab.broker === second ? third : second).stop('SIGTERM');

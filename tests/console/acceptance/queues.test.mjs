@@ -28,8 +28,16 @@ scene('a share group shows what is available, in flight and given up, and its de
   await tab.says('dialog', 'There is nothing to send back.');
   assert.deepEqual((await clients.read('jobs')).slice(7).map((record) => textOf(record.value)), ['mail 2', 'mail 4']);
 
+  await tab.open('groups/workers.redrive');
+  await tab.says('.notice:not(.bad)', 'It needs no members.');
+  await tab.open('topics/dlq.jobs');
+  await tab.says('.origin', /jobs-0.*4.*rejected/);
+  await inspect(tab, 'dead letters', { picture: true });
+
+  await tab.open('groups/workers');
   await broker.change('PATCH', 'groups/workers/settings', { 'errors.deadletterqueue.topic.name': 'dlq.typo' });
   await tab.says('.notice.bad', 'Records that it gives up are dropped: the topic "dlq.typo" does not exist.');
+  await tab.counts('.notice.good', 0);
 });
 
 scene('a group is configured before it exists, and another is deleted', async (tab) => {

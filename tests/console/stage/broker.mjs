@@ -71,7 +71,7 @@ export class Broker {
     return { status: response.status, answer: await response.json() };
   }
 
-  /** @param {string} fault its name and parameters, see docs/testing.md */
+  /** @param {string} fault its name and parameters, see docs/reference/faults.md */
   async fault(fault) {
     const response = await fetch(`http://${this.settings['admin.bind']}/v1/faults/${fault}`, { method: 'POST', headers: { 'X-Oncelog-Operator': 'test' } });
     assert.ok(response.ok, await response.text());

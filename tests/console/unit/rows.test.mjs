@@ -71,3 +71,18 @@ test('words', () => {
   assert.deepEqual(['there is none', 'retention.ms is wrong.'].map(sentence), ['There is none.', 'retention.ms is wrong.']);
   assert.deepEqual([lasting(7), lasting(41_230), lasting(60_000), lasting(3_661_000), period(604_800_000), period(-1), size(1_048_576)], ['7 ms', '41.2 s', '1 min', '1 h 1 min', '7 days', 'forever', '1 MiB']);
 });
+
+test('with several partitions a transaction has one track, and one row if it is aborted', () => {
+  const at = (/** @type {any} */ it, /** @type {number} */ partition) => ({ ...it, partition });
+  const items = [
+    at(marker(3, 'b0', 'commit'), 0), at(marker(3, 'b1', 'commit'), 1), at(record(2, 'b0'), 0), at(record(2, 'b1'), 1),
+    at(marker(1, 'a0', 'abort'), 0), at(marker(1, 'a1', 'abort'), 1), at(record(0, 'a1'), 1), at(record(0, 'a0'), 0),
+  ];
+  const transactions = [0, 1].flatMap((partition) => [at(txn(`a${partition}`, 'aborted', 0, 1), partition), at(txn(`b${partition}`, 'committed', 2, 3), partition)]);
+  const partitions = [0, 1].map((partition) => ({ partition, log_start: 0, last_stable_offset: 4, high_watermark: 4 }));
+  const { rows, tracks } = arrange({ partitions, items, transactions }, { single: false });
+  assert.equal(kinds(rows), 'marker record record fold');
+  assert.equal(rows[3].txn?.records, 2);
+  assert.deepEqual([tracks, rows.map((row) => row.tracks?.map((each) => each.ref).join())], [1, ['b0', 'b0', 'b0', 'a0']]);
+  assert.equal(kinds(arrange({ partitions, items, transactions }, { single: false, opened: new Set(['a0']) }).rows), 'marker record record marker marker record record');
+});
