@@ -8,7 +8,7 @@
 #   OTEL_EXPORTER_OTLP_ENDPOINT=http://jaeger:4318 docker compose --profile tracing up --wait
 #                                                 and traces, at http://localhost:16686
 #
-# Clients on this machine use localhost:9092, clients in this network oncelog:29092. docs/docker.md has more.
+# Clients on this machine use localhost:9092, clients in this network oncelog:29092. docs/reference/containers.md has more.
 name: oncelog
 
 services:

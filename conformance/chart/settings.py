@@ -1,9 +1,9 @@
-"""Derives the schema of the chart's `config` from the generated table in docs/settings.md."""
+"""Derives the schema of the chart's `config` from the generated table in docs/reference/settings.md."""
 
 import pathlib
 import re
 
-SOURCE = pathlib.Path("docs/settings.md")
+SOURCE = pathlib.Path("docs/reference/settings.md")
 # Settings that the chart manages.
 OWN = ("data_dir", "listeners.", "admin.", "console.")
 # Settings that the `security` values manage.

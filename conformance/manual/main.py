@@ -18,7 +18,8 @@ from frameworks.scenarios import WAIT_S, WORK, check, each_once, same, until
 from programs import FRAMES, LIBRDKAFKA, PASSWORD, acls, block, command, save
 
 WRITING, READING, STATE = (0, 1), (2, 3), (4,)
-GUIDE, SETUP = "exactly-once.md", "Set it up in five minutes"
+FIRST_STEPS, EXACTLY_ONCE, QUEUES = "guide/first-steps.md", "guide/exactly-once.md", "guide/queues.md"
+SECURING, CLIENTS = "guide/securing.md", "reference/clients.md"
 
 
 class Secured(Broker):
@@ -87,22 +88,23 @@ def through_restart(broker, name, api):
     return program.output().splitlines()
 
 
-def hello(heading, language, name):
+def hello(heading, language, name, page=CLIENTS):
     broker = with_acls(name, acls(WRITING, app="hello", output="greetings"), "greetings")
-    fragment = block("getting-started.md", heading, language)
+    fragment = block(page, heading, language)
     if name == "Spring.java":
-        save("application.properties", block("getting-started.md", heading, "properties"), broker.port)
+        save("application.properties", block(page, heading, "properties"), broker.port)
     elif name == "kcat.sh":
         fragment = fragment.splitlines()[0]
     save(name, FRAMES.get(name, "BODY").replace("BODY", fragment), broker.port, log_in=name != "Spring.java")
     through_restart(broker, name, "EndTxn")
-    same("greetings", ["hello" if name == "kcat.sh" else f"hello from {heading}"], broker.values("greetings"))
+    greeting = {"kcat.sh": "hello", "hello.py": "hello from Python"}.get(name, f"hello from {heading}")
+    same("greetings", [greeting], broker.values("greetings"))
     return broker
 
 
-def shop(heading, language, name):
+def shop(client_name, language, name):
     """These programs have a login of their own, for the broker of their page."""
-    (WORK / "page.toml").write_text(block("security.md", SETUP, "toml"))
+    (WORK / "page.toml").write_text(block(SECURING, "Set it up in five minutes", "toml"))
     client = {
         "security.protocol": "SASL_SSL",
         "ssl.ca.location": f"{WORK}/data/certs/ca.crt",
@@ -114,19 +116,20 @@ def shop(heading, language, name):
     (WORK / "data").symlink_to(broker.server.data)
     broker.start()
     broker.create("orders", 1)
-    save("client.properties", block("security.md", "Java", "properties"), broker.port, log_in=False)
-    save(name, block("security.md", heading, language), broker.port, log_in=False)
+    save("client.properties", block(CLIENTS, "Java with a login", "properties"), broker.port, log_in=False)
+    place = (SECURING, "Connect a client") if language == "python" else (CLIENTS, f"{client_name} with a login")
+    save(name, block(*place, language), broker.port, log_in=False)
     through_restart(broker, name, "EndTxn")
-    same("orders", [f"from {heading}"], broker.values("orders"))
+    same("orders", [f"from {client_name}"], broker.values("orders"))
     return broker
 
 
-def loop(language, name):
+def loop(page, heading, language, name):
     """It begins at the end of its input, and its first transaction aborts, so a rewind must not go to the beginning."""
     rules = acls(WRITING + READING, app="receipts", output="receipts", input="orders")
     broker = with_acls(name, rules, "orders", "receipts")
     broker.write("orders", [Record(0, None, b"-1")])
-    save(name, block(GUIDE, "Read, process, write", language).replace('"earliest"', '"latest"'), broker.port)
+    save(name, block(page, heading, language).replace('"earliest"', '"latest"'), broker.port)
     broker.refuse("TxnOffsetCommit", "ILLEGAL_GENERATION", 1)
     feeder, numbers = Producer({**broker._client, "enable.idempotence": True}), count()
 
@@ -155,14 +158,15 @@ def restore(name):
     broker = with_acls(name, acls(WRITING + READING + STATE, **names), "balances")
     broker.write("balances", [Record(0, b"a", b"1"), Record(0, b"b", b"2"), Record(0, b"a", b"3")])
     broker.write("balances", [Record(0, b"b", b"aborted")], commit=False)
-    save(name, block(GUIDE, "How far to read state back", "python") + 'print(restore("balances", 0))', broker.port)
+    program = block(EXACTLY_ONCE, "How far to read state back", "python")
+    save(name, program + 'print(restore("balances", 0))', broker.port)
     same("the state", "{b'a': b'3', b'b': b'2'}", through_restart(broker, name, "Fetch")[-1])
     return broker
 
 
 def fenced(name):
     broker = with_acls(name, acls(WRITING, app="receipts", output="receipts"), "receipts")
-    save(name, block(GUIDE, "Taking over an id", "python"), broker.port)
+    save(name, block(CLIENTS, "Taking over an id", "python"), broker.port)
     check("_FENCED fatal" in through_restart(broker, name, "EndTxn"), "the first producer was not fenced")
     same("receipts", [], broker.values("receipts"))
     return broker
@@ -179,22 +183,69 @@ def reader(text, topic, name):
     return broker
 
 
+def await_line(program: Process, line: str) -> None:
+    def has_printed() -> bool:
+        program.check_alive()
+        return line in program.output().splitlines()
+
+    until(f"{program.name} has printed {line}", has_printed)
+
+
+def consumer(name: str) -> Secured:
+    broker = with_acls(name, acls(READING, app="greeters", input="greetings"), "greetings")
+    broker.write("greetings", [Record(0, None, b"aborted")], commit=False)
+    broker.write("greetings", [Record(0, None, b"before")])
+    save(name, block(FIRST_STEPS, "A consumer", "python"), broker.port)
+    with Process(name, command(name)) as program:
+        await_line(program, "before")
+        broker.restart()
+        broker.write("greetings", [Record(0, None, b"after")])
+        await_line(program, "after")
+    check("aborted" not in program.output().splitlines(), "the program has read an aborted record")
+    return broker
+
+
+def worker(name: str) -> Secured:
+    """The page's commands set the queue up, and send its dead letter back."""
+    broker = with_acls(name, acls(READING, app="workers", input="jobs"))
+    login = {"BOOTSTRAP": broker.address, "USER": "admin", "PASSWORD": PASSWORD}
+    environment = os.environ | {f"ONCELOG_CLIENT_{key}": value for key, value in login.items()}
+
+    def shell(script: str) -> str:
+        words = ["bash", "-euc", f'oncelog() {{ "$BROKER_BIN" "$@"; }}\n{script}']
+        return subprocess.run(words, env=environment, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+    shell(block(QUEUES, "Set up a queue", "sh"))
+    save(name, block(QUEUES, "A worker", "java"), broker.port)
+    with Process(name, command(name)) as program:
+        await_line(program, "done: mail anna")
+        await_line(program, "done: mail ben")
+        until("the dead letter", lambda: broker.values("dlq.jobs") == ["poison"])
+        broker.restart()
+        shell("echo 'mail cleo' | oncelog produce jobs")
+        await_line(program, "done: mail cleo")
+    session = block(QUEUES, "Send dead letters back", "console").splitlines()
+    printed = shell("\n".join(line.removeprefix("$ ") for line in session if line.startswith("$ ")))
+    same("the commands' output", [line for line in session if not line.startswith("$ ")], printed.splitlines())
+    return broker
+
+
 PROGRAMS = {
-    "loop.py": partial(loop, "python"),
-    "Loop.java": partial(loop, "java"),
+    "loop.py": partial(loop, EXACTLY_ONCE, "Read, process, write", "python"),
+    "Loop.java": partial(loop, CLIENTS, "The loop in Java", "java"),
     "restore.py": restore,
     "fenced.py": fenced,
     "kcat.sh": partial(hello, "kcat", "sh"),
     "Hello.java": partial(hello, "Java", "java"),
     "Spring.java": partial(hello, "Spring", "java"),
-    "hello.py": partial(hello, "Python", "python"),
+    "hello.py": partial(hello, "A producer", "python", page=FIRST_STEPS),
+    "consumer.py": consumer,
+    "Worker.java": worker,
     "hello.mjs": partial(hello, "Node", "js"),
     "hello.go": partial(hello, "Go", "go"),
     "hello.rs": partial(hello, "Rust", "rust"),
-    "read-kcat.sh": partial(reader, lambda: block("getting-started.md", "kcat", "sh").splitlines()[1], "greetings"),
-    "replay.py": partial(
-        reader, lambda: block("everyday-tasks.md", "Read from yesterday noon on", "python"), "payments"
-    ),
+    "read-kcat.sh": partial(reader, lambda: block(CLIENTS, "kcat", "sh").splitlines()[1], "greetings"),
+    "replay.py": partial(reader, lambda: block(CLIENTS, "Read from yesterday noon on", "python"), "payments"),
     "Shop.java": partial(shop, "Java", "java"),
     "shop.py": partial(shop, "librdkafka", "python"),
     "shop.go": partial(shop, "franz-go", "go"),

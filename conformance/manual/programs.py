@@ -38,7 +38,7 @@ def block(page, heading, language):
 
 def acls(rows, **names):
     """These rows of the table of what an application needs, with a program's names in place of the table's."""
-    page = (ROOT / "docs/security.md").read_text()
+    page = (ROOT / "docs/guide/securing.md").read_text()
     rules = re.findall(r"^\| `(allow app \S+ \S+) (\w+)(\S*)` \|", page, re.M)
     return [f"{rules[row][0]} {names[rules[row][1]]}{rules[row][2]}" for row in rows]
 
@@ -91,7 +91,7 @@ def command(name):
     return [*runner, name] if runner else [WORK / stem]
 
 
-# What docs/getting-started.md leaves out, with the fragment in place of BODY.
+# What docs/reference/clients.md leaves out, with the fragment in place of BODY.
 FRAMES = {
     "Hello.java": """
         import java.util.Map;

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- What docs/getting-started.md tells a user of Spring Boot to add. -->
+<!-- What docs/reference/clients.md tells a user of Spring Boot to add. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>oncelog.conformance</groupId>

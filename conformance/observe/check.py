@@ -1,7 +1,7 @@
 """Checks dashboards, alerts and their documentation against what a broker really exports.
 
 usage: check.py --broker PROGRAM [--write]
---write renews the table of metrics in docs/monitoring.md instead of comparing it.
+--write renews the table of metrics in docs/reference/metrics.md instead of comparing it.
 """
 
 import argparse
@@ -28,7 +28,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = boards.ROOT
 RULES = ROOT / "alerts" / "oncelog.rules.yml"
 RUNBOOKS = ROOT / "docs" / "runbooks"
-MONITORING = ROOT / "docs" / "monitoring.md"
+MONITORING = ROOT / "docs" / "reference" / "metrics.md"
 TABLE = ("<!-- metrics: written by conformance/observe/check --write -->", "<!-- end of metrics -->")
 # Metrics that Prometheus adds for each target.
 OWN = {"up": exposition.Family("up", "gauge", "", {})}
@@ -252,15 +252,12 @@ def headings(page):
 
 
 def table(families):
-    where = shown(families)
-    lines = ["| metric | kind | labels | meaning | seen on |", "|---|---|---|---|---|"]
+    lines = ["| metric | kind | labels | meaning |", "|---|---|---|---|"]
     for name, family in sorted(families.items()):
         shown_labels = sorted((label, values) for label, values in family.labels.items() if label != "le")
         labels = ", ".join(described(name, *each) for each in shown_labels)
-        on = sorted(place for place in where[name] if not place.startswith("rule"))
-        rules = sorted(place.removeprefix("rule ") for place in where[name] if place.startswith("rule Oncelog"))
         meaning = family.help.rstrip(".").replace("|", "\\|")
-        lines.append(f"| `{name}` | {family.kind} | {labels} | {meaning} | {', '.join(on + rules)} |")
+        lines.append(f"| `{name}` | {family.kind} | {labels} | {meaning} |")
     return "\n".join(lines)
 
 
@@ -278,7 +275,7 @@ def metrics_are_documented(families, write):
     if write:
         MONITORING.write_text(wanted)
     elif text != wanted:
-        yield "docs/monitoring.md: its table is not what the broker exports: run conformance/run observe check --write"
+        yield "docs/reference/metrics.md: its table is not what the broker exports: run conformance/run observe check --write"
 
 
 def runs(*command, given=None, limit_s=120):

@@ -1,4 +1,4 @@
-"""Replaces the log under running consumers, and compares what each one reads with the table in docs/protocol.md."""
+"""Replaces the log under running consumers, and compares what each one reads with the table in docs/reference/protocol.md."""
 
 import argparse
 import contextlib

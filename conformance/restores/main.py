@@ -16,7 +16,7 @@ from drivers import COMMANDS, JAVA, Driver
 from kinds import KINDS, Kind, Stage
 from launch import TIMEOUT_S, Process
 
-MANUAL = Path(__file__).parents[2] / "docs" / "backup.md"
+MANUAL = Path(__file__).parents[2] / "docs" / "reference" / "backup.md"
 # Each transactional producer when the data is saved: its transaction is open, it has none, or it does not exist.
 OPEN, IDLE, NEW = "open", "idle", "new"
 IDEMPOTENT = "idempotent"

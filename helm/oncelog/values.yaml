@@ -234,7 +234,7 @@ cluster:
 ## Pod ---------------------------------------------------------------------------------------------------------------
 
 # The broker stays within a memory limit of 64Mi or more. Memory that it does not use is page cache, which serves
-# consumers of recent records. See docs/sizing.md.
+# consumers of recent records. See docs/guide/deploying.md.
 resources:
   requests:
     cpu: 100m

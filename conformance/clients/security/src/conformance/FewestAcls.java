@@ -20,7 +20,7 @@ import org.apache.kafka.common.resource.PatternType;
 import org.apache.kafka.common.resource.ResourcePattern;
 import org.apache.kafka.common.resource.ResourceType;
 
-/** The four ACLs that docs/security.md gives a read-process-write application are enough, and each is needed. */
+/** The four ACLs that docs/guide/securing.md gives a read-process-write application are enough, and each is needed. */
 final class FewestAcls {
     private static final Map<AclBinding, Class<? extends Exception>> NEEDED = Map.of(
             allow(AclOperation.WRITE, ResourceType.TRANSACTIONAL_ID, "copy"), TransactionalIdAuthorizationException.class,
