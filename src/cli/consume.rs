@@ -96,9 +96,9 @@ fn start(text: &str) -> Result<Start, String> {
         (_, Ok(offset @ 0..)) => Ok(Start::Offset(offset)),
         (_, Ok(back)) => Ok(Start::Tail(back.saturating_neg())),
         (_, Err(_)) => {
-            let age = || duration_ms(text.trim_end_matches(" ago")).ok();
+            let age_ms = duration_ms(text.trim_end_matches(" ago"));
             let as_in_kcat = text.strip_prefix("s@").and_then(|unix_ms| unix_ms.parse().ok());
-            let since = as_in_kcat.or_else(|| Some(Clock::system().now().wall_ms.saturating_sub(age()?)));
+            let since = as_in_kcat.or_else(|| Some(Clock::system().now().wall_ms.saturating_sub(age_ms.ok()?)));
             let since = since.map_or_else(|| values::unix_ms(text), Ok);
             let since = since.map_err(|advice| format!("{advice}, an age such as 1h, an offset, beginning or end"))?;
             // ListOffsets gives negative times other meanings.
