@@ -35,6 +35,7 @@ const INVALID_RECORD: i16 = 87;
 const PRODUCER_FENCED: i16 = 90;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(crate) struct Produce {
     #[command(flatten)]
     pub topic: TopicName,
