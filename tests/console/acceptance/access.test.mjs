@@ -98,6 +98,6 @@ scene('users and rules are added and removed, and a new password ends the sessio
   await fill(tab, { Password: 'never-logged' });
   await tab.click('Set password');
   await tab.says('h1', 'Sign in');
-  assert.match(own.log, /action="add rule".*operator="User:admin"/);
+  assert.match(own.log, /ACL created: .*operator="User:admin"/);
   assert.doesNotMatch(own.log, /never-logged|-pw/);
 });

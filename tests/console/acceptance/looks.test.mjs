@@ -53,7 +53,7 @@ scene('axe and widths: not found, keys, empty, and no answer', async (tab) => {
 
 scene('several partitions share their rails, and a phone shows records on its first screen', async (tab) => {
   await tab.open('topics/demo-payments');
-  await tab.says('.log', /aborted/i);
+  await tab.says('.log', /ABORT/);
   await inspect(tab, 'several partitions', { picture: true });
   await tab.page.setViewportSize({ width: 390, height: 844 });
   assert.ok(Number((await tab.page.locator('.log tbody tr').first().boundingBox())?.y) < 844 / 2);
