@@ -150,7 +150,7 @@ pub(crate) fn parse(words: impl IntoIterator<Item = OsString>) -> Result<(Comman
         ))),
         // The demo writes without end, so it never guesses its broker.
         (_, Command::Demo(demo)) if demo.servers.is_default() => {
-            Err(ConfigError("oncelog demo needs --bootstrap HOST:PORT, or ONCELOG_CLIENT_BOOTSTRAP".to_owned()))
+            Err(ConfigError("the demo needs --bootstrap HOST:PORT, or ONCELOG_CLIENT_BOOTSTRAP".to_owned()))
         }
         (_, Command::Txn(txn)) => Ok((Command::Txn(txn.with_states(&matches)), flags)),
         (_, command) => Ok((command, flags)),

@@ -120,7 +120,7 @@ fn invalid_topic_commands_are_refused() {
         ("topic set nosuch retention.ms=1", &["nosuch", "UNKNOWN_TOPIC_OR_PARTITION"]),
         ("topic create payments", &["payments", "already exists", "TOPIC_ALREADY_EXISTS"]),
         ("topic create a/b", &["has the character '/'", "INVALID_TOPIC_EXCEPTION"]),
-        ("topic create b --config retention.ms=soon", &["retention.ms", "soon", "INVALID_CONFIG"]),
+        ("topic create b --config cleanup.policy=soon", &["cleanup.policy", "soon", "INVALID_CONFIG"]),
         ("topic set payments retention.sm=1", &["retention.sm", "INVALID_CONFIG"]),
         ("topic set payments retention.ms=1 --remove nosuch", &["nothing is changed", "no setting \"nosuch\""]),
         ("topic set nosuch --remove retention.ms", &["nosuch", "UNKNOWN_TOPIC_OR_PARTITION"]),

@@ -123,7 +123,7 @@ fn a_transaction_is_run_and_read_back() {
 fn flags_that_cannot_be() {
     let dir = TempDir::new().unwrap();
     for (line, sentence) in [
-        ("demo", "--bootstrap <HOST:PORT"),
+        ("demo", "needs --bootstrap HOST:PORT"),
         ("doctor --bootstrap here", "names no port"),
         ("doctor --bootstrap a:1 --seconds 2", "'--seconds'"),
         ("demo --bootstrap a:1 --transaction", "'--transaction'"),

@@ -70,7 +70,7 @@ fn a_change_names_the_address_that_nobody_has_given() {
 #[test]
 fn what_acl_list_prints_is_taken_by_add_and_by_the_configuration() {
     let rules = [
-        r#"allow User:a Read topic "\u{1b}[2J""#,
+        r#"allow User:a Read group "\u{1b}[2J""#,
         r#"allow User:b Read group "say \"hi\"; now""#,
         r#"allow "User:CN=c, O=d\\e" Read group "literal*""#,
     ];
