@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use oncelog_backends::bucket::{self, BucketSettings, Credentials};
+use oncelog_backends::bucket::{self, BucketPolicy, BucketSettings, Credentials};
 use oncelog_cluster::backend::{Listed, Objects};
 use tempfile::TempDir;
 
@@ -25,7 +25,9 @@ pub(crate) fn open(
     variables: &[(&str, &str)],
 ) -> Arc<dyn Objects> {
     let env = |name: &str| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
-    bucket::open(&BucketSettings { url, endpoint, region: None, credentials, env: &env }).unwrap()
+    let policy = BucketPolicy::NONE;
+    bucket::open(&BucketSettings { url, endpoint, region: None, credentials, keys_file: None, policy, env: &env })
+        .unwrap()
 }
 
 /// Returns bytes that do not compress. The block's length is a prime, so that a misplaced part shows.

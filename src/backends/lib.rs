@@ -3,4 +3,5 @@
 //! This crate moves bytes, and must not know what a row of the journal or an object holds.
 
 pub mod bucket;
+mod files;
 pub mod postgres;

@@ -136,4 +136,14 @@ pub trait Objects: Send + Sync {
 
     /// An object that does not exist is no error.
     fn delete(&self, names: &[String]) -> Result<(), Unavailable>;
+
+    /// Whether the last upload has shown that the bucket keeps deleted objects as old versions.
+    fn keeps_versions(&self) -> bool {
+        false
+    }
+
+    /// Returns a number that changes with keys that come from files, or says why those are unusable.
+    fn keys_fingerprint(&self) -> Result<u64, String> {
+        Ok(0)
+    }
 }

@@ -37,6 +37,7 @@ mod disk;
 mod downloads;
 mod eviction;
 mod export;
+pub mod findings;
 mod follower;
 mod format;
 mod garbage;

@@ -1,7 +1,6 @@
 //! Validates the settings of cluster mode together, and reads its secrets.
 
 use std::fmt;
-use std::path::PathBuf;
 
 use oncelog_engine::SortedMap;
 
@@ -11,23 +10,24 @@ use super::{
     Advertised, Config, ConfigError, ConsoleBind, Durability, HostPort, ListenerName, Secret, address, syntax,
 };
 
-/// The `AWS_…` variables of the process, which may hold keys.
+/// The variables of the process that the clients of the database and the bucket read. They may hold secrets.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct AwsVariables(SortedMap<String, String>);
+pub struct ServiceVariables(SortedMap<String, String>);
 
-impl AwsVariables {
+impl ServiceVariables {
     pub fn get(&self, name: &str) -> Option<String> {
         self.0.get(name).cloned()
     }
 }
 
-impl fmt::Debug for AwsVariables {
+impl fmt::Debug for ServiceVariables {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.debug_list().entries(self.0.keys()).finish()
     }
 }
 
 const TUNNEL_PORT: u16 = 9646;
+const OTHER_VARIABLES: [&str; 5] = ["HOME", "HTTPS_PROXY", "https_proxy", "NO_PROXY", "no_proxy"];
 
 fn refuse<T>(why: impl Into<String>) -> Result<T, ConfigError> {
     Err(ConfigError(why.into()))
@@ -36,16 +36,24 @@ fn refuse<T>(why: impl Into<String>) -> Result<T, ConfigError> {
 pub(super) fn resolve(config: &mut Config, values: &Values, environment: &Environment) -> Result<(), ConfigError> {
     config.cluster.node_id = 1;
     let inline = values.get::<Option<String>>("cluster.database")?;
-    let file = values.get::<Option<PathBuf>>("cluster.database_file")?;
     let cluster = &mut config.cluster;
-    cluster.database = match (inline, file) {
+    let files = [
+        &mut cluster.database_file,
+        &mut cluster.database_password_file,
+        &mut cluster.database_ca_file,
+        &mut cluster.bucket_keys_file,
+        &mut cluster.bucket_customer_key_file,
+    ];
+    for path in files.into_iter().flatten() {
+        *path = environment.dir.join(&*path);
+    }
+    cluster.database = match (inline, &cluster.database_file) {
         (Some(_), Some(_)) => {
             return refuse("cluster.database and cluster.database_file are both set: keep one of them");
         }
-        (None, Some(path)) => Some(
-            Secret::from_file(&environment.dir.join(path))
-                .map_err(|why| ConfigError(format!("cluster.database_file: {why}")))?,
-        ),
+        (None, Some(path)) => {
+            Some(Secret::from_file(path).map_err(|why| ConfigError(format!("cluster.database_file: {why}")))?)
+        }
         (inline, None) => inline.map(Secret::new),
     };
     cluster.is_enabled = cluster.database.is_some();
@@ -78,9 +86,9 @@ pub(super) fn resolve(config: &mut Config, values: &Values, environment: &Enviro
              dev-certs`, and set tls.cert_file and tls.key_file",
         );
     }
-    cluster.database_ca_file = cluster.database_ca_file.take().map(|path| environment.dir.join(path));
-    let aws = environment.vars.iter().filter(|(name, _)| name.starts_with("AWS_"));
-    cluster.aws = AwsVariables(aws.map(|(name, value)| (name.clone(), value.clone())).collect());
+    let is_wanted = |name: &str| name.starts_with("AWS_") || name.starts_with("PG") || OTHER_VARIABLES.contains(&name);
+    let wanted = environment.vars.iter().filter(|(name, _)| is_wanted(name));
+    cluster.variables = ServiceVariables(wanted.map(|(name, value)| (name.clone(), value.clone())).collect());
     Ok(())
 }
 

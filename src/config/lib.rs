@@ -75,7 +75,7 @@ use oncelog_engine::partition::TxnProtocol;
 pub use acls::DeclaredAcl;
 pub use address::{Advertised, HostPort};
 pub use build_facts::BuildFacts;
-pub use cluster::AwsVariables;
+pub use cluster::ServiceVariables;
 pub use console::ConsoleBind;
 pub use declared::DeclaredTopic;
 pub use flags::Flags;

@@ -13,8 +13,8 @@ use super::security::TLS_VERSIONS;
 use super::syntax::Syntax;
 use super::table::{choices, settings};
 use super::{
-    AwsVariables, ConsoleBind, DeclaredAcl, DeclaredTopic, DeclaredUser, Endpoint, HostPort, Listeners, OAuth, Ratio,
-    SchemaRegistry, Secret, Tls,
+    ConsoleBind, DeclaredAcl, DeclaredTopic, DeclaredUser, Endpoint, HostPort, Listeners, OAuth, Ratio, SchemaRegistry,
+    Secret, ServiceVariables, Tls,
 };
 
 /// Kafka's clients carry durations and sizes as 32-bit numbers.
@@ -161,8 +161,9 @@ settings! {
     /// Cluster mode, which `cluster.database` switches on. See `docs/reference/cluster.md`.
     [cluster: Cluster] {
         database, Parsed(Syntax::SecretText("a URL such as postgres://USER:PASSWORD@HOST/DATABASE")),
-            "PostgreSQL URL with one or more hosts; switches cluster mode on";
-        database_file, FILE, "file that contains that URL";
+            "PostgreSQL URL or key=value string with one or more hosts; switches cluster mode on";
+        database_file: Option<PathBuf>, FILE, "file that contains that string; it is read for every new connection";
+        database_password_file: Option<PathBuf>, FILE, "file that contains the password or an IAM token; it is read for every new connection";
         database_ca_file: Option<PathBuf>, FILE, "PEM CA certificates for the database; default: the system's CAs";
         database_replication: DatabaseReplication = "standby", Choice(DatabaseReplication::WORDS),
             "standby: warn without a synchronous standby; storage: the database's storage is replicated; none: for trials";
@@ -171,6 +172,15 @@ settings! {
         bucket_region: Option<String>, Parsed(Syntax::Text("a region's name")), "region of the bucket; default: AWS_REGION, or us-east-1";
         bucket_credentials: BucketCredentials = "keys", Choice(BucketCredentials::WORDS),
             "keys and web-identity read the usual AWS_ variables; only instance asks the machine's metadata service";
+        bucket_keys_file: Option<PathBuf>, FILE, "file that contains the keys, such as Amazon's credentials file; it is read for every request";
+        bucket_addressing: BucketAddressing = "auto", Choice(BucketAddressing::WORDS),
+            "whether the bucket's name goes in the path or the host name; auto: in the host name only at Amazon";
+        bucket_deletes: BucketDeletes = "bulk", Choice(BucketDeletes::WORDS), "single: one request for each object, for a service without DeleteObjects";
+        bucket_checksums: bool = false, Switch, "send a SHA-256 checksum with each upload, which Object Lock demands";
+        bucket_encryption: BucketEncryption = "default", Choice(BucketEncryption::WORDS),
+            "server-side encryption that uploads ask for; default leaves it to the bucket";
+        bucket_kms_key: Option<String>, Parsed(Syntax::Text("a key's id or ARN")), "KMS key for that encryption; implies kms";
+        bucket_customer_key_file: Option<PathBuf>, FILE, "file that contains a key for SSE-C in base64; the objects are lost without it";
         node_id = "1", Parsed(Syntax::NodeId), "this broker's id, which must differ from that of the others; ordinal: the Pod's ordinal plus one";
         rack: Option<String>, Parsed(Syntax::Text("a name")), kafka "broker.rack", "this broker's rack or zone; consumers with the same client.rack read from it";
         reads: Reads = "rack", Choice(Reads::WORDS),
@@ -189,7 +199,7 @@ settings! {
             is_enabled: bool,
             /// The URL of the database.
             database: Option<Secret>,
-            aws: AwsVariables,
+            variables: ServiceVariables,
             node_id: i32,
             bind: HostPort,
             advertised: super::Advertised,
@@ -491,6 +501,27 @@ choices! {
         Keys = "keys",
         WebIdentity = "web-identity",
         Instance = "instance",
+    }
+
+    /// Where a request has the bucket's name.
+    BucketAddressing {
+        Auto = "auto",
+        Path = "path",
+        VirtualHost = "virtual-host",
+    }
+
+    /// How many objects one request deletes.
+    BucketDeletes {
+        Bulk = "bulk",
+        Single = "single",
+    }
+
+    /// The server-side encryption that an upload asks for.
+    BucketEncryption {
+        Default = "default",
+        S3 = "s3",
+        Kms = "kms",
+        Dsse = "dsse",
     }
 
     /// Which clients are offered the versions of requests that have topic ids.

@@ -349,7 +349,7 @@ fn the_secrets_of_a_cluster_are_never_shown() {
     let vars = ["ONCELOG_CLUSTER__BUCKET=s3://b", "AWS_SECRET_ACCESS_KEY=hidden-key"];
     let loaded = load(&vars, "cluster.database = 'postgres://u:hidden-word@h/d'", &[]).unwrap();
     assert_eq!(loaded.config.cluster.database.as_ref().unwrap().expose(), "postgres://u:hidden-word@h/d");
-    assert_eq!(loaded.config.cluster.aws.get("AWS_SECRET_ACCESS_KEY").unwrap(), "hidden-key");
+    assert_eq!(loaded.config.cluster.variables.get("AWS_SECRET_ACCESS_KEY").unwrap(), "hidden-key");
     let wrong = ["ONCELOG_CLUSTER__DATABASE=mysql://u:hidden-word@h/d", "ONCELOG_CLUSTER__BUCKET=s3://u:hidden-key@b"];
     let errors = wrong.map(|var| env(&[var]).map(|_| "accepted").unwrap_err().to_string());
     let shown = format!("{:?} {:?} {errors:?}", loaded.config, loaded.values);

@@ -6,7 +6,7 @@ use prometheus::{Error, Gauge, Histogram, IntCounter, IntGauge};
 
 use oncelog_config::DatabaseReplication;
 
-use super::labels::{BucketBytes, BucketOperation, CallResult, FollowerResult};
+use super::labels::{BucketBytes, BucketOperation, CallResult, FollowerResult, Label, ServiceProblem};
 use super::series::{Counters, Gauges, Registrar};
 use super::{BUCKETS, Metrics, count, seconds};
 
@@ -31,6 +31,7 @@ pub(super) struct Cluster {
     halted: IntGauge,
     standby_missing: IntGauge,
     wants_standby: bool,
+    service_problems: Gauges<ServiceProblem>,
     claims: IntCounter,
     confirms: Histogram,
     group_bytes: Histogram,
@@ -97,6 +98,11 @@ impl Cluster {
             halted: gauge("halted", "1 while the cluster is halted and needs a restore")?,
             standby_missing: gauge("standby_missing", "1 while the database should have a synchronous standby and has none")?,
             wants_standby: settings.database_replication == DatabaseReplication::Standby,
+            service_problems: registrar.gauges(
+                "cluster_service_problems",
+                "1 while this broker finds that problem with the database, or with a secret for it or for the bucket",
+                "problem",
+            )?,
             claims: counter("claims", "Times this broker has taken the lead")?,
             confirms: registrar.histogram("cluster_confirm_duration_seconds", "Time for the database to confirm a frame", BUCKETS)?,
             group_bytes: registrar.histogram("cluster_group_bytes", "Size of the frames that were confirmed", GROUP_BUCKETS)?,
@@ -152,6 +158,13 @@ impl Metrics {
         cluster.members.set(count(members as u64));
         cluster.halted.set(is_halted.into());
         cluster.standby_missing.set((cluster.wants_standby && !has_synchronous_standby).into());
+    }
+
+    pub fn set_service_problems(&self, found: &[ServiceProblem]) {
+        let Some(cluster) = &self.cluster else { return };
+        for problem in ServiceProblem::ALL {
+            cluster.service_problems.set(*problem, found.contains(problem).into());
+        }
     }
 
     pub fn set_differences(&self, differences: usize) {

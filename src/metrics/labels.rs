@@ -52,6 +52,17 @@ labels! {
         Failed = "failed",
     }
 
+    /// What is wrong with the database or the bucket.
+    ServiceProblem {
+        FsyncOff = "fsync_off",
+        StandbyAway = "standby_away",
+        SlotHoldsWal = "slot_holds_wal",
+        SlotLost = "slot_lost",
+        OldTransactionIds = "old_transaction_ids",
+        DatabaseLogin = "database_login",
+        BucketKeys = "bucket_keys",
+    }
+
     BucketBytes {
         Live = "live",
         Stored = "stored",

@@ -53,7 +53,7 @@ pub use labels::{
     AuthenticationResult, BucketBytes, BucketOperation, CallResult, ConnectionRefusal, Credential, Delivery,
     DeniedResource, EndReason, FaultKind, FencingReason, FollowerResult, GivenUpFate, GroupKind, GroupState, Invariant,
     KeptState, LagTo, MarkerError, MarkerResult, OperatorAction, Phase, PreviousClient, Quota, SequenceError,
-    SyncedFile, TransactionState, Verified,
+    ServiceProblem, SyncedFile, TransactionState, Verified,
 };
 pub use security::CertificateExpiry;
 pub use storage::{DiskGauges, LogSizes};

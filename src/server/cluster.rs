@@ -4,8 +4,8 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use oncelog_backends::bucket::{self, BucketSettings, Credentials};
-use oncelog_backends::postgres::Database;
+use oncelog_backends::bucket::{self, BucketPolicy, BucketSettings, Credentials};
+use oncelog_backends::postgres::{ConnectionString, Database, DatabaseSettings};
 use oncelog_clock::Clock;
 use oncelog_cluster::backend::Objects;
 use oncelog_cluster::{Connect, FORMAT, Limits, Setup, Sizes};
@@ -33,7 +33,14 @@ pub struct BackEnds {
 /// Parses the database's settings without connecting.
 pub fn open_database(settings: &Cluster) -> Result<Database, String> {
     let url = settings.database.as_ref().ok_or("cluster.database is not set, so this is a single node")?;
-    Database::new(url.expose(), settings.database_ca_file.as_deref())
+    let text = || ConnectionString::Text(url.expose().to_owned());
+    Database::open(&DatabaseSettings {
+        // A pipe can be read only once.
+        string: settings.database_file.clone().filter(|path| path.is_file()).map_or_else(text, ConnectionString::File),
+        password_file: settings.database_password_file.as_deref(),
+        ca_file: settings.database_ca_file.as_deref(),
+        env: &|name| settings.variables.get(name),
+    })
 }
 
 /// Validates the bucket's settings without a request.
@@ -47,16 +54,27 @@ pub fn open_bucket(settings: &Cluster) -> Result<Arc<dyn Objects>, String> {
             BucketCredentials::WebIdentity => Credentials::WebIdentity,
             BucketCredentials::Instance => Credentials::Instance,
         },
-        env: &|name| settings.aws.get(name),
+        keys_file: settings.bucket_keys_file.as_deref(),
+        policy: BucketPolicy {
+            addressing: settings.bucket_addressing,
+            deletes: settings.bucket_deletes,
+            has_checksums: settings.bucket_checksums,
+            encryption: settings.bucket_encryption,
+            kms_key: settings.bucket_kms_key.as_deref(),
+            customer_key_file: settings.bucket_customer_key_file.as_deref(),
+        },
+        env: &|name| settings.variables.get(name),
     })
 }
 
 impl BackEnds {
     /// Validates the settings without a request.
     pub fn of(settings: &Cluster) -> Result<Self, String> {
-        let database = open_database(settings)?;
-        let objects = open_bucket(settings)?;
-        Ok(Self { connect: Arc::new(move || database.journal()), objects })
+        Ok(Self::new(open_database(settings)?, open_bucket(settings)?))
+    }
+
+    pub(super) fn new(database: Database, objects: Arc<dyn Objects>) -> Self {
+        Self { connect: Arc::new(move || database.journal()), objects }
     }
 
     /// Empties the cache in `dir`, which the caller must have to itself, and describes this process.

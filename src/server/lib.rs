@@ -21,6 +21,7 @@ mod published_settings;
 mod recovery;
 mod restart;
 mod serve;
+mod service_watch;
 mod serving;
 mod settings;
 mod shutdown;

@@ -14,14 +14,14 @@
 //! Startup then starts the owners, and the ports hand their open connections to them. If a step after the claim fails, the
 //! confirmed state is saved to the bucket, and the process restarts as a follower or stops.
 
-use super::cluster::BackEnds;
+use super::cluster::{BackEnds, open_bucket, open_database};
 use super::following::{Member, NoLead};
 use super::leader::Leader;
 use super::recovery::{DataDir, Inputs, Recovered, RowStore, recover};
 use super::settings::space_limits;
 use super::threads::on_thread;
 use super::threads::thread;
-use super::{StartError, Wrap};
+use super::{StartError, Wrap, service_watch};
 use oncelog_cluster::{ClusterDisk, ClusterRows, Writer};
 use oncelog_cluster::{Follower, Limits};
 use oncelog_config::Config;
@@ -44,7 +44,7 @@ pub(super) async fn take_over(
     wrap_disk: Wrap<Arc<dyn Disk>>,
     on_broken: &OnBroken,
 ) -> Result<Option<(Recovered, Leader)>, StartError> {
-    let back_ends = back_ends.map_or_else(|| BackEnds::of(&member.config.cluster).map_err(StartError), Ok)?;
+    let back_ends = back_ends.map_or_else(|| watched_back_ends(&member), Ok)?;
     // The back ends block, which async code must not.
     match on_thread("follow", move || run_steps(&member, inputs, back_ends, wrap_disk)).await? {
         Ok(led) => Ok(Some(led)),
@@ -55,6 +55,13 @@ pub(super) async fn take_over(
             Err(error.into())
         }
     }
+}
+
+fn watched_back_ends(member: &Member) -> Result<BackEnds, StartError> {
+    let database = open_database(&member.config.cluster).map_err(StartError)?;
+    let objects = open_bucket(&member.config.cluster).map_err(StartError)?;
+    service_watch::start(member, database.clone(), Arc::clone(&objects))?;
+    Ok(BackEnds::new(database, objects))
 }
 
 /// This blocks, perhaps for as long as the process lives.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use oncelog_backends::bucket::{BucketSettings, Credentials};
+use oncelog_backends::bucket::{BucketPolicy, BucketSettings, Credentials};
 use oncelog_cluster::backend::Objects;
 use oncelog_test_support::servers::{Postgres, Seaweed, Servers, Standby};
 
@@ -162,8 +162,15 @@ impl Cluster<'_> {
         let (url, endpoint, variables) =
             (self.bucket_url(), self.servers.bucket.endpoint(), self.servers.bucket.environment());
         let env = &|name: &str| variables.iter().find(|(known, _)| *known == name).map(|(_, value)| value.clone());
-        let settings =
-            BucketSettings { url: &url, endpoint: Some(&endpoint), region: None, credentials: Credentials::Keys, env };
+        let settings = BucketSettings {
+            url: &url,
+            endpoint: Some(&endpoint),
+            region: None,
+            credentials: Credentials::Keys,
+            keys_file: None,
+            policy: BucketPolicy::NONE,
+            env,
+        };
         oncelog_backends::bucket::open(&settings).unwrap()
     }
 }

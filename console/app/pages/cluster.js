@@ -32,10 +32,10 @@ const MEMBERS = [
 ];
 
 /** Only the leader knows the members, so an answer that could not be renewed may name a leader that is gone. @param {{ cluster: T.BackEnds, stale: boolean }} props */
-function Members({ cluster: { members, differences }, stale }) {
+function Members({ cluster: { members, differences, problems }, stale }) {
   const alone = !members.some((each) => each.role === 'follower' && each.state === 'warm');
   return html`<h2 class="section">Members</h2><${Table} stack caption="Members" columns=${MEMBERS} items=${members} keyOf="node_id" />
-    ${differences.map((each) => html`<p class="open-text">${each.charAt(0).toUpperCase() + each.slice(1)}.</p>`)}
+    ${[...problems, ...differences].map((each) => html`<p class="open-text">${each.charAt(0).toUpperCase() + each.slice(1)}.</p>`)}
     ${stale ? html`<p class="open-text">No leader answers now. This is how the last one saw the members.</p>` : alone && html`<p class=${members.length > 1 ? 'open-text' : 'dim'}>No follower can take over at once.</p>`}`;
 }
 

@@ -34,6 +34,8 @@ pub enum Trust {
     System,
     /// Accepts the certificates in this store, and those signed by a CA in it.
     Store(Store),
+    /// Like `Store`, under any host name.
+    StoreWithAnyName(Store),
     /// Accepts only the first certificate in this store, under any host name.
     Pinned(Store),
 }
@@ -50,6 +52,7 @@ pub fn client_config(trust: &Trust, own: Option<&KeyPairFiles>) -> Result<Arc<Cl
     let servers = match trust {
         Trust::System => Servers::OfPublicCas(Trusted::read(&Store::file(&system_bundle()?))?),
         Trust::Store(store) => Servers::Of(Trusted::read(store)?),
+        Trust::StoreWithAnyName(store) => Servers::WithAnyName(Trusted::read(store)?),
         Trust::Pinned(store) => Servers::Pinned(certificates(store)?),
     };
     configure(servers, own)

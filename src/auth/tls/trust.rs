@@ -94,6 +94,8 @@ pub(super) enum Servers {
     OfPublicCas(Trusted),
     /// A certificate without alternative names may have the host as its CN, as for Java and OpenSSL.
     Of(Trusted),
+    /// The certificate need not name the host.
+    WithAnyName(Trusted),
     /// Only this certificate, under any host name and at any time.
     Pinned(Chain),
 }
@@ -110,7 +112,7 @@ impl ServerCertVerifier for Servers {
         let trusted = match self {
             Self::Pinned(chain) if chain.first() == Some(presented) => return Ok(ServerCertVerified::assertion()),
             Self::Pinned(_) => return Err(CertificateError::UnknownIssuer.into()),
-            Self::OfPublicCas(trusted) | Self::Of(trusted) => trusted,
+            Self::OfPublicCas(trusted) | Self::Of(trusted) | Self::WithAnyName(trusted) => trusted,
         };
         let leaf = stand_in::of(presented);
         let leaf = ParsedCertificate::try_from(&leaf)?;
@@ -118,6 +120,9 @@ impl ServerCertVerifier for Servers {
             let between: Vec<_> = intermediates.iter().map(stand_in::of).collect();
             verify_server_cert_signed_by_trust_anchor(&leaf, &trusted.authorities, &between, now, ALGORITHMS.all)
         })?;
+        if matches!(self, Self::WithAnyName(_)) {
+            return Ok(ServerCertVerified::assertion());
+        }
         // rustls applies a CA's limits only to alternative names.
         let may_use_subject = matches!(self, Self::Of(_)) && !trusted.constrains_names(intermediates);
         let in_subject = Fields::of(presented).filter(|_| may_use_subject).and_then(|it| it.host_in_subject());

@@ -2,6 +2,7 @@
 
 use std::{fmt, io};
 
+use hyper::http::request::Parts;
 use object_store::client::{HttpError, HttpErrorKind};
 use reqwest::Response;
 use rustls::CertificateError;
@@ -11,7 +12,7 @@ use oncelog_cluster::backend::Outage;
 
 use super::transport::PATIENCE;
 
-/// It holds nothing of a request, and of an answer only the status and single words.
+/// It holds nothing of a request, and of an answer only the status, single words and a message without keys.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Failure {
     UnknownHost,
@@ -30,11 +31,17 @@ pub(super) struct Refusal {
     pub(super) status: u16,
     /// S3's name for the error, such as `NoSuchKey`. It is empty if the answer has none.
     pub(super) code: String,
+    /// The service's own words, which may be empty.
+    message: String,
     /// Where the bucket is, if the answer says so.
     region: Option<String>,
 }
 
 const CHECK_ENDPOINT: &str = "check cluster.bucket_endpoint";
+const MOST_MESSAGE_CHARS: usize = 400;
+/// The headers whose whole value is a secret.
+const SECRET_HEADERS: [&str; 4] =
+    ["authorization", "x-amz-security-token", "x-amz-server-side-encryption-customer-key", "x-aws-ec2-metadata-token"];
 
 /// Yields the contents of the XML elements that begin with `tag`, if they are single words.
 fn words<'a>(body: &'a str, tag: &'a str) -> impl Iterator<Item = &'a str> {
@@ -47,7 +54,32 @@ fn element<'a>(body: &'a str, tag: &str) -> &'a str {
 }
 
 fn is_word(text: &str) -> bool {
-    (1..=48).contains(&text.len()) && text.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
+    (1..=48).contains(&text.len()) && text.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c))
+}
+
+/// Returns what no message may repeat: the key's id, the signature and the tokens.
+fn secrets_of(request: &Parts) -> Vec<&str> {
+    let headers = SECRET_HEADERS.iter().filter_map(|name| request.headers.get(*name)?.to_str().ok());
+    let mut secrets: Vec<&str> = headers.collect();
+    let texts = [secrets.first().copied(), request.uri.query()];
+    for name in ["Credential=", "Signature=", "WebIdentityToken="] {
+        let values = texts.iter().flatten().filter_map(|text| text.split_once(name)?.1.split(['/', ',', '&']).next());
+        secrets.extend(values);
+    }
+    secrets.retain(|secret| !secret.is_empty());
+    secrets
+}
+
+/// Returns the message that follows the error's code, in one line.
+fn message_of(body: &str, code: &str, request: &Parts) -> String {
+    let error = body.split("<Error>").find(|error| error.contains(&format!("<Code>{code}<"))).unwrap_or_default();
+    let entities = [("&quot;", "'"), ("&#34;", "'"), ("&apos;", "'"), ("&#39;", "'"), ("&amp;", "&")];
+    let message =
+        entities.iter().fold(element(error, "<Message>").to_owned(), |text, (from, to)| text.replace(from, to));
+    let secrets = secrets_of(request);
+    let shown = |word| if secrets.iter().any(|secret| str::contains(word, secret)) { "[hidden]" } else { word };
+    let words: Vec<&str> = message.split_whitespace().map(shown).collect();
+    words.join(" ").trim_end_matches('.').chars().filter(|c| !c.is_control()).take(MOST_MESSAGE_CHARS).collect()
 }
 
 impl Failure {
@@ -68,7 +100,8 @@ impl Failure {
     }
 
     /// The library would take any page for an empty listing. A deletion of many objects reports its errors with status 200.
-    pub(super) fn of_answer(query: &str, response: &Response, body: &[u8]) -> Option<Self> {
+    pub(super) fn of_answer(request: &Parts, response: &Response, body: &[u8]) -> Option<Self> {
+        let query = request.uri.query().unwrap_or_default();
         let has = |name: &str| query.split('&').any(|pair| pair.split('=').next() == Some(name));
         let text = || String::from_utf8_lossy(body);
         let code = if !response.status().is_success() {
@@ -83,7 +116,8 @@ impl Failure {
         let in_header = response.headers().get("x-amz-bucket-region").and_then(|value| value.to_str().ok());
         let region = in_header.filter(|region| is_word(region)).map(str::to_owned);
         let region = region.or_else(|| words(&text(), "<Region>").next().map(str::to_owned));
-        Some(Self::Refused(Refusal { status: response.status().as_u16(), code, region }))
+        let message = message_of(&text(), &code, request);
+        Some(Self::Refused(Refusal { status: response.status().as_u16(), code, message, region }))
     }
 
     fn of_listing(page: &str) -> Option<Self> {
@@ -127,9 +161,11 @@ impl Failure {
             Self::UnknownHost => format!("{self}: {CHECK_ENDPOINT} and cluster.bucket_region"),
             Self::Unreachable(_) | Self::NotS3 => format!("{self}: {CHECK_ENDPOINT}"),
             Self::Closed | Self::Silent | Self::CutShort | Self::Tls(_) => self.to_string(),
-            Self::Refused(refusal) => {
-                refusal.predicate(action).unwrap_or_else(|| format!("{self} when asked to {action}"))
-            }
+            Self::Refused(refusal) => match refusal.predicate(action) {
+                Some(predicate) if refusal.code.is_empty() => predicate,
+                Some(predicate) => format!("{predicate} ({refusal})"),
+                None => format!("{self} when asked to {action}"),
+            },
         }
     }
 }
@@ -149,8 +185,15 @@ impl fmt::Display for Failure {
             Self::Refused(Refusal { status, code, .. }) if code.is_empty() => {
                 write!(f, "answered with status {status}")
             }
-            Self::Refused(Refusal { code, .. }) => write!(f, "answered with the error {code}"),
+            Self::Refused(refusal) => write!(f, "answered with the error {refusal}"),
         }
+    }
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { code, message, .. } = self;
+        if message.is_empty() { f.write_str(code) } else { write!(f, "{code} \"{message}\"") }
     }
 }
 
@@ -161,6 +204,7 @@ impl Refusal {
             || ["InternalError", "RequestTimeout", "SlowDown"].contains(&self.code.as_str())
     }
 
+    /// Returns `None` unless the code tells the cause.
     fn predicate(&self, action: &str) -> Option<String> {
         let keys = "from cluster.bucket_credentials";
         Some(match (self.code.as_str(), self.status) {
@@ -178,7 +222,10 @@ impl Refusal {
                 Some(region) => format!("is in another region: set cluster.bucket_region to {region}"),
                 None => format!("is somewhere else: {CHECK_ENDPOINT} and cluster.bucket_region"),
             },
-            ("AccessDenied", _) | (_, 401 | 403) => format!("denies the keys {keys} the right to {action}"),
+            ("NotImplemented", _) if action.starts_with("delete") => {
+                "cannot delete many objects in one request: set cluster.bucket_deletes to single".to_owned()
+            }
+            ("AccessDenied", _) | ("", 401 | 403) => format!("denies the keys {keys} the right to {action}"),
             ("", ..=428) => format!("does not answer as S3 does (status {}): {CHECK_ENDPOINT}", self.status),
             _ => return None,
         })

@@ -2,13 +2,16 @@
 
 mod failure;
 mod folder;
+mod keys;
 mod s3;
 mod settings;
 mod transport;
 
+use std::path::Path;
 use std::sync::Arc;
 
 use oncelog_cluster::backend::{Objects, Unavailable};
+use oncelog_config::{BucketAddressing, BucketDeletes, BucketEncryption};
 
 pub struct BucketSettings<'a> {
     /// `s3://name/prefix` or `file:///folder`.
@@ -16,14 +19,38 @@ pub struct BucketSettings<'a> {
     pub endpoint: Option<&'a str>,
     pub region: Option<&'a str>,
     pub credentials: Credentials,
-    /// Looks up the `AWS_` variables.
+    pub keys_file: Option<&'a Path>,
+    pub policy: BucketPolicy<'a>,
+    /// Looks up the `AWS_` variables, and those for a proxy.
     pub env: &'a dyn Fn(&str) -> Option<String>,
+}
+
+/// What a service, or the policy of a bucket, demands of requests.
+#[derive(Debug, Clone, Copy)]
+pub struct BucketPolicy<'a> {
+    pub addressing: BucketAddressing,
+    pub deletes: BucketDeletes,
+    pub has_checksums: bool,
+    pub encryption: BucketEncryption,
+    pub kms_key: Option<&'a str>,
+    pub customer_key_file: Option<&'a Path>,
+}
+
+impl BucketPolicy<'_> {
+    pub const NONE: Self = Self {
+        addressing: BucketAddressing::Auto,
+        deletes: BucketDeletes::Bulk,
+        has_checksums: false,
+        encryption: BucketEncryption::Default,
+        kms_key: None,
+        customer_key_file: None,
+    };
 }
 
 /// Where the keys for S3 come from. There is no fallback from one source to another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Credentials {
-    /// `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and optionally `AWS_SESSION_TOKEN`.
+    /// `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and optionally `AWS_SESSION_TOKEN`, as variables or in files.
     Keys,
     /// The token in `AWS_WEB_IDENTITY_TOKEN_FILE` is exchanged for keys of `AWS_ROLE_ARN`.
     WebIdentity,
@@ -72,7 +99,8 @@ mod tests {
             (url, local, None, Credentials::WebIdentity, &keys, "AWS_WEB_IDENTITY_TOKEN_FILE is not set"),
         ] {
             let env = |name: &str| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
-            let settings = BucketSettings { url, endpoint: Some(endpoint), region, credentials, env: &env };
+            let (endpoint, policy) = (Some(endpoint), BucketPolicy::NONE);
+            let settings = BucketSettings { url, endpoint, region, credentials, keys_file: None, policy, env: &env };
             let said = open(&settings).err().unwrap();
             assert!(said.contains(cause) && !said.contains("hunter2"), "{said}");
         }

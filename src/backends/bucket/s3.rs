@@ -1,6 +1,8 @@
 //! The calls of the bucket, on S3.
 
 use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -12,8 +14,9 @@ use tokio::runtime::{Builder, Handle, Runtime};
 
 use oncelog_cluster::backend::{Listed, Objects, Unavailable};
 
+use super::check_name;
 use super::failure::Failure;
-use super::{Credentials, check_name};
+use super::keys::RenewedKeys;
 
 /// A caller signs its request and gathers the answer on its own thread. The runtime's one thread moves the bytes.
 pub(super) struct S3 {
@@ -21,9 +24,18 @@ pub(super) struct S3 {
     prefix: Path,
     /// The beginning of a sentence about the bucket.
     title: String,
-    credentials: Credentials,
+    keys: Keys,
+    keeps_versions: AtomicBool,
     handle: Handle,
     runtime: Option<Runtime>,
+}
+
+/// Where the keys come from.
+pub(super) enum Keys {
+    Fixed,
+    Files(Arc<RenewedKeys>),
+    /// With the name of the service, for messages.
+    Service(&'static str),
 }
 
 impl From<object_store::Error> for Failure {
@@ -33,15 +45,21 @@ impl From<object_store::Error> for Failure {
 }
 
 impl S3 {
-    pub(super) fn new(store: AmazonS3, prefix: Path, title: String, credentials: Credentials) -> Result<Self, String> {
+    pub(super) fn new(store: AmazonS3, prefix: Path, title: String, keys: Keys) -> Result<Self, String> {
         let mut builder = Builder::new_multi_thread();
         let runtime = builder.worker_threads(1).max_blocking_threads(4).thread_name("bucket").enable_all().build();
         let runtime = runtime.map_err(|error| format!("the thread for the bucket cannot be started: {error}"))?;
-        Ok(Self { store, prefix, title, credentials, handle: runtime.handle().clone(), runtime: Some(runtime) })
+        let handle = runtime.handle().clone();
+        Ok(Self { store, prefix, title, keys, keeps_versions: AtomicBool::new(false), handle, runtime: Some(runtime) })
     }
 
     fn call<T>(&self, action: &str, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Unavailable> {
-        self.fetch_keys()?;
+        match &self.keys {
+            Keys::Fixed => {}
+            // `keys_fingerprint` reports a file that is unusable.
+            Keys::Files(keys) => drop(keys.reload()),
+            Keys::Service(source) => self.fetch_keys(source)?,
+        }
         let done = self.handle.block_on(work);
         done.map_err(|failure| Unavailable {
             why: format!("{} {}", self.title, failure.predicate(action)),
@@ -50,9 +68,8 @@ impl S3 {
     }
 
     /// The library keeps the keys until they expire. Asking for them first keeps their errors apart from the bucket's.
-    fn fetch_keys(&self) -> Result<(), Unavailable> {
+    fn fetch_keys(&self, source: &str) -> Result<(), Unavailable> {
         let Err(error) = self.handle.block_on(self.store.credentials().get_credential()) else { return Ok(()) };
-        let source = if self.credentials == Credentials::WebIdentity { "token service" } else { "metadata service" };
         let failure = Failure::of_library(&error);
         let outage = failure.outage();
         let cause = match failure {
@@ -88,14 +105,21 @@ impl S3 {
             Ok(found) => Ok(Some(found.bytes().await?)),
             Err(failure) if failure.has_code("InvalidRange") => Ok(Some(Bytes::new())),
             // Some servers say this of a missing bucket too, which a listing reveals.
-            Err(failure) if failure.has_code("NoSuchKey") => self.probe(path).await.map(|()| None),
+            Err(failure) if failure.has_code("NoSuchKey") => self.is_listed(path).await.map(|_| None),
+            // Some versions of Ceph say this of a missing object.
+            Err(failure) if failure.has_code("AccessDenied") => match self.is_listed(path).await {
+                Ok(false) => Ok(None),
+                Ok(true) | Err(_) => Err(failure),
+            },
             Err(failure) => Err(failure),
         }
     }
 
-    async fn probe(&self, path: &Path) -> Result<(), Failure> {
+    /// Only an empty page that is also the last one says no.
+    async fn is_listed(&self, path: &Path) -> Result<bool, Failure> {
         let options = PaginatedListOptions { max_keys: Some(1), ..PaginatedListOptions::default() };
-        Ok(self.store.list_paginated(Some(path.as_ref()), options).await.map(drop)?)
+        let page = self.store.list_paginated(Some(path.as_ref()), options).await?;
+        Ok(!page.result.objects.is_empty() || page.page_token.is_some())
     }
 
     /// A server with real directories goes on listing one after its last object is deleted.
@@ -109,16 +133,21 @@ impl S3 {
         Ok(false)
     }
 
-    /// Some servers report an object that does not exist, and the library passes on the code only as text.
+    /// Some servers report an object that does not exist.
     async fn remove(&self, paths: Vec<Path>) -> Result<(), Failure> {
         let mut outcomes = self.store.delete_stream(stream::iter(paths).map(Ok).boxed());
         while let Some(outcome) = outcomes.next().await {
-            if let Some(error) = outcome.err().filter(|error| !error.to_string().contains("NoSuchKey")) {
+            if let Some(error) = outcome.err().filter(|error| !is_missing(error)) {
                 return Err(error.into());
             }
         }
         Ok(())
     }
+}
+
+/// For a deletion of many objects, the library passes on the code only as text.
+fn is_missing(error: &object_store::Error) -> bool {
+    Failure::of_library(error).has_code("NoSuchKey") || error.to_string().contains("NoSuchKey")
 }
 
 /// Returns the part of `path` below `folder`.
@@ -130,7 +159,10 @@ fn below<'a>(folder: &Path, path: &'a Path) -> Option<&'a str> {
 impl Objects for S3 {
     fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
         let path = self.path(name)?;
-        self.call("write objects", async { Ok(self.store.put(&path, bytes.into()).await.map(drop)?) })
+        let stored = self.call("write objects", async { Ok(self.store.put(&path, bytes.into()).await?) })?;
+        // A bucket whose versioning is suspended gives this word as the version.
+        self.keeps_versions.store(stored.version.is_some_and(|version| version != "null"), Ordering::Relaxed);
+        Ok(())
     }
 
     fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>, Unavailable> {
@@ -171,6 +203,14 @@ impl Objects for S3 {
             self.call("delete objects", self.remove(paths))?;
         }
         Ok(())
+    }
+
+    fn keeps_versions(&self) -> bool {
+        self.keeps_versions.load(Ordering::Relaxed)
+    }
+
+    fn keys_fingerprint(&self) -> Result<u64, String> {
+        if let Keys::Files(keys) = &self.keys { keys.reload() } else { Ok(0) }
     }
 }
 

@@ -16,7 +16,7 @@ use hyper::header::{CONTENT_LENGTH, HeaderValue};
 use object_store::ClientOptions;
 use object_store::client::{HttpClient, HttpConnector, HttpError, HttpRequest, HttpResponse, HttpService};
 use parking_lot::Mutex;
-use reqwest::{Body, Client, Method, Request, Response, Url};
+use reqwest::{Body, Client, Method, Proxy, Request, Response, Url};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::failure::Failure;
@@ -36,8 +36,8 @@ const RESERVED_BYTES: u64 = 64 << 20;
 pub(super) struct Transport(Client);
 
 impl Transport {
-    /// Neither a redirect nor a proxy from the environment can lead a request to an address that the settings do not name.
-    pub(super) fn new(tls: rustls::ClientConfig) -> Result<Self, String> {
+    /// No redirect can lead a request to an address that the settings do not name.
+    pub(super) fn new(tls: rustls::ClientConfig, proxy: Option<Proxy>) -> Result<Self, String> {
         let builder = Client::builder()
             .tls_backend_preconfigured(tls)
             .http1_only()
@@ -47,6 +47,7 @@ impl Transport {
             .timeout(LONGEST_REQUEST)
             .pool_idle_timeout(Duration::from_secs(15))
             .pool_max_idle_per_host(8);
+        let builder = proxy.into_iter().fold(builder, reqwest::ClientBuilder::proxy);
         builder.build().map(Self).map_err(|_| "the HTTP client for the bucket cannot be set up".to_owned())
     }
 
@@ -54,11 +55,12 @@ impl Transport {
         let (head, body) = request.into_parts();
         // The library's bodies are one buffer each, so this copies nothing.
         let body = body.collect().await.map_err(|_| Failure::Closed)?.to_bytes();
-        let mut request = Request::new(head.method, Url::parse(&head.uri.to_string()).map_err(|_| Failure::NotS3)?);
-        *request.headers_mut() = head.headers;
+        let mut request =
+            Request::new(head.method.clone(), Url::parse(&head.uri.to_string()).map_err(|_| Failure::NotS3)?);
+        *request.headers_mut() = head.headers.clone();
         let mut response = self.send(request, body).await?;
         let body = download(&mut response).await?;
-        if let Some(failure) = Failure::of_answer(head.uri.query().unwrap_or_default(), &response, &body) {
+        if let Some(failure) = Failure::of_answer(&head, &response, &body) {
             return Err(failure);
         }
         let mut answer = HttpResponse::new(body.into());

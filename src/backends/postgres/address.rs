@@ -1,155 +1,157 @@
-//! Reads the URL in `cluster.database`. No error quotes it, because any part of a malformed URL may belong to the password.
+//! Says which hosts to ask, and how to sign in there.
 
 use std::fmt;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
-use percent_encoding::percent_decode_str;
 use tokio_postgres::Config;
 use tokio_postgres::config::ChannelBinding;
 
-use oncelog_auth::tls::{Trust, client_config};
+use super::parameters::{EXAMPLE, Parameters, split_port};
+use super::source::Given;
+use super::tls::Tls;
+use crate::files;
 
 const DEFAULT_PORT: u16 = 5432;
-const EXAMPLE: &str = "postgres://USER:PASSWORD@HOST:5432/DATABASE";
-const PARAMETERS: &str =
-    "sslmode, channel_binding, host, port, user, password, dbname, options, application_name and target_session_attrs";
+/// Where the socket is without a host: in the packages of Linux distributions, and in PostgreSQL's own build.
+const SOCKET_FOLDERS: [&str; 2] = ["/var/run/postgresql", "/tmp"];
 
 pub(super) struct Address {
     pub(super) hosts: Vec<Host>,
     /// The user, the password, the database and the startup options.
-    pub(super) login: Config,
-    pub(super) tls: TlsMode,
-    pub(super) ca_file: Option<PathBuf>,
+    login: Config,
+    /// It is asked only if no password is given.
+    pub(super) passfile: Option<PathBuf>,
+    pub(super) tls: Tls,
 }
 
 pub(super) struct Host {
-    /// A name, an IP address, or the folder of a Unix socket.
+    /// A name, an IP address, or the folder of a Unix socket. With `@` in front, that is in the abstract namespace.
     pub(super) name: String,
+    /// If it is given, the name is only verified, and not looked up.
+    pub(super) ip: Option<IpAddr>,
     pub(super) port: u16,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum TlsMode {
-    Never,
-    IfOffered,
-    Always,
 }
 
 impl Host {
     pub(super) fn is_local_socket(&self) -> bool {
-        self.name.starts_with('/')
+        self.ip.is_none() && self.name.starts_with(['/', '@'])
     }
 
-    fn parse(text: &str, default_port: u16) -> Result<Self, String> {
-        let (name, port) = match text.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-            Some((name, rest)) => (name, rest.strip_prefix(':').unwrap_or(rest)),
-            None => text.split_once(':').unwrap_or((text, "")),
+    fn new(name: &str, ip: &str, port: &str) -> Result<Self, String> {
+        // Unlike psql, earlier releases take `host=name:port`.
+        let has_port = !name.starts_with(['/', '@']) && (name.starts_with('[') || name.matches(':').count() == 1);
+        let (name, own_port) = if has_port { split_port(name) } else { (name, "") };
+        let port = match [own_port, port].into_iter().find(|port| !port.is_empty()) {
+            Some(port) => port.trim().parse().ok().filter(|port| *port != 0),
+            None => Some(DEFAULT_PORT),
         };
-        let host = Self { name: decode(name)?, port: if port.is_empty() { default_port } else { parse_port(port)? } };
-        let is_name = |c: char| c.is_ascii_alphanumeric() || "-._:%".contains(c);
-        if host.is_local_socket() || (!host.name.is_empty() && host.name.chars().all(is_name)) {
+        let port = port.ok_or("cluster.database has a port that is not a number from 1 to 65535")?;
+        let [usual, fallback] = SOCKET_FOLDERS;
+        let folder = if Path::new(usual).is_dir() { usual } else { fallback };
+        let name = [name, ip].into_iter().find(|name| !name.is_empty()).unwrap_or(folder).to_owned();
+        let ip = Some(ip).filter(|ip| !ip.is_empty()).map(str::parse).transpose();
+        let host = Self { name, ip: ip.map_err(|_| "hostaddr in cluster.database must be an IP address")?, port };
+        if host.is_local_socket() || host.name.chars().all(|c| c.is_ascii_alphanumeric() || "-._:%".contains(c)) {
             Ok(host)
         } else {
             Err(format!("cluster.database lacks a valid host: write it as {EXAMPLE}"))
         }
     }
+
+    fn all(given: &Given<'_>) -> Result<Vec<Self>, String> {
+        let list = |name| given.get(name).map_or_else(Vec::new, |list| list.split(',').collect::<Vec<_>>());
+        let [names, ips, ports] = ["host", "hostaddr", "port"].map(list);
+        let count = names.len().max(ips.len()).max(1);
+        if ![0, count].contains(&names.len()) || ![0, count].contains(&ips.len()) {
+            return Err("cluster.database needs one hostaddr for each host".to_owned());
+        }
+        if ![0, 1, count].contains(&ports.len()) {
+            return Err("cluster.database needs one port, or one for each host".to_owned());
+        }
+        let host = |at| {
+            let [name, ip, port] = [&names, &ips, &ports].map(|list| list.get(at).or(list.first()).map_or("", |it| it));
+            Self::new(name, ip, port)
+        };
+        (0..count).map(host).collect()
+    }
 }
 
 impl fmt::Display for Host {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { name, port } = self;
-        if name.contains(':') { write!(f, "[{name}]:{port}") } else { write!(f, "{name}:{port}") }
+        let Self { name, port, .. } = self;
+        let is_ipv6 = name.contains(':') && !self.is_local_socket();
+        if is_ipv6 { write!(f, "[{name}]:{port}") } else { write!(f, "{name}:{port}") }
     }
-}
-
-fn parse_port(text: &str) -> Result<u16, String> {
-    let port = text.parse().ok().filter(|port| *port != 0);
-    port.ok_or_else(|| "cluster.database has a port that is not a number from 1 to 65535".to_owned())
-}
-
-fn decode(text: &str) -> Result<String, String> {
-    let decoded = percent_decode_str(text).decode_utf8().ok().filter(|decoded| !decoded.contains('\0'));
-    decoded.map(String::from).ok_or_else(|| "cluster.database has a % that encodes no text: write it as %25".to_owned())
 }
 
 impl Address {
-    pub(super) fn parse(url: &str, ca_file: Option<&Path>) -> Result<Self, String> {
-        let rest = ["postgres://", "postgresql://"].iter().find_map(|scheme| url.trim().strip_prefix(scheme));
-        let rest = rest.ok_or_else(|| format!("cluster.database must be a URL such as {EXAMPLE}"))?;
-        let (authority, rest) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
-        if rest.contains('@') {
-            return Err("cluster.database has an @ after its host: in a password or a parameter, write / as %2F, \
-                        ? as %3F and @ as %40"
-                .to_owned());
+    pub(super) fn new(given: &Given<'_>) -> Result<Self, String> {
+        let hosts = Host::all(given)?;
+        let user = given.get("user").ok_or_else(|| format!("cluster.database names no user: write it as {EXAMPLE}"))?;
+        let mut login = Config::new();
+        login.user(user).dbname(given.get("dbname").unwrap_or(user));
+        let application = given.get("application_name").or(given.get("fallback_application_name"));
+        login.application_name(application.unwrap_or("oncelog"));
+        if let Some(options) = given.get("options") {
+            login.options(options);
         }
-        let (credentials, mut hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
-        let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
-        let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
-        let tls = if ca_file.is_some() { TlsMode::Always } else { TlsMode::IfOffered };
-        let mut address = Self { hosts: Vec::new(), login: Config::new(), tls, ca_file: ca_file.map(Path::to_owned) };
-        let name = path.strip_prefix('/').unwrap_or(path);
-        let given = [("application_name", "oncelog"), ("user", user), ("password", password), ("dbname", name)];
-        let given = given.into_iter().filter(|(_, value)| !value.is_empty());
-        let parameters = query.split('&').filter(|pair| !pair.is_empty());
-        let mut port = DEFAULT_PORT;
-        for (key, value) in given.chain(parameters.map(|pair| pair.split_once('=').unwrap_or((pair, "")))) {
-            match key {
-                "host" => hosts = value,
-                "port" => port = parse_port(value)?,
-                _ => address.set(key, &decode(value)?)?,
-            }
+        let password = given.password.or(given.get("password"));
+        if let Some(password) = password {
+            login.password(password);
         }
-        address.hosts = hosts.split(',').map(|host| Host::parse(host, port)).collect::<Result<_, _>>()?;
-        if address.login.get_user().is_none() {
-            return Err(format!("cluster.database names no user: write it as {EXAMPLE}"));
-        }
-        if ca_file.is_some() {
-            address.tls_config()?;
-        }
-        Ok(address)
+        login.channel_binding(channel_binding(given.string, given.variables)?);
+        let passfile = given.file("passfile", ".pgpass").filter(|_| password.is_none());
+        Ok(Self { hosts, login, passfile, tls: Tls::new(given)? })
     }
 
-    fn set(&mut self, key: &str, value: &str) -> Result<(), String> {
-        let login = &mut self.login;
-        let wrong = |allowed: &str| Err(format!("{key} in cluster.database must be {allowed}"));
-        match (key, value) {
-            ("user", _) => _ = login.user(value),
-            ("password", _) => _ = login.password(value),
-            ("dbname", _) => _ = login.dbname(value),
-            ("options", _) => _ = login.options(value),
-            ("application_name", _) => _ = login.application_name(value),
-            ("sslmode", "disable") => self.tls = TlsMode::Never,
-            ("sslmode", "prefer") => self.tls = TlsMode::IfOffered,
-            ("sslmode", "require" | "verify-ca" | "verify-full") => self.tls = TlsMode::Always,
-            ("sslmode", _) => return wrong("disable, prefer, require or verify-full"),
-            ("channel_binding", "disable") => _ = login.channel_binding(ChannelBinding::Disable),
-            ("channel_binding", "prefer") => _ = login.channel_binding(ChannelBinding::Prefer),
-            ("channel_binding", "require") => _ = login.channel_binding(ChannelBinding::Require),
-            ("channel_binding", _) => return wrong("disable, prefer or require"),
-            // Providers hand out URLs with these. The broker always looks for the primary, and has its own timeout.
-            ("target_session_attrs", "any" | "read-write" | "primary") | ("connect_timeout", _) => {}
-            ("target_session_attrs", _) => return wrong("read-write"),
-            ("sslrootcert", _) => {
-                return Err("cluster.database does not take sslrootcert: set cluster.database_ca_file".to_owned());
-            }
-            _ => return Err(format!("cluster.database has an unknown parameter: it takes {PARAMETERS}")),
-        }
-        Ok(())
-    }
-
-    /// As in libpq, the database is named after the user by default.
+    /// The name of the database.
     pub(super) fn name(&self) -> &str {
-        self.login.get_dbname().or(self.login.get_user()).unwrap_or_default()
+        self.login.get_dbname().unwrap_or_default()
     }
 
-    /// Reads the CAs for each connection, so that a renewed file takes effect without a restart.
-    pub(super) fn tls_config(&self) -> Result<Arc<rustls::ClientConfig>, String> {
-        client_config(&Trust::file(self.ca_file.as_deref()), None).map_err(|why| match self.ca_file {
-            None => format!("{why} in cluster.database_ca_file"),
-            Some(_) => format!("cluster.database_ca_file: {why}"),
-        })
+    /// As in libpq, a password file that cannot be read holds no password.
+    pub(super) fn login(&self, host: &Host) -> Config {
+        let mut login = self.login.clone();
+        let is_default_socket = SOCKET_FOLDERS.contains(&host.name.as_str());
+        let name = if is_default_socket { "localhost" } else { &host.name };
+        let wanted = [name, &host.port.to_string(), self.name(), self.login.get_user().unwrap_or_default()];
+        let lines = self.passfile.as_deref().and_then(|path| files::text(path).ok()).unwrap_or_default();
+        if let Some(password) = lines.lines().find_map(|line| password_in(line, wanted)) {
+            login.password(password);
+        }
+        login
     }
+}
+
+/// A variable may demand channel binding, but not turn it off.
+fn channel_binding(string: &Parameters, variables: &Parameters) -> Result<ChannelBinding, String> {
+    let demanded = variables.get("channel_binding").filter(|value| *value == "require");
+    match string.get("channel_binding").or(demanded) {
+        Some("disable") => Ok(ChannelBinding::Disable),
+        Some("prefer") | None => Ok(ChannelBinding::Prefer),
+        Some("require") => Ok(ChannelBinding::Require),
+        Some(_) => Err("channel_binding in cluster.database must be disable, prefer or require".to_owned()),
+    }
+}
+
+/// Reads a line `host:port:database:user:password`, in which `*` matches anything and a backslash escapes.
+fn password_in(line: &str, wanted: [&str; 4]) -> Option<String> {
+    let mut chars = line.chars();
+    let mut field = || {
+        let is_any = chars.as_str().starts_with("*:");
+        let mut text = String::new();
+        while let Some(c) = chars.next().filter(|c| *c != ':') {
+            text.push(if c == '\\' { chars.next().unwrap_or(c) } else { c });
+        }
+        (text, is_any)
+    };
+    let is_match = wanted.iter().all(|wanted| {
+        let (text, is_any) = field();
+        is_any || text == *wanted
+    });
+    let (password, _) = field();
+    (is_match && !password.is_empty()).then_some(password)
 }
 
 #[cfg(test)]
@@ -158,39 +160,62 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_url_gives_hosts_and_a_login() {
-        for (url, described, password, tls) in [
-            ("postgres://u:p@db/log", "db:5432/log", "p", TlsMode::IfOffered),
-            ("postgresql://u:p%2F@:x@a:1,[::1]:2,b?sslmode=disable\n", "a:1,[::1]:2,b:5432/u", "p/@:x", TlsMode::Never),
-            ("postgres:///log?host=/run/pg&port=7&user=u&password=p", "/run/pg:7/log", "p", TlsMode::IfOffered),
-            ("postgres://u:p#@db/log?sslmode=verify-full&connect_timeout=9", "db:5432/log", "p#", TlsMode::Always),
+    fn a_connection_string_gives_hosts_and_a_login() {
+        for (text, described, password) in [
+            ("postgres://u:p@db/log", "db:5432/log", "p"),
+            ("postgresql://u:p%2F@:x@a:1,[::1]:2,b?sslmode=disable\n", "a:1,[::1]:2,b:5432/u", "p/@:x"),
+            ("postgres:///log?host=/run/pg&port=7&user=u&password=p", "/run/pg:7/log", "p"),
+            ("postgres://u:p#@db/log?sslmode=verify-full&connect_timeout=9", "db:5432/log", "p#"),
+            ("postgres://u:p@/log?host=a:1,b&port=2", "a:1,b:2/log", "p"),
+            ("postgres://u:p?@db?application_name=a@b", "db:5432/u", "p?"),
+            ("postgres://u:p@/log?host=/cloudsql/p:r:i", "/cloudsql/p:r:i:5432/log", "p"),
+            (r"host=::1,b port=1,2 user = u password='a \'b\\'", "[::1]:1,b:2/u", r"a 'b\"),
+            (r"hostaddr=10.0.0.1 user=u password=a\ b dbname=log", "10.0.0.1:5432/log", "a b"),
         ] {
-            let database = Database::new(url, None).unwrap();
+            let database = Database::new(text, None).unwrap();
             assert_eq!(database.describe(), described);
-            assert_eq!(
-                (database.address.login.get_password(), database.address.tls),
-                (Some(password.as_bytes()), tls),
-                "{url}"
-            );
+            assert_eq!(database.source.last().login.get_password(), Some(password.as_bytes()), "{text}");
         }
     }
 
     #[test]
-    fn a_wrong_url_is_explained_and_not_quoted() {
-        for (url, cause) in [
-            ("host=db password=hunter2", "must be a URL"),
+    fn a_wrong_string_is_explained_and_not_quoted() {
+        for (text, cause) in [
+            ("hunter2", "must be a URL"),
+            ("mysql://u:hunter2@db/log?a=b", "must be a URL"),
+            ("host=db user=u password='hunter2", "must be a URL"),
+            ("host=db user=u password=my hunter=2", "unknown parameter"),
             ("postgres://u:12/hunter2@db/log", "%2F"),
-            ("postgres://u:?hunter2@db/log", "%3F"),
+            ("postgres://u:12/a?hunter=2@db/log", "%3F"),
+            ("postgres://db?user=u&password=a@hunter2", "%40"),
+            ("host=db user=u dbname= password=hunter2", "empty parameter"),
             ("postgres://u:hunter2", "port"),
             ("postgres://u:hunter2%ff@db", "%25"),
-            ("postgres://u:hunter2@/log", "valid host"),
+            ("postgres://u:hunter2@d*b/log", "valid host"),
             ("postgres://db/log?password=hunter2", "no user"),
             ("postgres://u@db/log?password=a&hunter2", "unknown parameter"),
+            ("postgres://u:hunter2@db/log?pgbouncer=true", "parameter pgbouncer"),
             ("postgres://u@db/log?sslmode=hunter2", "verify-full"),
-            ("postgres://u:hunter2@db/log?sslrootcert=ca.crt", "cluster.database_ca_file"),
+            ("postgres://u@db/log?sslcrl=hunter2", "sslcrl"),
+            ("postgres://u@db/log?gssencmode=hunter2", "gssencmode"),
+            ("postgres://u:hunter2@a,b/log?port=1,2,3", "one for each host"),
         ] {
-            let said = Database::new(url, None).unwrap_err();
-            assert!(said.contains(cause) && said.contains("cluster.database") && !said.contains("hunter2"), "{said}");
+            let said = Database::new(text, None).unwrap_err();
+            assert!(said.contains(cause) && said.contains("cluster.database") && !said.contains("hunter"), "{said}");
+        }
+    }
+
+    #[test]
+    fn a_password_file_is_read_as_libpq_reads_it() {
+        for (line, password) in [
+            ("db:5432:log:u:p", Some("p")),
+            (r"*:*:*:u:a\:b\\:c", Some(r"a:b\")),
+            (r"\*:*:*:*:p", None),
+            ("db:5433:log:u:p", None),
+            ("#db:5432:log:u:p", None),
+            ("db:5432:log:u", None),
+        ] {
+            assert_eq!(password_in(line, ["db", "5432", "log", "u"]).as_deref(), password, "{line}");
         }
     }
 }

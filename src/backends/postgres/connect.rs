@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::task::Context;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -16,11 +16,14 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use oncelog_cluster::backend::Unavailable;
 
-use super::address::{Address, Host, TlsMode};
+use super::Database;
+use super::address::{Address, Host};
 use super::failure::Failure;
-use super::primary::{self, Chosen, Wanted};
+use super::primary::{self, Wanted};
 use super::session::{Connection, PATIENCE, Server, Session, Socket, Watched};
-use super::sql::{OLDEST_SERVER, SET_UP};
+use super::sql::{OLDEST_SERVER, PROCESS, SET_UP};
+use super::tls::TlsMode;
+use super::warnings::Warnings;
 
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 
@@ -28,8 +31,7 @@ const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 const CHECK_PAUSE: Duration = Duration::from_secs(2);
 
 pub(super) struct Connector {
-    address: Arc<Address>,
-    chosen: Arc<Chosen>,
+    database: Database,
     connection: Option<Connection>,
     /// When the server was last checked, or connected to.
     checked_at: Option<Instant>,
@@ -38,8 +40,8 @@ pub(super) struct Connector {
 }
 
 impl Connector {
-    pub(super) fn new(address: Arc<Address>, chosen: Arc<Chosen>) -> Self {
-        Self { address, chosen, connection: None, checked_at: None, compared_at: None, runtime: None }
+    pub(super) fn new(database: Database) -> Self {
+        Self { database, connection: None, checked_at: None, compared_at: None, runtime: None }
     }
 
     /// Runs `work` on the calling thread. Any failure closes the connection. A change of the server is a failure too,
@@ -49,7 +51,7 @@ impl Connector {
         wanted: Wanted,
         work: impl AsyncFnOnce(&mut Session) -> Result<T, Failure>,
     ) -> Result<T, Unavailable> {
-        if self.connection.as_ref().is_some_and(|connection| !self.chosen.is(&connection.session.server)) {
+        if self.connection.as_ref().is_some_and(|connection| !self.database.chosen.is(&connection.session.server)) {
             return Err(self.give_up(&Failure::LeftBehind));
         }
         let (runtime, connection) = self.connected(wanted)?;
@@ -78,17 +80,17 @@ impl Connector {
     }
 
     pub(super) fn has_several_hosts(&self) -> bool {
-        self.address.hosts.len() > 1
+        self.database.source.last().hosts.len() > 1
     }
 
     pub(super) fn note_frame(&self, number: i64) {
-        self.chosen.note_frame(number);
+        self.database.chosen.note_frame(number);
     }
 
     /// If another server is better, the next call of every connection fails.
     fn choose_again(&self) {
         let (Some(runtime), Some(_)) = (&self.runtime, &self.connection) else { return };
-        if let Err(why) = runtime.block_on(Box::pin(primary::find(&self.address, &self.chosen, Wanted::Writable))) {
+        if let Err(why) = runtime.block_on(Box::pin(primary::find(&self.database, Wanted::Writable))) {
             tracing::debug!(%why, "the connection stays with its server");
         }
     }
@@ -101,7 +103,7 @@ impl Connector {
         let connection = match &mut self.connection {
             Some(connection) => connection,
             none => {
-                let found = runtime.block_on(Box::pin(primary::find(&self.address, &self.chosen, wanted)))?;
+                let found = runtime.block_on(Box::pin(primary::find(&self.database, wanted)))?;
                 self.checked_at = Some(Instant::now());
                 none.insert(found)
             }
@@ -112,7 +114,7 @@ impl Connector {
     fn give_up(&mut self, failure: &Failure) -> Unavailable {
         let host = self.connection.take().map(|connection| connection.session.server.host).unwrap_or_default();
         Unavailable {
-            why: format!("the database at {host} {}", failure.predicate(self.address.name())),
+            why: format!("the database at {host} {}", failure.predicate(self.database.source.last().name())),
             outage: failure.outage(),
         }
     }
@@ -135,12 +137,6 @@ fn new_runtime() -> Result<Runtime, Unavailable> {
 
 /// Fails unless the server is a writable primary.
 pub(super) async fn set_up(session: &mut Session) -> Result<(), Failure> {
-    let version = &session.server.version;
-    let major = version.split(|c: char| !c.is_ascii_digit()).next().and_then(|major| major.parse::<u32>().ok());
-    if major.ok_or(Failure::NotPostgres)? < OLDEST_SERVER {
-        return Err(Failure::TooOld(version.clone()));
-    }
-    // A server may warn at the start of every connection, which says nothing about commits.
     let row = session.message(SET_UP).await?.ok_or(Failure::NotPostgres)?;
     session.server.started = row.try_get(2)?.unwrap_or_default().to_owned();
     match (row.try_get(0)?, row.try_get(1)?) {
@@ -150,17 +146,44 @@ pub(super) async fn set_up(session: &mut Session) -> Result<(), Failure> {
     }
 }
 
-pub(super) async fn open(address: &Address, host: &Host) -> Result<Connection, Failure> {
-    let socket = Watched { socket: dial(host).await?, has_moved: Arc::default() };
-    timeout(PATIENCE, negotiate(address, host, socket)).await.map_err(|_| Failure::Silent)?
+async fn server_process(session: &mut Session) -> Result<String, Failure> {
+    let row = session.message(PROCESS).await?.ok_or(Failure::NotPostgres)?;
+    Ok(row.try_get(0)?.unwrap_or_default().to_owned())
+}
+
+/// Whether each of two connections has a server process to itself. A pooler in transaction mode hands out the process
+/// that was used last, or each in turn, and this order of questions shows both.
+pub(super) async fn keeps_sessions(first: &mut Connection, second: &mut Connection) -> Result<bool, Failure> {
+    let of_first = first.run(server_process).await?;
+    let is_kept = first.run(server_process).await? == of_first;
+    let of_second = second.run(server_process).await?;
+    Ok(is_kept
+        && of_second != of_first
+        && first.run(server_process).await? == of_first
+        && second.run(server_process).await? == of_second)
+}
+
+/// `allow` tries TLS if the server does not admit the login without it. Unlike libpq, nothing goes back from TLS.
+pub(super) async fn open(address: &Address, host: &Host, warnings: &Arc<Warnings>) -> Result<Connection, Failure> {
+    let attempt = async |mode| {
+        let socket = Watched { socket: dial(host).await?, has_moved: Arc::default() };
+        timeout(PATIENCE, negotiate(address, host, mode, socket, warnings)).await.map_err(|_| Failure::Silent)?
+    };
+    let mode = if host.is_local_socket() { TlsMode::Never } else { address.tls.mode };
+    match (attempt(mode).await, mode) {
+        (Err(failure), TlsMode::IfNeeded) if failure.is_not_admitted() => attempt(TlsMode::IfOffered).await,
+        (outcome, _) => outcome,
+    }
 }
 
 /// Resolves the name each time, because a fail-over may have moved it.
 async fn dial(host: &Host) -> Result<Box<dyn Socket>, Failure> {
     if host.is_local_socket() {
-        return Ok(Box::new(UnixStream::connect(format!("{}/.s.PGSQL.{}", host.name, host.port)).await?));
+        let folder = host.name.strip_prefix('@').map_or_else(|| host.name.clone(), |name| format!("\0{name}"));
+        return Ok(Box::new(UnixStream::connect(format!("{folder}/.s.PGSQL.{}", host.port)).await?));
     }
-    let Ok(Ok(found)) = timeout(PATIENCE, lookup_host((host.name.as_str(), host.port))).await else {
+    let name = host.ip.map_or_else(|| host.name.clone(), |ip| ip.to_string());
+    let Ok(Ok(found)) = timeout(PATIENCE, lookup_host((name, host.port))).await else {
         return Err(Failure::UnknownHost);
     };
     let found: Vec<SocketAddr> = found.collect();
@@ -179,35 +202,57 @@ async fn dial(host: &Host) -> Result<Box<dyn Socket>, Failure> {
 }
 
 /// Asks for TLS here and not in the library, so that the CAs are needed only if the server offers it.
-async fn negotiate(address: &Address, host: &Host, mut socket: Watched) -> Result<Connection, Failure> {
-    let mut login = address.login.clone();
-    let mut answer = b'N';
-    if address.tls != TlsMode::Never && !host.is_local_socket() {
-        socket.write_all(&SSL_REQUEST).await?;
-        answer = socket.read_u8().await?;
-    }
+async fn negotiate(
+    address: &Address,
+    host: &Host,
+    mode: TlsMode,
+    mut socket: Watched,
+    warnings: &Arc<Warnings>,
+) -> Result<Connection, Failure> {
+    let mut login = address.login(host);
+    let answer = match mode {
+        TlsMode::Never | TlsMode::IfNeeded => b'N',
+        TlsMode::Direct => b'S',
+        TlsMode::IfOffered | TlsMode::Always => {
+            socket.write_all(&SSL_REQUEST).await?;
+            socket.read_u8().await?
+        }
+    };
     match answer {
         b'S' => {
-            let config = Arc::unwrap_or_clone(address.tls_config().map_err(Failure::NoCas)?);
+            let config = address.tls.config().map_err(Failure::TlsFiles)?;
             let Ok(tls) = MakeTlsConnect::<Watched>::make_tls_connect(&mut MakeRustlsConnect::new(config), &host.name);
             // With these, the library begins with the handshake.
-            sign_in(login.ssl_mode(SslMode::Require).ssl_negotiation(SslNegotiation::Direct), host, socket, tls).await
+            login.ssl_mode(SslMode::Require).ssl_negotiation(SslNegotiation::Direct);
+            sign_in(&login, host, socket, tls, warnings).await
         }
-        b'N' if address.tls == TlsMode::Always && !host.is_local_socket() => Err(Failure::NoTls),
-        b'N' => sign_in(login.ssl_mode(SslMode::Disable), host, socket, NoTls).await,
+        b'N' if mode == TlsMode::Always => Err(Failure::NoTls),
+        b'N' => sign_in(login.ssl_mode(SslMode::Disable), host, socket, NoTls, warnings).await,
         _ => Err(Failure::NotPostgres),
     }
 }
 
-async fn sign_in<T>(login: &Config, host: &Host, socket: Watched, tls: T) -> Result<Connection, Failure>
+async fn sign_in<T>(
+    login: &Config,
+    host: &Host,
+    socket: Watched,
+    tls: T,
+    warnings: &Arc<Warnings>,
+) -> Result<Connection, Failure>
 where
     T: TlsConnect<Watched, Stream: Send + 'static>,
 {
     let has_moved = Arc::clone(&socket.has_moved);
     let (client, mut connection) = login.connect_raw(socket, tls).await?;
     let version = connection.parameter("server_version").and_then(|text| text.split(' ').next()).unwrap_or_default();
+    let major = version.split(|c: char| !c.is_ascii_digit()).next().and_then(|major| major.parse::<u32>().ok());
+    if major.ok_or(Failure::NotPostgres)? < OLDEST_SERVER {
+        return Err(Failure::TooOld(version.to_owned()));
+    }
     let uses_tls = login.get_ssl_mode() == SslMode::Require;
-    let server = Server { host: host.to_string(), version: version.to_owned(), uses_tls, started: String::new() };
-    let session = Session { client, server, prepared: Vec::new(), has_notice: Arc::new(AtomicBool::new(false)) };
-    Ok(Connection { session, poll_message: Box::new(move |cx| connection.poll_message(cx)), has_moved })
+    let server =
+        Server { host: host.to_string().into(), version: version.to_owned(), uses_tls, started: String::new() };
+    let session = Session { client, server, prepared: Vec::new(), doubt: Arc::default() };
+    let poll_message = Box::new(move |cx: &mut Context<'_>| connection.poll_message(cx));
+    Ok(Connection { session, poll_message, has_moved, warnings: Arc::clone(warnings) })
 }

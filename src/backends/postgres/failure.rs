@@ -19,15 +19,16 @@ pub(super) enum Failure {
     Silent,
     NotPostgres,
     NoTls,
-    /// Why the CAs cannot be loaded.
-    NoCas(String),
+    /// Why the CAs or the client's certificate cannot be loaded.
+    TlsFiles(String),
+    TransactionPooler,
     TooOld(String),
     Standby,
     ReadOnly,
     UnknownSchema(i32),
     NoCluster,
-    /// The server warned during a commit, as it does when its wait for the standby is canceled.
-    Unconfirmed,
+    /// The server's warning during a commit, such as that its wait for the standby was canceled.
+    Unconfirmed(String),
     /// This process has found the journal on another server.
     LeftBehind,
     OldPrimary,
@@ -59,14 +60,20 @@ impl Failure {
             Self::UnknownHost | Self::Silent | Self::Standby | Self::ReadOnly | Self::LeftBehind | Self::OldPrimary => {
                 Outage::Unreachable
             }
-            Self::Unconfirmed => Outage::Busy,
+            Self::Unconfirmed(_) => Outage::Busy,
             Self::NotPostgres
             | Self::NoTls
-            | Self::NoCas(_)
+            | Self::TlsFiles(_)
+            | Self::TransactionPooler
             | Self::TooOld(_)
             | Self::UnknownSchema(_)
             | Self::NoCluster => Outage::Lasting,
         }
+    }
+
+    /// Whether `pg_hba.conf` has refused the login, which it may admit with TLS.
+    pub(super) fn is_not_admitted(&self) -> bool {
+        matches!(self, Self::Library(error) if error.code() == Some(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION))
     }
 
     /// Continues a sentence that begins with "the database at HOST".
@@ -80,7 +87,11 @@ impl Failure {
             Self::NoTls => {
                 "offers no TLS, which sslmode in cluster.database or cluster.database_ca_file demands".to_owned()
             }
-            Self::NoCas(why) => format!("cannot be verified: {why}"),
+            Self::TlsFiles(why) => format!("cannot be reached with TLS: {why}"),
+            Self::TransactionPooler => {
+                "is behind a pooler in transaction mode, which is not supported: connect directly, or pool sessions"
+                    .to_owned()
+            }
             Self::TooOld(version) => {
                 format!("runs PostgreSQL {version}, but cluster mode needs version {OLDEST_SERVER} or later")
             }
@@ -94,7 +105,9 @@ impl Failure {
                 "is an old primary, which the journal has left: stop it, make it a standby, or after pg_upgrade restart this broker".to_owned()
             }
             Self::NoCluster => NO_CLUSTER.to_owned(),
-            Self::Unconfirmed => "warned during a commit, which its standby may therefore lack".to_owned(),
+            Self::Unconfirmed(warning) => {
+                format!("warned during a commit, which its standby may therefore lack: {warning}")
+            }
         }
     }
 }
@@ -161,7 +174,7 @@ fn of_server(error: &DbError, database: &str) -> String {
     let predicate = match *error.code() {
         SqlState::INVALID_PASSWORD => "refused the user or the password in cluster.database",
         SqlState::INVALID_AUTHORIZATION_SPECIFICATION => {
-            "does not admit this connection: check the user and sslmode in cluster.database, and the server's pg_hba.conf"
+            return format!("does not admit the user or the sslmode in cluster.database: {message}");
         }
         SqlState::INVALID_CATALOG_NAME => {
             return format!("has no database named {database}: create it, or correct cluster.database");
@@ -206,7 +219,7 @@ fn of_socket(error: &io::Error) -> String {
 #[expect(clippy::wildcard_enum_match_arm, reason = "the other errors have one remedy")]
 fn of_tls(error: &rustls::Error) -> &'static str {
     let rustls::Error::InvalidCertificate(error) = error else {
-        return "failed in TLS: it must offer version 1.2 or 1.3, and must not demand a client certificate";
+        return "failed in TLS: it must offer version 1.2 or 1.3, and trust the CA of any sslcert in cluster.database";
     };
     match error {
         CertificateError::UnknownIssuer | CertificateError::BadSignature => {
@@ -214,7 +227,8 @@ fn of_tls(error: &rustls::Error) -> &'static str {
              sslmode=disable in cluster.database"
         }
         CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
-            "has a certificate for another name: use a host in cluster.database that the certificate lists"
+            "has a certificate for another name: use a host in cluster.database that the certificate lists, or \
+             sslmode=verify-ca with its CA"
         }
         CertificateError::Expired
         | CertificateError::ExpiredContext { .. }

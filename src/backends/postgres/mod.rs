@@ -6,87 +6,100 @@ mod address;
 mod connect;
 mod failure;
 mod journal;
+mod parameters;
 mod primary;
 mod session;
+mod source;
 mod sql;
+mod tls;
+mod warnings;
 
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
-use address::Address;
 use connect::Connector;
 use journal::Journal;
 use primary::{Chosen, Wanted};
+use source::Source;
+pub use source::{ConnectionString, DatabaseSettings};
 use sql::Query;
+use warnings::Warnings;
 
 use oncelog_cluster::backend::{SharedJournal, Unavailable};
+use oncelog_cluster::findings::ServerFacts;
 
 /// Where the database is, and how to sign in. It holds no connection.
 #[derive(Clone)]
 pub struct Database {
-    address: Arc<Address>,
+    source: Arc<Source>,
     chosen: Arc<Chosen>,
-}
-
-/// What a server says about itself.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "these are independent findings, not states")]
-pub struct ServerFacts {
-    /// The host that answered, with its port.
-    pub host: String,
-    /// For example `15.18`.
-    pub version: String,
-    pub is_primary: bool,
-    /// A standby is read-only too.
-    pub is_read_only: bool,
-    pub synchronous_standby_names: String,
-    /// How many standbys are synchronous now. `None` means that standbys are connected, but that the role may not see their
-    /// state, for which it needs `pg_read_all_stats`.
-    pub synchronous_standbys: Option<u32>,
-    pub has_fsync: bool,
-    pub uses_tls: bool,
-    /// Whether the role may create the schema, or tables in it if it exists.
-    pub may_create_schema: bool,
+    warnings: Arc<Warnings>,
 }
 
 impl Database {
-    /// Checks the URL and the CA file, without connecting.
-    ///
-    /// With TLS, the server's certificate and name are always verified. `sslmode=prefer` does without TLS only if the server
-    /// offers none, and fails like `require` on a certificate that it cannot verify. It is the default, unless there is a
-    /// `ca_file`, which makes `require` the default.
-    pub fn new(url: &str, ca_file: Option<&Path>) -> Result<Self, String> {
-        Address::parse(url, ca_file).map(|address| Self { address: Arc::new(address), chosen: Arc::default() })
+    /// Checks the settings and their files, without connecting.
+    pub fn open(settings: &DatabaseSettings<'_>) -> Result<Self, String> {
+        Ok(Self { source: Arc::new(Source::new(settings)?), chosen: Arc::default(), warnings: Arc::default() })
+    }
+
+    /// Like `open`, without variables.
+    pub fn new(string: &str, ca_file: Option<&Path>) -> Result<Self, String> {
+        let string = ConnectionString::Text(string.to_owned());
+        Self::open(&DatabaseSettings { string, password_file: None, ca_file, env: &|_| None })
     }
 
     /// Returns a connection of its own, which connects at its first call. Async code may create and drop it, but not call it.
     pub fn journal(&self) -> Box<dyn SharedJournal> {
-        Box::new(Journal::new(Connector::new(Arc::clone(&self.address), Arc::clone(&self.chosen))))
+        Box::new(Journal::new(Connector::new(self.clone())))
     }
 
     /// Returns the hosts and the database's name, as in `a:5432,b:5432/oncelog`.
     pub fn describe(&self) -> String {
-        let hosts: Vec<String> = self.address.hosts.iter().map(ToString::to_string).collect();
-        format!("{}/{}", hosts.join(","), self.address.name())
+        let address = self.source.last();
+        let hosts: Vec<String> = address.hosts.iter().map(ToString::to_string).collect();
+        format!("{}/{}", hosts.join(","), address.name())
     }
 
-    /// Asks the server that the journal would use, or else one that is a standby or read-only. It blocks.
+    /// Returns a sentence for each `PG…` variable that cannot be honoured.
+    pub fn ignored_variables(&self) -> &[String] {
+        &self.source.ignored
+    }
+
+    /// Returns a number that changes with any file that a new connection reads, or says why one is unusable.
+    pub fn fingerprint(&self) -> Result<u64, String> {
+        self.source.fingerprint()
+    }
+
+    /// Signs in on a new connection, and asks the server that the journal would use, or else one that is a standby or
+    /// read-only. It blocks. If it meets a pooler in transaction mode, the journal's connections end too.
     pub fn inspect(&self) -> Result<ServerFacts, Unavailable> {
-        Connector::new(Arc::clone(&self.address), Arc::default()).call(Wanted::PreferablyWritable, async |session| {
+        let apart = Self { chosen: Arc::default(), ..self.clone() };
+        let facts = Connector::new(apart.clone()).call(Wanted::PreferablyWritable, async |session| {
             let row = session.one(Query::Facts, &[]).await?;
+            let cluster_id = session.identity().await?.map(|identity| identity.id);
+            let count = |count: i64| u32::try_from(count).unwrap_or(u32::MAX);
             Ok(ServerFacts {
-                host: session.server.host.clone(),
+                host: session.server.host.to_string(),
                 version: session.server.version.clone(),
-                is_primary: row.try_get(0)?,
-                is_read_only: row.try_get(1)?,
-                synchronous_standby_names: row.try_get(2)?,
-                synchronous_standbys: row.try_get::<_, Option<i64>>(3)?.and_then(|count| count.try_into().ok()),
-                has_fsync: row.try_get(4)?,
+                cluster_id,
                 uses_tls: session.server.uses_tls,
-                may_create_schema: row.try_get(5)?,
+                is_primary: row.try_get("is_primary")?,
+                is_read_only: row.try_get("is_read_only")?,
+                synchronous_standby_names: row.try_get("synchronous_standby_names")?,
+                connected_standbys: count(row.try_get("connected_standbys")?),
+                synchronous_standbys: row.try_get::<_, Option<i64>>("synchronous_standbys")?.map(count),
+                has_fsync: row.try_get("has_fsync")?,
+                may_create_schema: row.try_get("may_create_schema")?,
+                transaction_id_age: row.try_get("transaction_id_age")?,
+                holding_slot: row.try_get("holding_slot")?,
+                lost_slot: row.try_get("lost_slot")?,
+                has_unlimited_slots: row.try_get("has_unlimited_slots")?,
+                logs_parameters: row.try_get("logs_parameters")?,
             })
-        })
+        });
+        self.chosen.learn_from(&apart.chosen);
+        facts
     }
 }
 

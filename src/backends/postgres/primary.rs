@@ -13,8 +13,9 @@ use tokio::time::{Instant, timeout_at};
 
 use oncelog_cluster::backend::{Outage, Unavailable};
 
+use super::Database;
 use super::address::{Address, Host};
-use super::connect::{open, set_up};
+use super::connect::{keeps_sessions, open, set_up};
 use super::failure::Failure;
 use super::session::{Connection, Server, Session};
 use super::sql::Query;
@@ -36,6 +37,18 @@ pub(super) struct Chosen {
     timeline: AtomicI64,
     /// The highest number of a frame that the process has appended or read.
     last: AtomicI64,
+    pooling: Mutex<Pooling>,
+}
+
+/// What lies between the process and its server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+enum Pooling {
+    #[default]
+    Untested,
+    /// Nothing, or a pooler that leaves a session its server process.
+    Sessions,
+    /// The next connection tests it again.
+    Transactions,
 }
 
 impl Chosen {
@@ -47,6 +60,14 @@ impl Chosen {
         self.last.fetch_max(number, Ordering::Relaxed);
     }
 
+    /// Ends all connections if the other has met a pooler in transaction mode and no better host.
+    pub(super) fn learn_from(&self, other: &Self) {
+        if *other.pooling.lock() == Pooling::Transactions {
+            *self.pooling.lock() = Pooling::Transactions;
+            self.started.lock().clear();
+        }
+    }
+
     /// Whether that is an old primary, which answers alone because the new one is away or slow.
     fn has_left(&self, server: Progress) -> bool {
         server.timeline < self.timeline.load(Ordering::Relaxed)
@@ -54,6 +75,7 @@ impl Chosen {
     }
 
     fn choose(&self, connection: Connection, progress: Option<Progress>) -> Connection {
+        *self.pooling.lock() = Pooling::Sessions;
         self.started.lock().clone_from(&connection.session.server.started);
         self.timeline.store(progress.map_or(0, |progress| progress.timeline), Ordering::Relaxed);
         connection
@@ -105,8 +127,21 @@ async fn progress(session: &mut Session) -> Result<Progress, Failure> {
     Ok(Progress { timeline, last, is_stalled: is_stalled(session).await? })
 }
 
-async fn ask(address: &Address, host: &Host) -> Answer {
-    match open(address, host).await {
+/// The test comes before any setting, which a pooler would pass on to its other clients.
+async fn open_session(database: &Database, address: &Address, host: &Host) -> Result<Connection, Failure> {
+    let mut connection = open(address, host, &database.warnings).await?;
+    if *database.chosen.pooling.lock() != Pooling::Sessions {
+        let mut second = open(address, host, &database.warnings).await?;
+        if !keeps_sessions(&mut connection, &mut second).await? {
+            *database.chosen.pooling.lock() = Pooling::Transactions;
+            return Err(Failure::TransactionPooler);
+        }
+    }
+    Ok(connection)
+}
+
+async fn ask(database: &Database, address: &Address, host: &Host) -> Answer {
+    match open_session(database, address, host).await {
         Err(failure) => Answer::Failed(failure),
         Ok(mut connection) => match connection.run(set_up).await {
             Ok(()) => Answer::Writable(connection),
@@ -118,8 +153,8 @@ async fn ask(address: &Address, host: &Host) -> Answer {
 
 /// Asks all hosts side by side, and returns the answers in the order of the URL. A silent host is waited for only while
 /// no server can commit.
-async fn ask_all(address: &Address) -> Vec<(&Host, Answer)> {
-    let numbered = async |(index, host)| (index, host, ask(address, host).await);
+async fn ask_all<'a>(database: &Database, address: &'a Address) -> Vec<(&'a Host, Answer)> {
+    let numbered = async |(index, host)| (index, host, ask(database, address, host).await);
     let mut pending: FuturesUnordered<_> = address.hosts.iter().enumerate().map(numbered).collect();
     let mut answers = Vec::new();
     let mut deadline = None;
@@ -142,8 +177,10 @@ async fn ask_all(address: &Address) -> Vec<(&Host, Answer)> {
     answers.into_iter().map(|(_, host, answer)| (host, answer)).collect()
 }
 
-pub(super) async fn find(address: &Address, chosen: &Chosen, wanted: Wanted) -> Result<Connection, Unavailable> {
-    let answers = ask_all(address).await;
+pub(super) async fn find(database: &Database, wanted: Wanted) -> Result<Connection, Unavailable> {
+    let address = &*database.source.current();
+    let chosen = &database.chosen;
+    let answers = ask_all(database, address).await;
     let mut best: Option<(Progress, Connection)> = None;
     let mut readable = None;
     let mut failures = Vec::new();

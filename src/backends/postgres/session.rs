@@ -8,8 +8,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, sleep};
+use tokio_postgres::error::DbError;
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{AsyncMessage, Client, Row, SimpleQueryMessage, SimpleQueryRow, Statement};
 
@@ -17,6 +19,7 @@ use oncelog_cluster::backend::Identity;
 
 use super::failure::Failure;
 use super::sql::{Query, SCHEMA_VERSION};
+use super::warnings::{Warnings, puts_commit_in_doubt};
 
 /// How long a connection may be without progress. TCP's own timeouts miss a server that has stopped answering.
 pub(super) const PATIENCE: Duration = Duration::from_secs(5);
@@ -32,17 +35,19 @@ pub(super) struct Connection {
     pub(super) session: Session,
     pub(super) poll_message: PollMessage,
     pub(super) has_moved: Arc<AtomicBool>,
+    pub(super) warnings: Arc<Warnings>,
 }
 
 pub(super) struct Session {
     pub(super) client: Client,
     pub(super) server: Server,
     pub(super) prepared: Vec<(Query, Statement)>,
-    pub(super) has_notice: Arc<AtomicBool>,
+    /// The text of a warning that puts the running commit in doubt.
+    pub(super) doubt: Arc<Mutex<Option<String>>>,
 }
 
 pub(super) struct Server {
-    pub(super) host: String,
+    pub(super) host: Arc<str>,
     pub(super) version: String,
     pub(super) uses_tls: bool,
     /// The time of its start, which tells servers apart even behind one name.
@@ -55,7 +60,14 @@ impl Connection {
         &mut self,
         work: impl AsyncFnOnce(&mut Session) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        let has_notice = Arc::clone(&self.session.has_notice);
+        let doubt = Arc::clone(&self.session.doubt);
+        let host = Arc::clone(&self.session.server.host);
+        let on_warning = |warning: &DbError| {
+            self.warnings.pass_on(&host, warning);
+            if puts_commit_in_doubt(warning.file()) {
+                *doubt.lock() = Some(warning.message().to_owned());
+            }
+        };
         let mut work = pin!(work(&mut self.session));
         let mut silence = pin!(sleep(PATIENCE));
         poll_fn(|cx| {
@@ -64,7 +76,7 @@ impl Connection {
                 return Poll::Ready(result);
             }
             // A notice is recorded before the answer behind it is passed on.
-            let end = pump(&mut self.poll_message, &has_notice, cx);
+            let end = pump(&mut self.poll_message, &on_warning, cx);
             match (work.as_mut().poll(cx), end) {
                 (Poll::Ready(result), _) => return Poll::Ready(result),
                 (Poll::Pending, Poll::Ready(failure)) => return Poll::Ready(Err(failure)),
@@ -80,10 +92,11 @@ impl Connection {
 }
 
 /// Is ready only when the connection has ended.
-fn pump(poll_message: &mut PollMessage, has_notice: &AtomicBool, cx: &mut Context<'_>) -> Poll<Failure> {
+fn pump(poll_message: &mut PollMessage, on_warning: &dyn Fn(&DbError), cx: &mut Context<'_>) -> Poll<Failure> {
     loop {
         match std::task::ready!(poll_message(cx)) {
-            Some(Ok(_)) => has_notice.store(true, Ordering::Relaxed),
+            Some(Ok(AsyncMessage::Notice(warning))) => on_warning(&warning),
+            Some(Ok(_)) => {}
             Some(Err(error)) => return Poll::Ready(error.into()),
             None => return Poll::Ready(Failure::Socket(io::ErrorKind::UnexpectedEof.into())),
         }
@@ -109,12 +122,12 @@ impl Session {
         self.rows(query, parameters).await?.pop().ok_or(Failure::NotPostgres)
     }
 
-    /// Returns the number of changed rows, once the server is ready for the next query and has not warned.
+    /// Returns the number of changed rows, once the server is ready for the next query and has left no doubt.
     pub(super) async fn commit(&mut self, query: Query, parameters: Parameters<'_>) -> Result<u64, Failure> {
         let statement = self.statement(query).await?;
-        self.has_notice.store(false, Ordering::Relaxed);
+        *self.doubt.lock() = None;
         let rows = self.client.execute(&statement, parameters).await?;
-        self.unless_warned(rows)
+        self.unless_in_doubt(rows)
     }
 
     /// Sends several statements, and returns the last row that they select.
@@ -123,15 +136,15 @@ impl Session {
         Ok(self.client.simple_query(message).await?.into_iter().rev().find_map(row))
     }
 
-    /// Like `message`, but fails if the server warns.
+    /// Like `message`, but fails if a warning puts the commit in doubt.
     pub(super) async fn commit_message(&self, message: &str) -> Result<Option<SimpleQueryRow>, Failure> {
-        self.has_notice.store(false, Ordering::Relaxed);
+        *self.doubt.lock() = None;
         let row = self.message(message).await?;
-        self.unless_warned(row)
+        self.unless_in_doubt(row)
     }
 
-    fn unless_warned<T>(&self, answer: T) -> Result<T, Failure> {
-        if self.has_notice.load(Ordering::Relaxed) { Err(Failure::Unconfirmed) } else { Ok(answer) }
+    fn unless_in_doubt<T>(&self, answer: T) -> Result<T, Failure> {
+        self.doubt.lock().take().map_or(Ok(answer), |warning| Err(Failure::Unconfirmed(warning)))
     }
 
     /// Asks for the table first, so that an empty database does not fill the server's log with errors.

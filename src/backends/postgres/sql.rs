@@ -152,14 +152,31 @@ const STALLED: &str = "
 /// The name of a WAL file begins with the timeline. The control file shows a new one only after a checkpoint.
 const TIMELINE: &str = "SELECT ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8";
 
+/// Every role may see all of this. A standby has no current position in the WAL, and a slot matters only on the primary.
 const FACTS: &str = "
-    SELECT NOT pg_is_in_recovery(), current_setting('transaction_read_only')::bool,
-        current_setting('synchronous_standby_names'),
+    SELECT NOT pg_is_in_recovery() AS is_primary,
+        current_setting('transaction_read_only')::bool AS is_read_only,
+        current_setting('synchronous_standby_names') AS synchronous_standby_names,
+        (SELECT count(*) FROM pg_stat_replication) AS connected_standbys,
         (SELECT CASE WHEN count(*) = count(sync_state) THEN count(*) FILTER (WHERE sync_state IN ('sync', 'quorum')) END
-            FROM pg_stat_replication),
-        current_setting('fsync')::bool,
+            FROM pg_stat_replication) AS synchronous_standbys,
+        current_setting('fsync')::bool AS has_fsync,
         coalesce((SELECT has_schema_privilege(oid, 'CREATE') FROM pg_namespace WHERE nspname = 'oncelog'),
-            has_database_privilege(current_database(), 'CREATE'))";
+            has_database_privilege(current_database(), 'CREATE')) AS may_create_schema,
+        (SELECT max(age(datfrozenxid))::int8 FROM pg_database) AS transaction_id_age,
+        (SELECT slot_name::text FROM pg_replication_slots
+            WHERE CASE WHEN NOT pg_is_in_recovery() AND wal_status <> 'lost'
+                THEN pg_current_wal_lsn() - restart_lsn > pg_size_bytes(current_setting('max_wal_size')) END
+            ORDER BY restart_lsn LIMIT 1) AS holding_slot,
+        (SELECT min(slot_name::text) FROM pg_replication_slots WHERE wal_status = 'lost') AS lost_slot,
+        current_setting('max_slot_wal_keep_size') = '-1' AND EXISTS (SELECT FROM pg_replication_slots) AS has_unlimited_slots,
+        current_setting('log_parameter_max_length') <> '0' AND (current_setting('log_statement') IN ('mod', 'all')
+            OR current_setting('log_min_duration_statement') <> '-1' OR current_setting('log_min_duration_sample') <> '-1'
+            OR current_setting('log_transaction_sample_rate')::float8 > 0) AS logs_parameters";
+
+/// Returns the server process that answers. A proxy that gives a session its own process once it changes a setting, as
+/// Amazon's does, must see one. This one means nothing to the other clients of a pool.
+pub(super) const PROCESS: &str = "SET oncelog.session = on; SELECT pg_catalog.pg_backend_pid()";
 
 fn contains(number: &str, writer: &str) -> String {
     let all = Table::ALL.map(|table| format!("TABLE {table}")).join(" UNION ALL ");

@@ -1,22 +1,18 @@
 //! The doctor's checks of the database and the bucket.
 
-use bytes::Bytes;
-
-use oncelog_backends::postgres::ServerFacts;
 use oncelog_cluster::backend::{Identity, Objects, Unavailable};
 use oncelog_cluster::differences::{differences, unfit_members};
+use oncelog_cluster::findings::{Finding, ServerFacts, try_requests};
 use oncelog_cluster::members::{Description, halted_advice};
 use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_server::{open_bucket, open_database};
 
 use crate::cli::doctor::Report;
 
-const PROBE: &[u8] = b"oncelog checks that it can use this bucket";
 const EMPTY_DATABASE: &str = "check cluster.database and cluster.bucket, because the cluster in this bucket may be running \
     on another database. Only if its database is lost, stop its brokers and run `oncelog cluster restore`, which refuses \
     while a leader lives. To start a new cluster from a copy, add --into";
-pub(super) const AWAITS_STANDBY: &str =
-    "every commit waits for a standby that is not connected: start it, or check synchronous_standby_names";
+const KEEPS_VERSIONS: &str = "it keeps every deleted object as an old version: let a lifecycle rule expire noncurrent versions and delete markers";
 
 pub(in crate::cli) fn check(settings: &Cluster, report: &mut Report<'_>) {
     report.heading("the database".to_owned());
@@ -47,10 +43,8 @@ fn check_database(settings: &Cluster, report: &mut Report<'_>) -> Result<Option<
     let facts = database.inspect().map_err(|error| error.why)?;
     let security = if facts.uses_tls { "with" } else { "without" };
     report.ok(format!("PostgreSQL {} answers at {}, {security} TLS", facts.version, facts.host));
-    if !facts.has_fsync {
-        report.fail("fsync is off", "the database can lose commits in a power cut: set fsync = on".to_owned());
-    }
-    check_standby(&facts, settings.database_replication, report);
+    database.ignored_variables().iter().for_each(|sentence| report.note(sentence));
+    check_facts(&facts, settings.database_replication, report);
     let mut journal = database.journal();
     let identity = journal.identity().map_err(|error| error.why)?;
     match &identity {
@@ -79,20 +73,12 @@ fn check_members(members: &[Description], report: &mut Report<'_>) {
     }
 }
 
-pub(super) fn awaits_standby(facts: &ServerFacts) -> bool {
-    !facts.synchronous_standby_names.is_empty() && facts.synchronous_standbys == Some(0)
-}
-
-fn check_standby(facts: &ServerFacts, replication: DatabaseReplication, report: &mut Report<'_>) {
+fn check_facts(facts: &ServerFacts, replication: DatabaseReplication, report: &mut Report<'_>) {
+    let findings = facts.findings(replication == DatabaseReplication::Standby);
     match (facts.synchronous_standby_names.is_empty(), replication) {
-        _ if awaits_standby(facts) => report.fail("no standby is synchronous now", AWAITS_STANDBY.to_owned()),
+        (false, _) if findings.contains(&Finding::StandbyAway) => {}
         (false, _) => report.ok("commits wait for a synchronous standby"),
-        (true, DatabaseReplication::Standby) => report.fail(
-            "it has no synchronous standby",
-            "losing the database's machine would lose acknowledged records: set synchronous_standby_names, or set \
-             cluster.database_replication to storage or none"
-                .to_owned(),
-        ),
+        (true, DatabaseReplication::Standby) => {}
         (true, DatabaseReplication::Storage) => {
             report.ok("it has no standby, and its storage is declared to be replicated")
         }
@@ -100,20 +86,22 @@ fn check_standby(facts: &ServerFacts, replication: DatabaseReplication, report: 
             report.note("it is not replicated, so it is the only copy of the newest records")
         }
     }
+    for finding in findings {
+        if finding.is_problem() {
+            report.fail(finding.title(), finding.to_string());
+        } else {
+            report.note(finding);
+        }
+    }
 }
 
-/// Uses each right that a broker needs, on an object outside every cluster's folder. Returns the folders.
+/// Returns the folders.
 fn check_bucket(objects: &dyn Objects, report: &mut Report<'_>) -> Result<Vec<String>, Unavailable> {
     let folders = objects.folders()?;
-    let name = format!("doctor-{}", uuid::Uuid::new_v4());
-    objects.put(&name, Bytes::from_static(PROBE))?;
-    let read = objects.get(&name, Some(8..14));
-    objects.delete(std::slice::from_ref(&name))?;
-    if read?.as_deref() != PROBE.get(8..14) {
-        return Err(Unavailable::new(
-            "the bucket does not return at once what was uploaded, which oncelog needs".to_owned(),
-        ));
-    }
+    try_requests(objects, &format!("doctor-{}", uuid::Uuid::new_v4()))?;
     report.ok("objects can be listed, uploaded, read in ranges and deleted");
+    if objects.keeps_versions() {
+        report.note(KEEPS_VERSIONS);
+    }
     Ok(folders)
 }

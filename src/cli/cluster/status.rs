@@ -4,12 +4,12 @@ use serde::Serialize;
 
 use oncelog_cluster::backend::{Position, SharedJournal, Unavailable};
 use oncelog_cluster::differences::{differences, unfit_members};
+use oncelog_cluster::findings::Finding;
 use oncelog_cluster::members::{Contact, Description, halted_advice};
 use oncelog_cluster::{Bucket, BucketUsage};
-use oncelog_config::Config;
+use oncelog_config::{Config, DatabaseReplication};
 use oncelog_server::{BackEnds, open_database};
 
-use super::checks::{AWAITS_STANDBY, awaits_standby};
 use super::timestamp;
 use crate::cli::size;
 use crate::cli::table::{json, table};
@@ -24,6 +24,8 @@ struct Status {
     bucket: Option<Stored>,
     /// What needs an operator, one sentence each.
     problems: Vec<String>,
+    /// What could be better.
+    notes: Vec<String>,
 }
 
 #[derive(Serialize)]
@@ -113,15 +115,19 @@ pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
             halted.as_deref().map(halted_advice).or_else(|| (!has_leader).then(|| "no broker leads".to_owned())),
         );
     }
-    if database.is_some()
-        && noted(open_database(&config.cluster)?.inspect(), &mut problems).is_some_and(|facts| awaits_standby(&facts))
+    let mut notes = Vec::new();
+    if let Some(database) = &mut database
+        && let Some(facts) = noted(open_database(&config.cluster)?.inspect(), &mut problems)
     {
-        database.iter_mut().for_each(|database| database.has_synchronous_standby = false);
-        problems.push(AWAITS_STANDBY.to_owned());
+        for finding in facts.findings(config.cluster.database_replication == DatabaseReplication::Standby) {
+            database.has_synchronous_standby &= finding != Finding::StandbyAway;
+            let list = if finding.is_problem() { &mut problems } else { &mut notes };
+            list.push(finding.to_string());
+        }
     }
     let missing = bucket.as_ref().map(|bucket| bucket.missing_objects).filter(|count| *count > 0);
     problems.extend(missing.map(|count| format!("the bucket lacks {count} of the objects of the newest checkpoint")));
-    let status = Status { cluster_id, database, bucket, problems };
+    let status = Status { cluster_id, database, bucket, problems, notes };
     if as_json { json(&status) } else { Ok(status.text()) }
 }
 
@@ -205,6 +211,7 @@ impl Status {
             row("rescue", format!("a leader has saved all that was acknowledged up to {}", timestamp(wall_ms)));
         }
         self.problems.iter().for_each(|problem| row("problem", problem.clone()));
+        self.notes.iter().for_each(|note| row("note", note.clone()));
         table(&rows)
     }
 }

@@ -35,6 +35,7 @@ fn back_ends(leadership: &Leadership, metrics: &Metrics) -> Value {
         "format": format,
         "members": members,
         "differences": differences,
+        "problems": leadership.problems(),
         "journal_bytes": writer.journal_bytes(),
         "journal_limit_bytes": limits.journal_bytes,
         "database_bytes": writer.appended_bytes(),

@@ -9,6 +9,7 @@ use tokio::sync::Notify;
 
 use oncelog_cluster::Writer;
 use oncelog_cluster::backend::{MEMBER_MS, Roster, Unavailable};
+use oncelog_cluster::findings::Finding;
 use oncelog_cluster::members::{Condition, stopped_since};
 use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_engine::SortedSet;
@@ -31,9 +32,6 @@ const REDIRECTING: Duration = Duration::from_secs(1);
 const UNREGISTER_WAIT: Duration = Duration::from_secs(5);
 /// How long a broker that has stopped still counts as a replica.
 pub const REGISTERED_MS: i64 = 86_400_000;
-
-const NO_STANDBY: &str = "the database has no synchronous standby, so losing its machine loses acknowledged records: set \
-                          synchronous_standby_names, or cluster.database_replication if that is intended";
 
 /// The work that keeps the journal small.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -197,7 +195,7 @@ impl Leadership {
         metrics.set_leading(!self.is_cut_off(), self.writer.journal_bytes());
         let lacks = roster.map(|roster| self.wants_standby && !roster.has_synchronous_standby);
         if lacks.is_some_and(|lacks| !self.lacks_standby.swap(lacks, Ordering::Relaxed) && lacks) {
-            tracing::warn!("{NO_STANDBY}");
+            tracing::warn!("{}", Finding::NoStandby);
         }
         self.writer.check()
     }
@@ -383,17 +381,22 @@ impl Leadership {
         self.is_cut_off().then(|| format!("this broker is cut off from the database: {}{saved}", why()))
     }
 
+    /// Says what is wrong with the database and the bucket.
+    pub fn problems(&self) -> Vec<String> {
+        let standby = self.lacks_standby.load(Ordering::Relaxed).then(|| Finding::NoStandby.to_string());
+        standby.into_iter().chain(self.membership.problems()).collect()
+    }
+
     /// Returns the warnings for the operator.
     pub fn alarms(&self) -> Vec<String> {
         let grows = |upkeep: Upkeep| {
             self.problem(upkeep).map(|why| format!("the journal grows, because {}: {why}", upkeep.phrases().0))
         };
-        let standby = self.lacks_standby.load(Ordering::Relaxed).then(|| NO_STANDBY.to_owned());
         let of_members = self.membership.view().findings().into_iter().chain(self.isolated_follower());
         let of_journal: Vec<String> = match self.writer.mirror().missing_checkpoint() {
             Some(why) => vec![format!("the journal is kept, because {why}")],
             None => Upkeep::ALL.into_iter().filter_map(grows).collect(),
         };
-        of_journal.into_iter().chain(standby).chain(of_members).chain(self.skipped.lock().clone()).collect()
+        of_journal.into_iter().chain(self.problems()).chain(of_members).chain(self.skipped.lock().clone()).collect()
     }
 }

@@ -96,6 +96,7 @@ pub struct Membership {
     /// Why a take-over would need downloads.
     cold: Mutex<Option<String>>,
     was_warm: OnceLock<()>,
+    problems: Mutex<Vec<String>>,
     bucket_outage: BucketOutage,
     /// Whether the bucket is being tested for a leader that lacks it.
     is_probed: AtomicBool,
@@ -124,6 +125,7 @@ impl Membership {
             status: Arc::new(Mutex::new("looking for the cluster".to_owned())),
             cold: Mutex::new(Some("the cache is being warmed".to_owned())),
             was_warm: OnceLock::new(),
+            problems: Mutex::default(),
             bucket_outage: BucketOutage::default(),
             is_probed: AtomicBool::new(false),
             unreached: Mutex::new(None),
@@ -145,6 +147,15 @@ impl Membership {
             text.clone_into(&mut shown);
             tracing::info!("cluster: {text}");
         }
+    }
+
+    /// What this broker finds wrong with the database and the bucket, one sentence each. None makes it unready.
+    pub fn problems(&self) -> Vec<String> {
+        self.problems.lock().clone()
+    }
+
+    pub fn set_problems(&self, problems: Vec<String>) {
+        *self.problems.lock() = problems;
     }
 
     pub fn view(&self) -> KnownMembers {
@@ -408,10 +419,8 @@ impl Membership {
         let has_old_leader = view.leader().is_some_and(|leader| leader.contact.is_none());
         let has_warmed = self.was_warm.get().is_some() || view.lead == Lead::Recovering;
         let ready = outage.is_none() && has_warmed && (unreached.is_none() || has_old_leader);
-        Readiness {
-            ready,
-            reasons: outage.into_iter().chain(unreached).chain(cold).chain(view.differences.to_vec()).collect(),
-        }
+        let own = outage.into_iter().chain(unreached).chain(cold);
+        Readiness { ready, reasons: own.chain(view.differences.to_vec()).chain(self.problems()).collect() }
     }
 }
 

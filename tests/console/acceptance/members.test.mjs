@@ -60,11 +60,13 @@ scene('the members, through a take-over, a hand-over and an outage of the databa
     await tab.says('[role=alert]', /lead|database/);
     await inspect(tab, 'topics without a leader', { picture: true });
     await tab.open('cluster');
-    await members.startDatabase();
+    await members.startDatabase('-c', 'fsync=off');
     await settled(tab, [2, 3]);
     await (tab.broker === second ? third : second).stop('SIGTERM');
     await settled(tab, [leader]);
     await tab.says('p', 'No follower can take over at once');
+    await tab.says('p', 'The database has fsync = off');
+    await inspect(tab, 'a problem of the database');
   } finally {
     await members.stop();
   }

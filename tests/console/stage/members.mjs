@@ -31,8 +31,9 @@ export class Members {
     return this;
   }
 
-  async startDatabase() {
-    this.database = start('unshare', asUser('postgres', '-D', join(this.folder, 'database'), '-h', '127.0.0.1', '-p', '5432', '-k', ''));
+  /** @param {string[]} flags */
+  async startDatabase(...flags) {
+    this.database = start('unshare', asUser('postgres', '-D', join(this.folder, 'database'), '-h', '127.0.0.1', '-p', '5432', '-k', '', ...flags));
     this.database.stderr.resume();
     await eventually(() => execFileSync(join(given('CONSOLE_POSTGRES'), 'pg_isready'), ['-d', DATABASE]));
   }
