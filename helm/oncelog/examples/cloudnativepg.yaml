@@ -23,6 +23,11 @@ spec:
       # Every commit waits while PostgreSQL creates a file of its log instead of reusing one.
       min_wal_size: 2GB
       max_wal_size: 4GB
+      # The log is kept for an instance that is away, but only up to this size. One that returns later must be created
+      # again, by deleting its Pod and its volume claim.
+      max_slot_wal_keep_size: 8GB
+      # Parameters hold records and credentials.
+      log_parameter_max_length: "0"
   primaryUpdateMethod: switchover
   storage:
     # Room for the journal, which is 2 GiB at most with the chart's default cache, and for the write-ahead log.
