@@ -94,6 +94,7 @@ MOSTLY_STATELESS = "--skip security:: --skip cases:: --skip limits:: --skip cons
 OF_COMMANDS = "--skip security:: commands:: demo doctor:: produce_consume:: operators:: import:: dead_letters::"
 IN_CLUSTER = f"{SUITE} replay --debug --cluster && {SUITE} in-cluster --debug clients"
 SERVERS = ("build", "servers")
+OF_POSTGRES = "standby database strings renewal findings"
 
 # Earlier steps start first: the cheapest checks, the programs, and then the long steps before the short ones. Tests
 # and lints are compiled while the first suites run.
@@ -137,6 +138,8 @@ STEPS = [
     Step("spread-commands", FULL, 1, f"ONCELOG_TEST_CLUSTER=spread cargo test {ALL} --test it -- {OF_COMMANDS}"),
     Step("three-brokers", FULL, 1, f"{SUITE} clients --debug --cluster librdkafka franz-go java streams", SERVERS),
     Step("cluster-clients", FULL, 1, f"{IN_CLUSTER} librdkafka franz-go java streams", SERVERS),
+    Step("postgres-14", FULL, 1, f"{SUITE} back-ends --postgres 14 {OF_POSTGRES}", SERVERS),
+    Step("postgres-18", FULL, 1, f"{SUITE} back-ends --postgres 18 {OF_POSTGRES} cloudnativepg", SERVERS),
     Step("manual", FULL, 1, f"{SUITE} manual"),
     Step("import", FULL, 1.5, f"{RELEASED} conformance/run import", ("build", "release")),
     Step("restores", FULL, 1.5, f"{SUITE} restores", SERVERS),

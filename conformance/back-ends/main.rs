@@ -4,11 +4,15 @@
 #![expect(clippy::print_stdout, reason = "the program reports its findings")]
 
 mod database;
+mod findings;
 mod journal;
 mod mocks;
 mod objects;
+mod policies;
+mod renewal;
 mod s3;
 mod standby;
+mod strings;
 
 use std::fmt::{Debug, Display};
 use std::fs::File;
@@ -25,7 +29,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tracing_subscriber::filter::LevelFilter;
 
 /// The suites mostly wait, so they run side by side. Each has its own servers.
-const SUITES: [(&str, fn()); 8] = [
+const SUITES: [(&str, fn()); 13] = [
     ("memory", memory),
     ("folder", objects::folder),
     ("standby", standby::all),
@@ -34,7 +38,14 @@ const SUITES: [(&str, fn()); 8] = [
     ("s3-restart", s3::restart),
     ("mocks", mocks::all),
     ("slow-s3", mocks::slow_s3),
+    ("strings", strings::all),
+    ("renewal", renewal::all),
+    ("findings", findings::all),
+    ("policies", policies::all),
+    (BY_NAME, findings::cloudnativepg),
 ];
+/// It writes gigabytes, so it runs only if it is named.
+const BY_NAME: &str = "cloudnativepg";
 
 /// The checks use this for every wrong password, key and token, and as a record.
 const SECRET: &str = "hunter2-0d6f";
@@ -62,7 +73,7 @@ fn run_suites(names: &[&str]) -> ExitCode {
     let log = folder.path().join("log");
     let lines = tracing_subscriber::fmt().with_max_level(LevelFilter::TRACE).with_ansi(false);
     lines.with_writer(File::create(&log).unwrap()).init();
-    let chosen = SUITES.iter().filter(|(name, _)| names.is_empty() || names.contains(name));
+    let chosen = SUITES.iter().filter(|(name, _)| names.is_empty() && *name != BY_NAME || names.contains(name));
     let threads: Vec<_> = chosen
         .map(|(name, suite)| (name, std::thread::Builder::new().name((*name).to_owned()).spawn(suite).unwrap()))
         .collect();
@@ -139,7 +150,9 @@ fn assert_says<T: Debug, E: Display>(outcome: Result<T, E>, parts: &[&str]) {
         Err(error) => error.to_string(),
     };
     assert!(parts.iter().all(|part| said.contains(part)), "not all of {parts:?} are in: {said}");
-    assert!(!["\n", ". ", "{", "<", "Error", "os error"].iter().any(|it| said.contains(it)), "not plain: {said}");
+    // What a server has said is in quotation marks.
+    let own: String = said.split('"').step_by(2).collect();
+    assert!(!["\n", ". ", "{", "<", "Error", "os error"].iter().any(|it| own.contains(it)), "not plain: {said}");
     assert_no_secret(&said);
     if std::env::var_os("SHOW_SENTENCES").is_some() {
         println!("            {said}");
@@ -151,22 +164,38 @@ fn write_file(folder: &Path, name: &str, text: &str) -> PathBuf {
     folder.join(name)
 }
 
-/// A CA, and a certificate from it for 127.0.0.1 alone, in PEM format.
+/// A CA, and certificates from it for one host and for the user `certified`, in PEM format.
 struct Certificates {
     ca: String,
     server: String,
     key: String,
+    client: String,
+    client_key: String,
 }
 
 impl Certificates {
     fn new(ca_name: &str) -> Self {
+        Self::for_host(ca_name, "127.0.0.1")
+    }
+
+    fn for_host(ca_name: &str, host: &str) -> Self {
         let mut params = rcgen::CertificateParams::default();
         params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
         params.distinguished_name.push(rcgen::DnType::CommonName, ca_name);
         let ca = rcgen::CertifiedIssuer::self_signed(params, rcgen::KeyPair::generate().unwrap()).unwrap();
         let key = rcgen::KeyPair::generate().unwrap();
-        let server = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap().signed_by(&key, &ca).unwrap();
-        Self { ca: ca.pem(), server: server.pem(), key: key.serialize_pem() }
+        let server = rcgen::CertificateParams::new([host.to_owned()]).unwrap().signed_by(&key, &ca).unwrap();
+        let client_key = rcgen::KeyPair::generate().unwrap();
+        let mut client = rcgen::CertificateParams::default();
+        client.distinguished_name.push(rcgen::DnType::CommonName, "certified");
+        let client = client.signed_by(&client_key, &ca).unwrap().pem();
+        Self {
+            ca: ca.pem(),
+            server: server.pem(),
+            key: key.serialize_pem(),
+            client,
+            client_key: client_key.serialize_pem(),
+        }
     }
 }
 

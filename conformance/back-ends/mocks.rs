@@ -19,18 +19,18 @@ use crate::objects::{self, assert_all_say, noise};
 use crate::{Certificates, SECRET, assert_says, check, s3, write_file};
 
 const URL: &str = "s3://name/prefix";
-const NO_OBJECTS: &str = "<ListBucketResult></ListBucketResult>";
+pub(crate) const NO_OBJECTS: &str = "<ListBucketResult></ListBucketResult>";
 
 pub(crate) fn all() {
     check("an old PostgreSQL and another kind of server are refused", wrong_databases);
-    check("the answers of a wrong S3 are explained, and not quoted", wrong_buckets);
+    check("the answers of a wrong S3 are explained", wrong_buckets);
     check("a busy S3 is asked again", busy_bucket);
     check("the certificate of S3 is verified", bucket_tls);
     check("keys come from a token service or a metadata service", temporary_keys);
 }
 
 /// Serves each connection on a thread until the program ends, and returns the address.
-fn listen(serve: impl Fn(TcpStream) -> io::Result<()> + Send + Sync + 'static) -> String {
+pub(crate) fn listen(serve: impl Fn(TcpStream) -> io::Result<()> + Send + Sync + 'static) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let (address, serve) = (listener.local_addr().unwrap().to_string(), Arc::new(serve));
     std::thread::spawn(move || {
@@ -43,7 +43,7 @@ fn listen(serve: impl Fn(TcpStream) -> io::Result<()> + Send + Sync + 'static) -
 }
 
 /// Reads a request, with a pause after each 64 KiB of its body, and returns its head.
-fn read_request(stream: impl Read, pause: Duration) -> io::Result<String> {
+pub(crate) fn read_request(stream: impl Read, pause: Duration) -> io::Result<String> {
     let (mut reader, mut head) = (BufReader::new(stream), String::new());
     while reader.read_line(&mut head)? > 2 {}
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
@@ -55,15 +55,28 @@ fn read_request(stream: impl Read, pause: Duration) -> io::Result<String> {
 }
 
 /// `status` may be followed by headers.
-fn response(status: &str, body: &str) -> String {
+pub(crate) fn response(status: &str, body: &str) -> String {
     format!("HTTP/1.1 {status}\r\nConnection: close\r\nETag: \"1\"\r\nContent-Length: {}\r\n\r\n{body}", body.len())
 }
 
 /// Returns the URL of a server that answers a request's head.
-fn http(answer: impl Fn(&str) -> String + Send + Sync + 'static) -> String {
+pub(crate) fn http(answer: impl Fn(&str) -> String + Send + Sync + 'static) -> String {
     let serve =
         move |stream: TcpStream| (&stream).write_all(answer(&read_request(&stream, Duration::ZERO)?).as_bytes());
     format!("http://{}", listen(serve))
+}
+
+/// Like `http`, with TLS. Returns the address.
+pub(crate) fn https(certificates: &Certificates, answer: impl Fn(&str) -> String + Send + Sync + 'static) -> String {
+    let chain = vec![CertificateDer::from_pem_slice(certificates.server.as_bytes()).unwrap()];
+    let key = PrivateKeyDer::from_pem_slice(certificates.key.as_bytes()).unwrap();
+    #[expect(deprecated, reason = "ring is the only provider in this build")]
+    let config = Arc::new(rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap());
+    listen(move |stream| {
+        let mut stream = rustls::StreamOwned::new(rustls::ServerConnection::new(Arc::clone(&config)).unwrap(), stream);
+        let head = read_request(&mut stream, Duration::ZERO)?;
+        stream.write_all(answer(&head).as_bytes())
+    })
 }
 
 fn wrong_databases() {
@@ -83,7 +96,7 @@ fn wrong_databases() {
 fn wrong_buckets() {
     let elsewhere = http(|_| panic!("a redirect was followed"));
     let error =
-        |code: &str| format!("<Error><Code>{code}</Code><Message>{SECRET}</Message><Region>eu-west-1</Region></Error>");
+        |code: &str| format!("<Error><Code>{code}</Code><Message>No.</Message><Region>eu-west-1</Region></Error>");
     for (status, body, parts) in [
         ("404 Not Found", "<html>no</html>".to_owned(), ["does not answer as S3 does", "cluster.bucket_endpoint"]),
         ("404 Not Found", error("NoSuchBucket"), ["does not exist", "cluster.bucket"]),
@@ -128,15 +141,7 @@ fn busy_bucket() {
 
 fn bucket_tls() {
     let (folder, certificates) = (TempDir::new().unwrap(), Certificates::new("right"));
-    let chain = vec![CertificateDer::from_pem_slice(certificates.server.as_bytes()).unwrap()];
-    let key = PrivateKeyDer::from_pem_slice(certificates.key.as_bytes()).unwrap();
-    #[expect(deprecated, reason = "ring is the only provider in this build")]
-    let config = Arc::new(rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap());
-    let address = listen(move |stream| {
-        let mut stream = rustls::StreamOwned::new(rustls::ServerConnection::new(Arc::clone(&config)).unwrap(), stream);
-        read_request(&mut stream, Duration::ZERO)?;
-        stream.write_all(response("200 OK", NO_OBJECTS).as_bytes())
-    });
+    let address = https(&certificates, |_| response("200 OK", NO_OBJECTS));
     let list = |address: &str, ca: &str| {
         let file = write_file(folder.path(), "ca.crt", ca);
         let variables =

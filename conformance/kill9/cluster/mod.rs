@@ -16,6 +16,7 @@ mod partitions;
 mod records;
 mod relay;
 mod releases;
+mod renewal;
 mod restore;
 mod rolling;
 mod settings;
@@ -56,12 +57,14 @@ const FAILURES: &[Scenario] = &[
     ("rolling-upgrade", rolling::upgrade_and_roll_back),
     ("mixed-settings", rolling::mixed_settings),
     ("old-primary-runs-on", half_dead::old_primary_runs_on),
+    ("renewed-secrets", renewal::renewed_secrets),
     ("old-primary-returns", half_dead::old_primary_returns),
     ("leader-without-bucket", half_dead::leader_without_bucket),
     ("unreachable-tunnel", followers::unreachable_tunnel),
     ("silent-database", database::silent),
     ("lost-answers", database::lost_answers),
     ("wrong-settings", settings::wrong),
+    ("wrong-string", renewal::wrong_string),
     ("database-restart", database::restart),
     ("promoted-standby", database::promoted_standby),
     ("loss-repaired", database::loss_repaired),
@@ -91,7 +94,8 @@ const FAILURES: &[Scenario] = &[
 ];
 
 /// A short run plays these only if they are named, because they take minutes.
-const SLOW: [&str; 5] = ["partitions", "two-releases", "rolling-upgrade", "mixed-settings", "old-primary-runs-on"];
+const SLOW: [&str; 6] =
+    ["partitions", "renewed-secrets", "two-releases", "rolling-upgrade", "mixed-settings", "old-primary-runs-on"];
 
 struct Options {
     broker: PathBuf,

@@ -2,10 +2,12 @@
 //!
 //! `conformance/back-ends/install` installs both. A missing program is a failure, never a reason to skip a test.
 
+mod pooler;
 mod postgres;
 mod process;
 mod seaweed;
 
+pub use pooler::Pooler;
 pub use postgres::{Postgres, PostgresServer, Standby};
 pub use seaweed::{Keys, Seaweed};
 

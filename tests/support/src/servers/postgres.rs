@@ -15,12 +15,12 @@ use crate::child::free_port;
 
 /// The superuser signs in over the Unix socket, and everybody else over TCP with a password.
 const ACCESS: &str = "local all all trust\nlocal replication all trust\nhost all all 127.0.0.1/32 scram-sha-256\n";
-const SETTINGS: [&str; 4] = [
-    "listen_addresses=127.0.0.1",
-    "max_wal_size=2GB",
-    "max_slot_wal_keep_size=4GB",
-    "wal_retrieve_retry_interval=200ms",
-];
+/// A server only warns of an address that the machine lacks.
+const SETTINGS: &str = "listen_addresses = '127.0.0.1,::1'
+max_wal_size = 2GB
+max_slot_wal_keep_size = 4GB
+wal_retrieve_retry_interval = 200ms
+";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standby {
@@ -37,13 +37,13 @@ pub struct Postgres {
 
 pub struct PostgresServer {
     process: Process,
-    programs: Programs,
+    pub(super) programs: Programs,
     port: u16,
     data: PathBuf,
 }
 
 #[derive(Clone)]
-struct Programs {
+pub(super) struct Programs {
     bin: PathBuf,
     /// It holds the data directories, the logs and the sockets.
     folder: PathBuf,
@@ -59,6 +59,7 @@ impl Programs {
             .map(|it| it.unwrap().path().join("bin"))
             .collect();
         versions.sort();
+        versions.extend(std::env::var_os("ONCELOG_TEST_POSTGRES").map(PathBuf::from));
         let id = |flag| {
             let of = |user| output(Command::new("id").args([flag, user]));
             of("postgres").or_else(|_| of("nobody")).unwrap().parse().unwrap()
@@ -73,14 +74,14 @@ impl Programs {
         chown(path, self.owner.map(|(user, _)| user), self.owner.map(|(_, group)| group)).unwrap();
     }
 
-    fn write(&self, path: &Path, text: &str) {
+    pub(super) fn write(&self, path: &Path, text: &str) {
         let mut file = File::options().create(true).write(true).truncate(true).mode(0o600).open(path).unwrap();
         file.write_all(text.as_bytes()).unwrap();
         self.hand_over(path);
     }
 
     /// The empty environment keeps a developer's `PGHOST` from leading anywhere else.
-    fn command(&self, program: &str) -> Command {
+    pub(super) fn command(&self, program: &str) -> Command {
         let mut command = Command::new(self.bin.join(program));
         command.env_clear().env("PGHOST", &self.folder).env("PGUSER", "postgres").current_dir(&self.folder);
         if let Some((user, group)) = self.owner {
@@ -104,12 +105,14 @@ impl Postgres {
         let flags = ["-D", "primary", "-U", "postgres", "-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync"];
         output(programs.command("initdb").args(flags)).unwrap();
         programs.write(&folder.path().join("primary/pg_hba.conf"), ACCESS);
+        let mut settings = File::options().append(true).open(folder.path().join("primary/postgresql.conf")).unwrap();
+        settings.write_all(SETTINGS.as_bytes()).unwrap();
         let mut primary = PostgresServer::on(&programs, "primary");
         let role = format!("CREATE ROLE oncelog LOGIN PASSWORD '{}'", Self::PASSWORD);
         for sql in [&role, "CREATE DATABASE oncelog OWNER oncelog"] {
             primary.sql_in("postgres", sql).unwrap();
         }
-        let standby = (standby == Standby::Synchronous).then(|| primary.add_standby());
+        let standby = (standby == Standby::Synchronous).then(|| primary.add_standby("standby"));
         Self { primary, standby, _folder: folder }
     }
 
@@ -171,20 +174,22 @@ impl PostgresServer {
         let (port, data) = (free_port(), programs.folder.join(name));
         let mut command = programs.command("postgres");
         command.arg("-D").arg(&data).arg("-k").arg(&programs.folder).args(["-p", &port.to_string()]);
-        command.args(SETTINGS.iter().flat_map(|setting| ["-c", setting]));
         let process = Process::new(command, data.with_extension("log"), Signal::QUIT);
         let mut server = Self { process, programs: programs.clone(), port, data };
         server.start();
         server
     }
 
-    /// The copy is taken before the primary demands a standby, so it does not inherit the demand.
-    fn add_standby(&mut self) -> Self {
-        let flags = ["-D", "standby", "-R", "-C", "-S", "standby", "-c", "fast", "--no-sync", "--no-manifest"];
+    /// The first copy is taken before the primary demands a standby, so it does not inherit the demand.
+    pub fn add_standby(&mut self, name: &str) -> Self {
+        let flags = ["-D", name, "-R", "-C", "-S", name, "-c", "fast", "--no-sync", "--no-manifest"];
         output(self.programs.command("pg_basebackup").args(flags).args(["-p", &self.port.to_string()])).unwrap();
-        let standby = Self::on(&self.programs, "standby");
+        let standby = Self::on(&self.programs, name);
         self.set("synchronous_standby_names", "*");
-        self.wait_for("SELECT sync_state FROM pg_stat_replication", "sync");
+        self.wait_for("SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'sync'", "1");
+        let slot =
+            format!("pg_replication_slots JOIN pg_stat_replication ON pid = active_pid WHERE slot_name = '{name}'");
+        self.wait_for(&format!("SELECT state FROM {slot}"), "streaming");
         standby
     }
 
@@ -212,6 +217,21 @@ impl PostgresServer {
         self.process.stop();
     }
 
+    /// Ends it cleanly.
+    pub fn shut_down(&mut self) {
+        self.process.end_with(Signal::INT);
+    }
+
+    /// Restarts it with about this as its next transaction id.
+    pub fn skip_to_transaction(&mut self, id: u32) {
+        self.shut_down();
+        // A file of the commit log covers 2^20 transactions.
+        let file = id >> 20;
+        output(self.programs.command("pg_resetwal").args(["-x", &(file << 20).to_string()]).arg(&self.data)).unwrap();
+        self.programs.write(&self.data.join(format!("pg_xact/{file:04X}")), &"\0".repeat(256 << 10));
+        self.start();
+    }
+
     /// Sends SIGSTOP to all of its processes.
     pub fn pause(&self) {
         self.process.signal(Signal::STOP);
@@ -234,6 +254,12 @@ impl PostgresServer {
         self.programs.sql(self.port, database, sql)
     }
 
+    /// Runs `psql` as a user would, with this connection string and no other variables than these.
+    pub fn psql(&self, string: &str, variables: &[(&str, String)], sql: &str) -> Result<String, String> {
+        let mut psql = Command::new(self.programs.bin.join("psql"));
+        output(psql.env_clear().envs(variables.iter().cloned()).args(["-XqAtw", "-d", string, "-c", sql]))
+    }
+
     /// Repeats a query until it gives this answer.
     pub fn wait_for(&mut self, sql: &str, answer: &str) {
         self.process.wait_until(sql, || self.programs.sql(self.port, "postgres", sql).is_ok_and(|it| it == answer));
@@ -251,6 +277,19 @@ impl PostgresServer {
         self.programs.write(&self.data.join("server.crt"), certificate);
         self.programs.write(&self.data.join("server.key"), key);
         self.set("ssl", "on");
+    }
+
+    /// Has it ask for client certificates from this CA, once it offers TLS.
+    pub fn trust_clients_of(&mut self, ca: &str) {
+        self.programs.write(&self.data.join("clients.crt"), ca);
+        self.set("ssl_ca_file", "clients.crt");
+    }
+
+    /// Replaces `pg_hba.conf`, and restarts the server, which then has read all its files.
+    pub fn admit(&mut self, rules: &str) {
+        self.programs.write(&self.data.join("pg_hba.conf"), rules);
+        self.shut_down();
+        self.start();
     }
 
     pub fn log(&self) -> String {

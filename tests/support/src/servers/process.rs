@@ -60,6 +60,14 @@ impl Process {
         }
     }
 
+    /// Signals the server alone, and waits until it has ended.
+    pub(super) fn end_with(&mut self, signal: Signal) {
+        if let Some(mut child) = self.child.take() {
+            kill_process(Pid::from_child(&child), signal).unwrap();
+            child.wait().unwrap();
+        }
+    }
+
     pub(super) fn stop(&mut self) {
         self.signal(self.end);
         self.signal(Signal::CONT);

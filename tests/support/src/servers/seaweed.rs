@@ -68,7 +68,7 @@ impl Seaweed {
     pub fn start() -> Self {
         let folder = TempDir::with_prefix("oncelog-seaweed-").unwrap();
         std::fs::create_dir(folder.path().join("data")).unwrap();
-        File::create(folder.path().join("s3.json")).unwrap().write_all(identities().as_bytes()).unwrap();
+        File::create(folder.path().join("s3.json")).unwrap().write_all(identities(Self::KEYS).as_bytes()).unwrap();
         let mut command = Command::new(folder_of("weed", installed()).join("weed"));
         // It looks for configuration files in the home directory, and takes settings and keys from the environment.
         command.env_clear().env("HOME", folder.path()).env("TMPDIR", folder.path()).current_dir(folder.path());
@@ -105,6 +105,12 @@ impl Seaweed {
         let upload = || request(self.filer_port, "PUT", "/ready?collection=oncelog", "ready");
         self.process.wait_until("an upload", || upload() == Some(201));
         self.process.wait_until("S3 that asks for keys", || status(self.port, "GET", "/oncelog/none") == Some(403));
+    }
+
+    /// Soon these keys may write, and the earlier ones are unknown.
+    pub fn replace_keys(&mut self, keys: Keys) {
+        File::create(self.folder.path().join("s3.json")).unwrap().write_all(identities(keys).as_bytes()).unwrap();
+        self.process.signal(Signal::HUP);
     }
 
     /// Sends SIGKILL.
@@ -160,13 +166,13 @@ fn installed() -> Option<PathBuf> {
     Some(cache.join("seaweedfs/bin"))
 }
 
-fn identities() -> String {
+fn identities(writer: Keys) -> String {
     let identity = |keys: Keys, actions: &[&str]| {
         let credentials = json!([{ "accessKey": keys.id, "secretKey": keys.secret }]);
         json!({ "name": keys.id, "credentials": credentials, "actions": actions })
     };
     let identities = [
-        identity(Seaweed::KEYS, &["Read", "Write", "List"]),
+        identity(writer, &["Read", "Write", "List"]),
         identity(Seaweed::READ_ONLY_KEYS, &["Read", "List"]),
         identity(Seaweed::FOREIGN_KEYS, &["Read:other", "Write:other", "List:other"]),
     ];
