@@ -349,6 +349,49 @@ def no_standby(stage: Stage) -> None:
     stage.clears()
 
 
+def database_at_risk(stage: Stage) -> None:
+    """Somebody turns fsync off. Later a standby stays away, and its slot keeps the WAL."""
+    database = Cluster(stage).database
+
+    def configure(setting: str) -> None:
+        database.sql(f"ALTER SYSTEM SET {setting}")
+        database.sql("SELECT pg_reload_conf()")
+
+    def drop_slot() -> None:
+        database.sql("SELECT pg_drop_replication_slot('away')")
+
+    configure("fsync = off")
+    stage.begins()
+    stage.fires()
+    stage.follow({"Set `fsync = on`": lambda: configure("fsync = on")}, ["fsync is off", "In every case"])
+    stage.clears()
+
+    configure("max_wal_size = '32MB'")
+    database.sql("SELECT pg_create_physical_replication_slot('away', true)")
+    for _ in range(4):
+        database.sql("SELECT pg_logical_emit_message(false, '', ''), pg_switch_wal()")
+    stage.begins()
+    stage.fires()
+    stage.follow({"Otherwise drop the slot": drop_slot}, ["A slot holds WAL back, or has lost it", "In every case"])
+    stage.clears()
+
+
+def secret_refused(stage: Stage) -> None:
+    """The password changes in the database, and not in the broker's file."""
+    file = stage.folder / "password"
+    file.write_text("first")
+    cluster = Cluster(stage, [f"cluster.database_password_file={file}"])
+    database = cluster.database
+    database.sql("ALTER ROLE oncelog PASSWORD 'second'")
+    (database.folder / "data" / "pg_hba.conf").write_text("host all all 127.0.0.1/32 scram-sha-256\n")
+    database.run("pg_ctl", "-D", "data", "reload")
+    stage.begins()
+    stage.fires()
+    cluster.write(1)
+    stage.follow({"Put the secret that the server expects": lambda: file.write_text("second")})
+    stage.clears()
+
+
 def bucket_failing(stage: Stage) -> None:
     """The bucket goes away while a checkpoint is due."""
     cluster = Cluster(stage, [OFTEN])
@@ -436,6 +479,8 @@ SCENES = {
     "OncelogClusterSettingsDiffer": settings_differ,
     "OncelogClusterConfirmsSlow": confirms_slow,
     "OncelogClusterNoStandby": no_standby,
+    "OncelogClusterDatabaseAtRisk": database_at_risk,
+    "OncelogClusterSecretRefused": secret_refused,
     "OncelogClusterBucketFailing": bucket_failing,
     "OncelogClusterJournalFilling": journal_filling,
     "OncelogClusterCheckpointOld": checkpoint_old,

@@ -1697,6 +1697,58 @@ tests:
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogClusterNoStandby.md
 
+  - name: "Service problems: both brokers see fsync off; a has a wrong password, and b had one for two minutes"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_service_problems{job="oncelog",instance="a",namespace="a",problem="fsync_off"}'
+        values: '1x10'
+      - series: 'oncelog_cluster_service_problems{job="oncelog",instance="b",namespace="a",problem="fsync_off"}'
+        values: '1x10'
+      - series: 'oncelog_cluster_service_problems{job="oncelog",instance="a",namespace="a",problem="standby_away"}'
+        values: '1x10'
+      - series: 'oncelog_cluster_service_problems{job="oncelog",instance="a",namespace="a",problem="database_login"}'
+        values: '1x10'
+      - series: 'oncelog_cluster_service_problems{job="oncelog",instance="b",namespace="a",problem="database_login"}'
+        values: '0x3 1x2 0x4'
+    alert_rule_test:
+      - alertname: OncelogClusterDatabaseAtRisk
+        eval_time: 4m
+        exp_alerts: []
+      - alertname: OncelogClusterDatabaseAtRisk
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              namespace: a
+              problem: fsync_off
+            exp_annotations:
+              summary: The database may lose commits or stop
+              description: >-
+                The brokers have found the problem fsync_off in their database. It still works, but can lose
+                commits in a power cut, fill its disk, or stop writing.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterDatabaseAtRisk.md
+      - alertname: OncelogClusterSecretRefused
+        eval_time: 4m
+        exp_alerts: []
+      - alertname: OncelogClusterSecretRefused
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              instance: a
+              namespace: a
+              problem: database_login
+            exp_annotations:
+              summary: A broker's secret does not work
+              description: >-
+                a has the problem database_login. Its open connections to the database go on,
+                but it cannot make new ones, or cannot use the bucket.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterSecretRefused.md
+
   - name: "OncelogClusterBucketFailing: a may list but not upload; b fails once while it is idle"
     interval: 1m
     input_series:

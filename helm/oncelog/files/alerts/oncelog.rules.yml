@@ -748,6 +748,39 @@ groups:
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterNoStandby.md
 
+      # Every broker looks at the same database. A standby that is away stops commits, which OncelogClusterNoLeader reports.
+      - alert: OncelogClusterDatabaseAtRisk
+        expr: |-
+          max without (instance, pod) (
+            max_over_time(
+              oncelog_cluster_service_problems{problem=~"fsync_off|slot_holds_wal|slot_lost|old_transaction_ids"}[3m]
+            )
+          ) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The database may lose commits or stop
+          description: >-
+            The brokers have found the problem {{ $labels.problem }} in their database. It still works, but can lose
+            commits in a power cut, fill its disk, or stop writing.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterDatabaseAtRisk.md
+
+      # A rotation passes through this state, for as long as a Secret takes to reach its Pod.
+      - alert: OncelogClusterSecretRefused
+        expr: oncelog_cluster_service_problems{problem=~"database_login|bucket_keys"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A broker's secret does not work
+          description: >-
+            {{ $labels.instance }} has the problem {{ $labels.problem }}. Its open connections to the database go on,
+            but it cannot make new ones, or cannot use the bucket.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterSecretRefused.md
+
       # Each operation counts alone, because keys that may not upload can still list. So does each broker, with its own
       # keys and network.
       - alert: OncelogClusterBucketFailing
