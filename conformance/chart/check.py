@@ -182,6 +182,12 @@ def together(where, objects):
                 wrong(f"{where}: Service {service['metadata']['name']} leads to the test's Pod")
     for test in (d for d in documents if d["kind"] == "Pod"):
         restricted(where, test["spec"])
+    for job in (d["spec"]["template"] for d in documents if d["kind"] == "Job"):
+        restricted(where, job["spec"])
+        if matches(workload["spec"]["selector"]["matchLabels"], job["metadata"]["labels"]):
+            wrong(f"{where}: the Job's Pod looks like a broker")
+        if len(job["spec"]["containers"]) != 1:
+            wrong(f"{where}: another container keeps the Job from ending")
     headless = next(s for s in services if s["metadata"]["name"] == workload["spec"]["serviceName"])
     if headless["spec"].get("clusterIP") != "None" or not headless["spec"].get("publishNotReadyAddresses"):
         wrong(f"{where}: the headless Service hides a broker that recovers")
@@ -212,9 +218,9 @@ def taken(where, env, binary):
     given = {name: value for name, value in env.items() if value is not None}
     given |= {name: "from-a-secret" for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY") if name in env}
     with tempfile.TemporaryDirectory() as secrets:
-        for name in ("passwords/admin", "admin/token"):
+        for name in ("passwords/admin", "admin/token", "bucket-keys/id", "bucket-keys/secret", "database-password/password"):
             path = pathlib.Path(secrets, name)
-            path.parent.mkdir()
+            path.parent.mkdir(exist_ok=True)
             path.write_text("a-secret-that-is-long-enough-for-both")
         pathlib.Path(secrets, "database").mkdir()
         pathlib.Path(secrets, "database/url").write_text("postgres://oncelog@127.0.0.1/oncelog")
@@ -314,6 +320,8 @@ OWN_FOLDER = {
 }
 REFUSED = [
     ({"replicaCount": 3}, "replicaCount"),
+    ({"job": {"args": ["leave"]}}, "job.args needs cluster.enabled"),
+    (clustered() | {"job": {"args": ["export", "/claim/a"]}}, "export needs job.claim"),
     ({"replicas": 2}, "replicas above 1 needs cluster.enabled"),
     ({"persistance": {"size": "1Gi"}}, "persistance"),
     ({"config": {"durabilty": "strict"}}, "durabilty"),
@@ -487,7 +495,7 @@ SHARED = {
     "extraVolumes": [{"name": "shared", "persistentVolumeClaim": {"claimName": "shared"}}],
     "extraVolumeMounts": [{"name": "shared", "mountPath": "/shared"}],
 }
-KEY_NAMES = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"}
+KEY_NAMES = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_ACCESS_KEY_ID_FILE", "AWS_SECRET_ACCESS_KEY_FILE"}
 # Values, the cache and its volume in MiB, the AWS_ variables, and words of the notes.
 CLUSTERS = [
     (clustered(), 4096, 9216, KEY_NAMES, "cluster doctor"),

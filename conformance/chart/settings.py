@@ -10,6 +10,9 @@ OWN = ("data_dir", "listeners.", "admin.", "console.")
 OWN += ("users", "acls", "acl.enabled", "acl.super_users", "tls.cert_file", "tls.key_file", "tls.client_", "tls.dev_")
 # Settings that the `cluster` values manage.
 OWN += ("cluster.database", "cluster.bucket", "cluster.cache_bytes", "cluster.node_id", "cluster.bind", "cluster.advertised")
+# Those among them that no value manages.
+FREE = ("cluster.bucket_addressing", "cluster.bucket_deletes", "cluster.bucket_checksums", "cluster.bucket_encryption")
+FREE += ("cluster.bucket_kms_key", "cluster.bucket_customer_key_file", "cluster.bucket_keys_file")
 
 
 def value_of(valid):
@@ -22,7 +25,7 @@ def value_of(valid):
         minimum, *maximum = map(int, re.findall(r"-?\d+", valid))
         # JSON numbers are floats, so a maximum above 2^53 would be inexact.
         return {"type": "integer", "minimum": minimum} | {"maximum": number for number in maximum if number < 2**53}
-    if re.fullmatch(r"\w+(, \w+)* or \w+", valid):
+    if re.fullmatch(r"[\w-]+(, [\w-]+)* or [\w-]+", valid):
         return {"enum": re.split(", | or ", valid)}
     is_ratio = valid.startswith("a number from 0 to 1")
     return {"type": "number", "minimum": 0, "maximum": 1} if is_ratio else {"type": "string"}
@@ -39,7 +42,7 @@ def schema():
     """`config` in values.schema.json."""
     tree = {"type": "object", "additionalProperties": False, "properties": {}}
     for key, valid, meaning in rows():
-        if key.startswith(OWN):
+        if key.startswith(OWN) and key not in FREE:
             continue
         here = tree
         *groups, name = key.split(".")

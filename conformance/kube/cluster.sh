@@ -197,6 +197,47 @@ uninstall() {
 }
 test_no_pods() { pod_ids >"$work/pods" && [ ! -s "$work/pods" ]; }
 
+# from_readme TEXT [SED]: runs the block of the chart's README that has the text, after the block with its function.
+from_readme() {
+    local text script=$work/readme.sh
+    echo "set -e; cd '$work'" >"$script"
+    for text in 'cluster_job() {' "$1"; do
+        awk -v text="$text" '/^```/ { if (index(block, text)) { printf "%s", block; exit } block = ""; next } { block = block $0 "\n" }' \
+            helm/oncelog/README.md | sed "s|helm/oncelog|$PWD/&|; s/\b\(helm\|kubectl\) /&--namespace $namespace /g; ${2:-}" >>"$script"
+    done
+    run bash "$script" | grep -E '^(Restored|/claim)'
+}
+
+has_problems() {
+    local ordinal
+    for ordinal in 0 1 2; do
+        [ "$(in_pod "$ordinal" healthcheck | grep -c 'refused the user or the password')" = "$1" ] || return 1
+    done
+}
+
+# The server changes first, so that each broker warns until its Pod has the new Secret.
+rotate_secret() {
+    local url=${ONCELOG_CLUSTER__DATABASE//127.0.0.1/$KUBE_HOST}
+    run psql "$ONCELOG_CLUSTER__DATABASE?target_session_attrs=read-write" -c "ALTER ROLE oncelog PASSWORD 'rotated'" &&
+        until_ok 90 has_problems 1 || return 1
+    kubectl create secret generic database --from-literal "url=postgres://oncelog:rotated@${url#*@}" --dry-run=client -o yaml |
+        kubectl replace -f - && until_ok 180 has_problems 0 && hand_over
+}
+
+export_and_restore() {
+    local before
+    kubectl create -f - >/dev/null <<<'{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "exports"},
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}'
+    timed "an export, by the README" "$slow_ms" from_readme '{export,'
+    before=$(date -u +%FT%T.%3NZ)
+    check "a mistake" in_pod 0 topic create mistake
+    timed "a restore to the time before it, by the README" "$slow_ms" from_readme '{restore,' "s/2026-03-01T12:00:00Z/$before/"
+    until_ok 60 members 3 || true
+    check "the mistake is gone" lacks_topic mistake
+    check "kept through the restore" client kept-restored read "$bootstrap" kept 1000
+}
+lacks_topic() { in_pod 0 topic list >"$work/topics" && grep kept "$work/topics" && ! grep "$1" "$work/topics"; }
+
 three_replicas() {
     local inside=("$broker-"{0,1,2}".$namespace.svc.cluster.local:9092")
     timed "helm install --wait, three replicas on an empty database" "$slow_ms" \
@@ -212,6 +253,7 @@ three_replicas() {
     start_loop
     step "the leader's Pod is deleted, and another leads" 3 delete_leader
     step "oncelog cluster handover" 3 hand_over
+    step "the database's Secret is rotated, and no Pod is replaced" 3 keeps rotate_secret
     check "no container was restarted" no_restarts
     step "helm upgrade replaces every Pod" 3 replaces upgrade --set image.tag=check-b,config.topics.default_partitions=2
     check "no container was restarted" no_restarts
@@ -222,6 +264,7 @@ three_replicas() {
     check "loop through all of it" end_loop
     check "kept through all of it" client kept read "$bootstrap" kept 1000
     check "no container was restarted" no_restarts
+    export_and_restore
 
     timed "helm upgrade to TLS and SASL" "$slow_ms" secure
     until_ok 60 members 3 || true
@@ -234,7 +277,7 @@ from_one_replica() {
     timed "helm install of the chart of $earlier_chart with $([ -n "$earlier_image" ] && echo its || echo this) broker, one replica" "$slow_ms" \
         change install "$release" "$work/helm/oncelog" -f "$work/values.yaml" --set image.tag=check-earlier
     start_loop
-    step "helm upgrade to this chart leaves the Pod alone" 1 keeps upgrade
+    step "helm upgrade to this chart" 1 upgrade
     step "helm upgrade to this broker and three replicas" 3 replaces upgrade --set replicas=3,image.tag=check-a
     # The manual asks for this step. The earlier broker lists no others, which can hang librdkafka.
     step "helm upgrade to one replica" 1 upgrade --set replicas=1

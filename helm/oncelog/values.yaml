@@ -185,7 +185,7 @@ persistence:
   whenScaled: Retain
 
 # Cluster mode keeps the data in your PostgreSQL and your S3 bucket, and Pods have no volume claims. The chart installs
-# neither. Their Secrets are read at startup. The lease, the history and the journal's size go in config.cluster.
+# neither. A changed Secret needs no restart. The lease, the history and what a bucket's policy demands go in config.cluster.
 cluster:
   enabled: false
   # With several replicas: the container's port on which followers forward requests to the leader.
@@ -194,6 +194,9 @@ cluster:
     # The Secret and key that hold the URL, such as postgres://USER:PASSWORD@HOST/DATABASE?sslmode=verify-full.
     existingSecret: ""
     key: url
+    # The Secret and key that hold the password or an IAM token, if the URL has none.
+    passwordSecret: ""
+    passwordKey: password
     # The Secret and key that hold the CA of the database's certificate, unless that is a public one.
     caSecret: ""
     caKey: ca.crt
@@ -230,6 +233,14 @@ cluster:
   cacheSize: 4Gi
   # With networkPolicy.enabled: egress rules for the database, the bucket and the service that hands out its keys.
   egress: []
+
+# Renders a Job that runs `oncelog cluster ARGS` with the brokers' settings and Secrets. Use it with `helm template`, as
+# the README shows, and never in a release.
+job:
+  # For example [restore, --at, "2026-03-01T12:00:00Z"], [leave], [adopt, /claim] or [export, /claim/march].
+  args: []
+  # A volume claim that is mounted at /claim.
+  claim: ""
 
 ## Pod ---------------------------------------------------------------------------------------------------------------
 

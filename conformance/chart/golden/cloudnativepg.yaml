@@ -392,6 +392,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.labels['topology.kubernetes.io/zone']
+        - name: AWS_ACCESS_KEY_ID_FILE
+          value: /run/oncelog/bucket-keys/id
+        - name: AWS_SECRET_ACCESS_KEY_FILE
+          value: /run/oncelog/bucket-keys/secret
         - name: AWS_ACCESS_KEY_ID
           valueFrom:
             secretKeyRef:
@@ -451,6 +455,9 @@ spec:
           name: data
         - mountPath: /tmp
           name: tmp
+        - mountPath: /run/oncelog/bucket-keys
+          name: oncelog-bucket-keys
+          readOnly: true
         - mountPath: /run/oncelog/database
           name: oncelog-database
           readOnly: true
@@ -484,6 +491,14 @@ spec:
       - emptyDir:
           sizeLimit: 9216Mi
         name: data
+      - name: oncelog-bucket-keys
+        secret:
+          items:
+          - key: AWS_ACCESS_KEY_ID
+            path: id
+          - key: AWS_SECRET_ACCESS_KEY
+            path: secret
+          secretName: orders-bucket
       - name: oncelog-database
         secret:
           items:

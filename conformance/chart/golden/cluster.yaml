@@ -269,6 +269,10 @@ spec:
           value: /run/oncelog/database/url
         - name: ONCELOG_CLUSTER__DATABASE_REPLICATION
           value: standby
+        - name: AWS_ACCESS_KEY_ID_FILE
+          value: /run/oncelog/bucket-keys/id
+        - name: AWS_SECRET_ACCESS_KEY_FILE
+          value: /run/oncelog/bucket-keys/secret
         - name: AWS_ACCESS_KEY_ID
           valueFrom:
             secretKeyRef:
@@ -333,6 +337,9 @@ spec:
         - mountPath: /run/oncelog/bucket-ca
           name: oncelog-bucket-ca
           readOnly: true
+        - mountPath: /run/oncelog/bucket-keys
+          name: oncelog-bucket-keys
+          readOnly: true
         - mountPath: /run/oncelog/database
           name: oncelog-database
           readOnly: true
@@ -363,6 +370,14 @@ spec:
           - key: ca.crt
             path: ca.crt
           secretName: storage-ca
+      - name: oncelog-bucket-keys
+        secret:
+          items:
+          - key: AWS_ACCESS_KEY_ID
+            path: id
+          - key: AWS_SECRET_ACCESS_KEY
+            path: secret
+          secretName: orders-bucket
       - name: oncelog-database
         secret:
           items:

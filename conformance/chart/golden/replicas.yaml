@@ -488,6 +488,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.labels['topology.kubernetes.io/zone']
+        - name: AWS_ACCESS_KEY_ID_FILE
+          value: /run/oncelog/bucket-keys/id
+        - name: AWS_SECRET_ACCESS_KEY_FILE
+          value: /run/oncelog/bucket-keys/secret
         - name: AWS_ACCESS_KEY_ID
           valueFrom:
             secretKeyRef:
@@ -548,6 +552,9 @@ spec:
           name: data
         - mountPath: /tmp
           name: tmp
+        - mountPath: /run/oncelog/bucket-keys
+          name: oncelog-bucket-keys
+          readOnly: true
         - mountPath: /run/oncelog/database
           name: oncelog-database
           readOnly: true
@@ -584,6 +591,14 @@ spec:
       - emptyDir:
           sizeLimit: 9216Mi
         name: data
+      - name: oncelog-bucket-keys
+        secret:
+          items:
+          - key: AWS_ACCESS_KEY_ID
+            path: id
+          - key: AWS_SECRET_ACCESS_KEY
+            path: secret
+          secretName: orders-bucket
       - name: oncelog-database
         secret:
           items:

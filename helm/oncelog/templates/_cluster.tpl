@@ -70,6 +70,7 @@ The validated values of cluster mode as YAML, which is empty for a single node. 
 {{- end }}
 settings:
   database_file: /run/oncelog/database/url
+  database_password_file: {{ if $database.passwordSecret }}/run/oncelog/database-password/password{{ end }}
   database_ca_file: {{ if $database.caSecret }}/run/oncelog/database-ca/ca.crt{{ end }}
   database_replication: {{ $database.replication | default "standby" }}
   bucket: {{ quote $bucket.url }}
@@ -91,6 +92,16 @@ secrets:
   {{- with $database.caSecret }}
   database-ca: {secretName: {{ quote . }}, items: [{key: {{ $database.caKey | default "ca.crt" | quote }}, path: ca.crt}]}
   {{- end }}
+  {{- with $database.passwordSecret }}
+  database-password: {secretName: {{ quote . }}, items: [{key: {{ $database.passwordKey | default "password" | quote }}, path: password}]}
+  {{- end }}
+  {{- with $bucket.existingSecret }}
+  bucket-keys:
+    secretName: {{ quote . }}
+    items:
+      - {key: {{ $bucket.accessKeyIdKey | default "AWS_ACCESS_KEY_ID" | quote }}, path: id}
+      - {key: {{ $bucket.secretAccessKeyKey | default "AWS_SECRET_ACCESS_KEY" | quote }}, path: secret}
+  {{- end }}
   {{- with $bucket.caSecret }}
   bucket-ca: {secretName: {{ quote . }}, items: [{key: {{ $bucket.caKey | default "ca.crt" | quote }}, path: ca.crt}]}
   {{- end }}
@@ -110,6 +121,9 @@ env:
   - {name: ONCELOG_CLUSTER__RACK, valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" $rackLabel | quote }}}}}
   {{- end }}
   {{- with $bucket.existingSecret }}
+  # The broker follows the files. An earlier image knows only the variables.
+  - {name: AWS_ACCESS_KEY_ID_FILE, value: /run/oncelog/bucket-keys/id}
+  - {name: AWS_SECRET_ACCESS_KEY_FILE, value: /run/oncelog/bucket-keys/secret}
   - name: AWS_ACCESS_KEY_ID
     valueFrom: {secretKeyRef: {name: {{ quote . }}, key: {{ $bucket.accessKeyIdKey | default "AWS_ACCESS_KEY_ID" | quote }}}}
   - name: AWS_SECRET_ACCESS_KEY
