@@ -33,7 +33,6 @@ pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
         [2, 3].into_iter().for_each(|id| cluster.add_member(id, None));
         [2, 3].into_iter().for_each(|node| cluster.nodes[node].process.spawn());
         [2, 3].into_iter().for_each(|node| cluster.nodes[node].await_ready());
-        cluster.open_routes(&IDS);
     });
     // Clients may know no other address than node 1's yet, so a process of this release must be waiting behind it.
     rollout.step("node 1's second process follows with this release", &[1], |cluster| {
@@ -43,6 +42,8 @@ pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
     });
     rollout.step("the earlier release stops", &[1, 2, 3], |cluster| {
         cluster.nodes[0].process.terminate().unwrap();
+        // As the manual says, clients use the others only now. The earlier release takes no forwarded requests.
+        cluster.open_routes(&IDS);
         wait("three warm members", || cluster.nodes[1].page("/v1/cluster").matches("\"warm\"").count() == 3);
         let said = cluster.nodes[1].output(&["cluster", "upgrade"], 0);
         assert!(said.contains("writes format 1, and its brokers know no newer one"), "{said}");
