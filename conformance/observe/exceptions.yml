@@ -81,6 +81,9 @@ at_rest:
     panel: Standby missing
     reason: it shows a failure that the load does not cause
   - dashboard: broker
+    panel: Service problems
+    reason: it shows a failure that the load does not cause
+  - dashboard: broker
     panel: Lost objects
     reason: it shows a failure that the load does not cause
   - dashboard: broker

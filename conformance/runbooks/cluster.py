@@ -388,7 +388,11 @@ def secret_refused(stage: Stage) -> None:
     stage.begins()
     stage.fires()
     cluster.write(1)
-    stage.follow({"Put the secret that the server expects": lambda: file.write_text("second")})
+
+    def renew() -> None:
+        file.write_text("second")
+
+    stage.follow({"Put the secret that the server expects": renew})
     stage.clears()
 
 

@@ -705,13 +705,22 @@ BACK_ENDS = [
         decimals=0,
     ),
     stat(
+        "Service problems",
+        "Kinds of problems that the brokers find with the database, or with a secret. `oncelog healthcheck` names them.",
+        "sum(max by (problem) (oncelog_cluster_service_problems{@}))",
+        at=steps((1, RED)),
+        spark=False,
+        width=8,
+        decimals=0,
+    ),
+    stat(
         "Sign of life",
         "The age of the leader's last sign in the bucket, which keeps a restore from taking the running cluster.",
         "min(time() - (oncelog_cluster_sign_timestamp_seconds{@} > 0))",
         unit="s",
         at=steps((60, RED)),
         spark=False,
-        width=12,
+        width=8,
     ),
     stat(
         "Rescue age",
@@ -719,7 +728,7 @@ BACK_ENDS = [
         "min(time() - (oncelog_cluster_rescue_timestamp_seconds{@} > 0))",
         unit="s",
         spark=False,
-        width=12,
+        width=8,
     ),
     series(
         "Database commit time",
