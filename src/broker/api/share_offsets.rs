@@ -18,6 +18,7 @@ use oncelog_engine::catalog::{Catalog, Topic};
 use oncelog_engine::coordinator::share_groups::ShareProgress;
 use oncelog_engine::{PartitionId, Refusal, SortedMap, SortedSet, TopicId};
 use oncelog_runtime::owners::partition::readable::whole_bounds;
+use oncelog_runtime::waiting::futures::join_all;
 use oncelog_wire::share::{GroupStarts, StartOffset, write_start_offsets};
 
 use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
@@ -68,15 +69,24 @@ async fn describe_group(
             started(&catalog, &progress).filter(|(name, _)| rights.may_describe(ResourceType::Topic, name)).collect()
         }
     };
+    let mut read = SortedSet::new();
+    for (name, indexes) in &wanted {
+        if let Some(topic) = catalog.topic(name).filter(|_| rights.may_describe(ResourceType::Topic, name)) {
+            read.extend(indexes.iter().filter_map(|index| topic.part(*index)));
+        }
+    }
+    // A lag needs an open partition, and thousands of them would take long to open one after the other.
+    let started = progress.iter().filter(|(part, _)| read.contains(*part));
+    let lags = started.map(async |(part, progress)| (*part, (progress.start, lag(ctx, *part, progress).await)));
+    let lags = SortedMap::from_iter(join_all(lags.collect()).await);
     let mut topics = Vec::new();
     for (name, indexes) in wanted {
         let denial = rights.topic(Operation::Describe, name).err();
         let topic = catalog.topic(name).filter(|_| denial.is_none());
         let mut partitions = Vec::new();
         for index in indexes {
-            let found = topic.and_then(|topic| progress.get_key_value(&topic.part(index)?));
-            let (start, lag) = match found {
-                Some((part, progress)) => (progress.start, lag(ctx, *part, progress).await.unwrap_or(-1)),
+            let (start, lag) = match topic.and_then(|topic| lags.get(&topic.part(index)?)) {
+                Some((start, lag)) => (*start, lag.unwrap_or(-1)),
                 None => (-1, -1),
             };
             partitions.push(StartOffset { index, start, lag, error_code: codes.of(denial) });
