@@ -94,6 +94,7 @@ MOSTLY_STATELESS = "--skip security:: --skip cases:: --skip limits:: --skip cons
 OF_COMMANDS = "--skip security:: commands:: demo doctor:: produce_consume:: operators:: import:: dead_letters::"
 IN_CLUSTER = f"{SUITE} replay --debug --cluster && {SUITE} in-cluster --debug clients"
 SERVERS = ("build", "servers")
+OF_CONTRACTS = "memory folder standby database s3 s3-restart mocks slow-s3"
 OF_POSTGRES = "standby database strings renewal findings"
 
 # Earlier steps start first: the cheapest checks, the programs, and then the long steps before the short ones. Tests
@@ -124,7 +125,8 @@ STEPS = [
     Step("stops", LANDING, 1, f"{SUITE} stops --rounds 20 --megabytes 100"),
     Step("memory", LANDING, 1.25, f"{SUITE} memory --debug --without-docker --sizes 64,128 --seconds 20"),
     Step("backup", LANDING, 1, f"{SUITE} backup --debug --rounds 3"),
-    Step("back-ends", LANDING, 0.5, f"{SUITE} back-ends", SERVERS),
+    Step("back-ends", LANDING, 1, f"{SUITE} back-ends {OF_CONTRACTS}", SERVERS),
+    Step("services", LANDING, 1.5, f"{SUITE} back-ends strings renewal findings policies", SERVERS),
     Step("in-cluster", LANDING, 0.75, f"{IN_CLUSTER} franz-go", SERVERS, part_of="cluster-clients"),
     Step("replay", LANDING, 1, f"{SUITE} replay --debug && {SUITE} replay --debug --leaks"),
     Step("dashboards", LANDING, 1, f"{SUITE} observe check --debug", SERVERS),
