@@ -226,6 +226,8 @@ def main() -> int:
     words.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     words.add_argument("--megabytes", type=int, default=200, help="what a recovery has to verify")
     given = words.parse_args()
+    # A background job ignores SIGINT, and a broker would inherit that until it has its own handler.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     print(f"seed {given.seed}, {given.rounds} rounds", flush=True)
     folder = pathlib.Path(tempfile.mkdtemp(prefix="stops."))
     broker = Broker(folder, given.broker.resolve(), given.faulty.resolve())
