@@ -14,8 +14,6 @@ export async function inspect({ page, wrong }, name, { picture = false } = {}) {
   for (const [colorScheme, width] of LOOKS) {
     await page.emulateMedia({ colorScheme });
     await page.setViewportSize({ width, height: 900 });
-    // axe would take a field that has scrolled under the header for a small one.
-    await page.evaluate(() => window.scrollTo(0, 0));
     const found = await page.evaluate(async (runOnly) => {
       const { violations } = await /** @type {typeof axe} */ (Reflect.get(window, 'axe')).run(document, { runOnly, resultTypes: ['violations'], preload: false });
       const boxes = [document.documentElement, ...document.querySelectorAll('dialog, .drawer, .dock')];
