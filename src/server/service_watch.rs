@@ -29,6 +29,8 @@ struct ServiceWatch {
     wants_standby: bool,
     of_database: Vec<Finding>,
     of_bucket: Option<Finding>,
+    /// Every try uses this object, because keys that may not delete would leave one behind each time.
+    probe_name: String,
     /// The fingerprints of the secrets that were tried last.
     database_secrets: Result<u64, String>,
     bucket_keys: Result<u64, String>,
@@ -92,9 +94,9 @@ impl ServiceWatch {
     }
 
     fn try_bucket(&mut self) {
-        let name = format!("doctor-{}", uuid::Uuid::new_v4());
+        let name = &self.probe_name;
         let tried =
-            self.bucket_keys.clone().and_then(|_| try_requests(&*self.objects, &name).map_err(|error| error.why));
+            self.bucket_keys.clone().and_then(|_| try_requests(&*self.objects, name).map_err(|error| error.why));
         self.of_bucket = tried.err().map(Finding::BucketKeys);
         if self.of_bucket.is_none() {
             tracing::info!("the changed keys for the bucket work");
@@ -133,6 +135,7 @@ pub(super) fn start(member: &Member, database: Database, objects: Arc<dyn Object
         wants_standby: member.config.cluster.database_replication == DatabaseReplication::Standby,
         of_database: Vec::new(),
         of_bucket: None,
+        probe_name: format!("doctor-{}", uuid::Uuid::new_v4()),
         login: Login::Proven,
         cluster_id: None,
         database_secrets: database.fingerprint(),
