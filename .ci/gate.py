@@ -115,7 +115,7 @@ STEPS = [
     Step("docs", LANDING, CORES, DOCS, TOOLS),
     Step("short-tests", QUICK, CORES, f"{THREADS} cargo test {ALL} --no-fail-fast {SHORT}", TESTS, part_of="tests"),
     Step("tests", LANDING, 1.5, f"{THREADS} {readme_test()}", TESTS),
-    Step("cluster", LANDING, 1.5, f"{SUITE} cluster --debug --short", SERVERS),
+    Step("cluster", LANDING, ALONE, f"{SUITE} cluster --debug --short", SERVERS),
     Step("cluster-tests", LANDING, 1.25, f"{TESTS_IN_CLUSTER} {MOSTLY_STATELESS}", TESTS, "all-cluster-tests"),
     Step("runbooks", LANDING, 0.75, f"{SUITE} runbooks --short", SERVERS),
     Step("clients", LANDING, 0.5, f"{SUITE} clients --debug librdkafka franz-go java streams"),

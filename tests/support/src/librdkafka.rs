@@ -10,7 +10,10 @@ use rdkafka::producer::{BaseProducer, Producer as _, ProducerContext};
 use rdkafka::types::RDKafkaErrorCode;
 use rdkafka::{ClientConfig, ClientContext, Message, Offset, TopicPartitionList};
 
-use super::child::{PATIENCE, now};
+use super::child::now;
+
+/// The client backs off after each failure, and a cluster may need several tries to find a leader.
+const PATIENCE: Duration = Duration::from_secs(60);
 
 pub type Producer = BaseProducer<Deliveries>;
 
