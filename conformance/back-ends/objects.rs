@@ -44,6 +44,7 @@ pub(crate) fn assert_all_say(bucket: &dyn Objects, parts: &[&str]) {
     assert_says(bucket.get("id/data/1", None), parts);
     assert_says(bucket.get("id/data/1", Some(0..1)), parts);
     assert_says(bucket.list("id/data"), parts);
+    assert_says(bucket.list_after("id/data", "0", 1), parts);
     assert_says(bucket.folders(), parts);
     assert_says(bucket.delete(&["id/data/1".to_owned()]), parts);
 }
@@ -98,6 +99,19 @@ fn many(bucket: &dyn Objects) {
     });
     let listed: Vec<String> = bucket.list("id/many").unwrap().iter().map(|it| format!("id/many/{}", it.name)).collect();
     assert!(listed == names, "{} names are listed", listed.len());
+    let name = |n: usize| format!("{n:020}");
+    for (after, most, expected) in [
+        ("0".to_owned(), 1_005, 0..1_005),
+        (name(3), 2, 4..6),
+        ("0000000000000000010".to_owned(), 2, 100..102),
+        (name(1_000), 50, 1_001..1_010),
+        (name(1_009), 1, 0..0),
+    ] {
+        let listed: Vec<String> =
+            bucket.list_after("id/many", &after, most).unwrap().into_iter().map(|it| it.name).collect();
+        assert!(listed == expected.map(name).collect::<Vec<_>>(), "after {after}: {:?}", listed.first());
+    }
+    assert_eq!(bucket.list_after("id/man", "0", 1), Ok(Vec::new()));
     bucket.delete(&names).unwrap();
     assert_eq!(bucket.list("id/many"), Ok(Vec::new()));
 }

@@ -8,24 +8,26 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use oncelog_engine::{SortedMap, SortedSet};
+use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
 use oncelog_store::names::META;
 use oncelog_store::restored::Completeness;
-use oncelog_store::{StoreError, parallel};
 
-use super::backend::{Position, SharedJournal};
+use super::backend::{Position, SharedJournal, Unavailable};
 use super::bucket::Bucket;
 use super::cache::as_usize;
 use super::follower::first_row;
-use super::format::{ObjectName, Piece, Retained};
+use super::format::{ObjectName, PAGED, Piece, Place, Retained};
 use super::manifest::{ListedFile, Manifest};
 use super::members::DRAFT;
 use super::packing::{into_objects, pack};
+use super::pages::{due_runs, upload_next_runs};
 use super::restore::{LEAP, refused};
 use super::spans::{Spans, length};
-use super::{Progress, Setup};
+use super::{Progress, Setup, Sizes};
 
 /// How many objects are read and uploaded side by side. Each is in memory meanwhile.
 const UPLOADS: usize = 4;
@@ -56,41 +58,35 @@ struct Part {
     range: Range<u64>,
 }
 
-/// The pieces that a draft has in the bucket, by their file's path and their place in it.
-type Drafted = SortedMap<(String, u64), Piece>;
+/// A file that gets pieces: its index as in a [`Part`], and its size.
+type FileSize = (Option<usize>, u64);
+
+/// The pieces that a draft has of some files, by the file's index and their place in it.
+type Drafted = SortedMap<(usize, u64), Piece>;
 
 /// After an error it can be repeated.
 pub fn adopt(setup: &Setup, adoption: &Adoption<'_>, progress: &dyn Fn(Progress<'_>)) -> Result<Adopted, StoreError> {
     let mut journal = (setup.connect)();
     let bucket = Bucket::of(setup, adoption.cluster_id);
     let (earlier, draft) = begin_draft(setup, &mut *journal, &bucket)?.unzip();
-    let data = bucket.data()?;
-    let stored: SortedSet<ObjectName> = data.iter().map(|(name, _)| *name).collect();
-    let drafted = draft.map(|draft| pieces_of(draft, &stored));
-    let highest = data.last().map_or(0, |(name, _)| name.claim).max(earlier.unwrap_or_default().number);
-    let at = Position { number: highest.max(journal.bounds()?.last.number) + LEAP, writer: setup.writer, lap: 0 };
+    let highest = bucket.highest_claim(earlier.unwrap_or_default().number.max(journal.bounds()?.last.number))?;
+    let at = Position { number: highest + LEAP, writer: setup.writer, lap: 0 };
 
-    let (mut manifest, objects) = plan(setup, adoption)?;
-    let total = objects.iter().flatten().map(|part| length(&part.range)).sum();
-    let uploader = Uploader { setup, adoption, bucket: &bucket, drafted: drafted.unwrap_or_default() };
+    let (mut manifest, sizes) = list_files(setup, adoption)?;
+    let total = sizes.iter().map(|(_, size)| size).sum();
     // The names lie below the root's floor, so garbage collection deletes each object once no checkpoint names it.
-    let name = |counter| ObjectName { claim: at.number - 1, counter, writer: setup.writer };
-    let mut objects = (0..).map(name).zip(objects).peekable();
-    let mut done = 0;
-    let mut reused_bytes = 0;
-    while objects.peek().is_some() {
-        progress(Progress::Bytes { doing: "uploading", done, total });
-        let next = objects.by_ref().take(UPLOADS).collect();
-        for uploaded in parallel::map(setup.cache.sizes().threads, next, |(name, parts)| uploader.upload(name, parts)) {
-            for (file, piece) in uploaded? {
-                let listed = file.and_then(|file| manifest.files.get_mut(file));
-                listed.map_or(&mut manifest.meta, |file| Arc::make_mut(&mut file.pieces)).put(piece.range(), piece);
-                done += u64::from(piece.length);
-                reused_bytes += if stored.contains(&piece.object) { piece.length.into() } else { 0 };
-            }
-        }
+    let next_name = Mutex::new(ObjectName { claim: at.number - 1, counter: 0, writer: setup.writer });
+    let draft = draft.into_iter().flat_map(|draft| draft.files).map(|file| (file.path, file.pieces)).collect();
+    let uploader = Uploader { setup, adoption, bucket: &bucket, draft, next_name };
+    let mut adopted = Adopted { bytes: 0, reused_bytes: 0 };
+    let mut rest = sizes.as_slice();
+    while !rest.is_empty() {
+        let files;
+        (files, rest) = rest.split_at(next_batch(rest, &setup.sizes));
+        let report = |done| progress(Progress::Bytes { doing: "uploading", done, total });
+        uploader.upload_files(files, &mut manifest, &mut adopted, &report)?;
     }
-    progress(Progress::Bytes { doing: "uploading", done, total });
+    progress(Progress::Bytes { doing: "uploading", done: total, total });
 
     // Another adoption may have finished meanwhile, and brokers may be serving it.
     begin_draft(setup, &mut *journal, &bucket)?;
@@ -100,12 +96,12 @@ pub fn adopt(setup: &Setup, adoption: &Adoption<'_>, progress: &dyn Fn(Progress<
     if adoption.completeness == Completeness::MayLackWrites {
         manifest.mark_restored();
     }
-    bucket.put_manifest(at, &manifest)?;
+    bucket.put_manifest(at, &manifest, &[])?;
     if !adoption.is_draft {
         bucket.end_draft()?;
         journal.recreate(adoption.cluster_id, &first_row(at, wall_ms))?;
     }
-    Ok(Adopted { bytes: total, reused_bytes })
+    Ok(adopted)
 }
 
 /// Makes sure that the database and the bucket hold nothing but a draft of this cluster, and returns its newest manifest.
@@ -135,25 +131,20 @@ fn begin_draft(
     Ok(newest)
 }
 
-fn pieces_of(draft: Manifest, stored: &SortedSet<ObjectName>) -> Drafted {
-    let mut drafted = Drafted::new();
-    for file in draft.files {
-        let pieces = file.pieces.all().iter().map(|span| span.value).filter(|piece| stored.contains(&piece.object));
-        drafted.extend(pieces.map(|piece| ((file.path.clone(), piece.at), piece)));
-    }
-    drafted
+/// Returns how many of the first files are uploaded and paged together. That bounds the pieces in memory.
+fn next_batch(files: &[FileSize], sizes: &Sizes) -> usize {
+    let mut pieces = 0;
+    let is_full = |(_, size): &FileSize| {
+        pieces += size.div_ceil(sizes.object_bytes);
+        pieces >= sizes.window_objects as u64
+    };
+    files.iter().position(is_full).map_or(files.len(), |last| last + 1)
 }
 
-/// Returns the manifest without its pieces, and the contents of the objects. Files are cut at fixed places, so that a file
-/// that has grown since the draft still has most of its pieces.
-fn plan(setup: &Setup, adoption: &Adoption<'_>) -> Result<(Manifest, Vec<Vec<Part>>), StoreError> {
-    let cut = |file, size: u64| {
-        (0..size)
-            .step_by(as_usize(setup.sizes.object_bytes))
-            .map(move |at| Part { file, range: at..size.min(at + setup.sizes.object_bytes) })
-    };
+/// Returns the manifest without its pieces, and the files that get some. `meta.db` is the last.
+fn list_files(setup: &Setup, adoption: &Adoption<'_>) -> Result<(Manifest, Vec<FileSize>), StoreError> {
     let mut files = Vec::new();
-    let mut parts = Vec::new();
+    let mut sizes = Vec::new();
     let mut dirs = SortedSet::new();
     for (number, path) in (0..).zip(adoption.paths) {
         let disk = adoption.disk;
@@ -165,7 +156,7 @@ fn plan(setup: &Setup, adoption: &Adoption<'_>) -> Result<(Manifest, Vec<Vec<Par
         let mut inline = Vec::new();
         match size < setup.sizes.inline_bytes {
             true => read(disk, path, &(0..size), &mut inline)?,
-            false => parts.extend(cut(Some(files.len()), size)),
+            false => sizes.push((Some(files.len()), size)),
         }
         dirs.extend(path.split_once('/').map(|(dir, _)| dir.to_owned()));
         let path = path.clone();
@@ -174,15 +165,24 @@ fn plan(setup: &Setup, adoption: &Adoption<'_>) -> Result<(Manifest, Vec<Vec<Par
         files.push(ListedFile { path, number, modified_ms, inline, pieces });
     }
     let meta_bytes = setup.cache.size(Path::new(META)).map_err(|error| StoreError::from_read(META, &error))?;
-    // The copy of `meta.db` is garbage after the next checkpoint, so it shares no object with anything else.
-    let mut objects = into_objects(parts, |part| length(&part.range), &setup.sizes);
-    objects.extend(cut(None, meta_bytes).map(|part| vec![part]));
+    sizes.push((None, meta_bytes));
     let next_file = files.len() as u64;
     let dirs = dirs.into_iter().collect();
-    Ok((
-        Manifest { format: setup.format, checkpoints: Vec::new(), next_file, meta: Spans::default(), dirs, files },
-        objects,
-    ))
+    Ok((Manifest { format: setup.format, next_file, dirs, files, ..Manifest::default() }, sizes))
+}
+
+/// Returns the contents of the files' objects. Files are cut at fixed places, so that one that has grown since the draft
+/// still has most of its pieces.
+fn plan_objects(files: &[FileSize], sizes: &Sizes) -> Vec<Vec<Part>> {
+    let cut = |&(file, size): &FileSize| {
+        let step = sizes.object_bytes;
+        (0..size).step_by(as_usize(step)).map(move |at| Part { file, range: at..size.min(at + step) })
+    };
+    // The copy of `meta.db` is garbage after the next checkpoint, so it shares no object with anything else.
+    let (of_logs, of_meta): (Vec<Part>, Vec<Part>) = files.iter().flat_map(cut).partition(|part| part.file.is_some());
+    let mut objects = into_objects(of_logs, |part| length(&part.range), sizes);
+    objects.extend(of_meta.into_iter().map(|part| vec![part]));
+    objects
 }
 
 /// Appends a range of a file to `into`.
@@ -202,36 +202,88 @@ struct Uploader<'a> {
     setup: &'a Setup,
     adoption: &'a Adoption<'a>,
     bucket: &'a Bucket,
-    drafted: Drafted,
+    draft: SortedMap<String, Arc<Spans<Place>>>,
+    next_name: Mutex<ObjectName>,
 }
 
 impl Uploader<'_> {
+    /// Uploads these files, enters their pieces in the manifest, and pages those.
+    fn upload_files(
+        &self,
+        files: &[FileSize],
+        manifest: &mut Manifest,
+        adopted: &mut Adopted,
+        report: &dyn Fn(u64),
+    ) -> Result<(), StoreError> {
+        let sizes = &self.setup.sizes;
+        let drafted = self.drafted(files)?;
+        for next in plan_objects(files, sizes).chunks(UPLOADS) {
+            report(adopted.bytes);
+            for uploaded in self.bucket.in_parallel(next, |parts| self.upload(parts, &drafted)) {
+                for (file, piece) in uploaded? {
+                    manifest.put(file, piece);
+                    adopted.bytes += u64::from(piece.length);
+                    let is_reused = file.is_some_and(|file| drafted.get(&(file, piece.at)) == Some(&piece));
+                    adopted.reused_bytes += u64::from(is_reused) * u64::from(piece.length);
+                }
+            }
+        }
+        let mut runs = if manifest.format >= PAGED { due_runs(&manifest.files, &|_| true, sizes) } else { Vec::new() };
+        while !runs.is_empty() {
+            upload_next_runs(&mut manifest.files, &mut runs, self.bucket, &|bytes| self.put(bytes))?;
+        }
+        Ok(())
+    }
+
+    fn drafted(&self, files: &[FileSize]) -> Result<Drafted, StoreError> {
+        let mut drafted = Drafted::new();
+        for file in files.iter().filter_map(|(file, _)| *file) {
+            let Some(spans) = self.adoption.paths.get(file).and_then(|path| self.draft.get(path)) else { continue };
+            match self.bucket.pieces_of(spans.all()) {
+                Err(StoreError::Damaged(_)) => {}
+                pieces => drafted.extend(pieces?.into_iter().map(|span| ((file, span.value.at), span.value))),
+            }
+        }
+        Ok(drafted)
+    }
+
+    fn put(&self, bytes: &Bytes) -> Result<ObjectName, Unavailable> {
+        let mut next = self.next_name.lock();
+        let name = *next;
+        next.counter += 1;
+        drop(next);
+        self.bucket.put_data(&name, bytes.clone()).map(|()| name)
+    }
+
     /// Uploads the parts that the draft lacks as one object, and returns the pieces of all parts.
-    fn upload(&self, name: ObjectName, parts: Vec<Part>) -> Result<Vec<(Option<usize>, Piece)>, StoreError> {
+    fn upload(&self, parts: &[Part], drafted: &Drafted) -> Result<Vec<(Option<usize>, Piece)>, StoreError> {
         let mut bytes = Vec::new();
         let mut new = Vec::new();
         let mut pieces = Vec::new();
+        let mut found = SortedSet::new();
         for part in parts {
             let start = bytes.len();
-            let path = part.file.and_then(|file| self.adoption.paths.get(file));
-            match path {
+            match part.file.and_then(|file| self.adoption.paths.get(file)) {
                 Some(path) => read(self.adoption.disk, path, &part.range, &mut bytes)?,
                 None => read(&*self.setup.cache, META, &part.range, &mut bytes)?,
             }
             let (_, added) = bytes.split_at(start);
             let is_same = |it: &&Piece| it.range() == part.range && it.crc == crc32c::crc32c(added);
-            match path.and_then(|path| self.drafted.get(&(path.clone(), part.range.start))).filter(is_same) {
-                Some(piece) => {
+            match part.file.and_then(|file| drafted.get(&(file, part.range.start))).filter(is_same) {
+                Some(piece)
+                    if found.contains(&piece.object) || self.bucket.has(&self.bucket.data_name(&piece.object))? =>
+                {
+                    found.insert(piece.object);
                     pieces.push((part.file, *piece));
                     bytes.truncate(start);
                 }
-                None => new.push(part),
+                Some(_) | None => new.push(part),
             }
         }
         if !new.is_empty() {
-            let packed = pack(name, &bytes, new.iter().map(|part| part.range.clone()));
+            let bytes = Bytes::from(bytes);
+            let packed = pack(self.put(&bytes)?, &bytes, new.iter().map(|part| part.range.clone()));
             let packed = packed.map_err(|error| StoreError::from_read("an object", &error))?;
-            self.bucket.put_data(&name, bytes.into())?;
             pieces.extend(new.iter().map(|part| part.file).zip(packed));
         }
         Ok(pieces)

@@ -131,6 +131,12 @@ pub trait Objects: Send + Sync {
     /// Returns all objects in a folder, such as `id/data`, sorted by name.
     fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable>;
 
+    /// Returns the first `most` objects of [`list`](Self::list) whose names sort above `after`. The folder must
+    /// have no others in it.
+    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<Listed>, Unavailable> {
+        Ok(self.list(folder)?.into_iter().filter(|object| object.name.as_str() > after).take(most).collect())
+    }
+
     /// Returns the sorted names of the top-level folders that hold objects.
     fn folders(&self) -> Result<Vec<String>, Unavailable>;
 

@@ -1,5 +1,8 @@
-//! The objects of one cluster: `ID/data/…` holds pieces, `ID/checkpoints/…` and `ID/rescues/…` manifests, `ID/tails/…` the
+//! The objects of one cluster: `ID/data/…` holds pieces and pages, `ID/checkpoints/…` and `ID/rescues/…` manifests, `ID/tails/…` the
 //! frames before a deletion, and `ID/signs/…` the leaders' signs of life. None of these ever changes.
+
+mod data;
+mod usage;
 
 use std::sync::Arc;
 
@@ -7,43 +10,29 @@ use bytes::Bytes;
 
 use oncelog_store::StoreError;
 
-use super::Setup;
+pub(super) use data::PAGES_AT_ONCE;
+pub use usage::BucketUsage;
+
 use super::backend::{Objects, Position, Unavailable};
-use super::format::{FORMAT, ObjectName, Piece, Retained, numbers};
+use super::format::{FORMAT, ObjectName, Page, Retained, numbers};
 use super::manifest::Manifest;
 use super::signs::Sign;
 use super::tails::{TailName, reaches};
+use super::{Setup, Sizes};
 
 const CHECKPOINTS: &str = "checkpoints";
 const RESCUES: &str = "rescues";
 
+/// `data` has its methods for pieces and pages, and `usage` compares a manifest with the objects.
 #[derive(Clone)]
 pub struct Bucket {
     objects: Arc<dyn Objects>,
     id: String,
     /// The highest format that this process knows.
     pub(super) known_format: u8,
-}
-
-/// What a cluster keeps in the bucket.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct BucketUsage {
-    /// The retained checkpoints, oldest first.
-    pub checkpoints: Vec<Retained>,
-    /// The size of the newest one's files.
-    pub live_bytes: u64,
-    /// The size of all objects with pieces.
-    pub stored_bytes: u64,
-    /// The number of objects that the newest checkpoint names and the bucket lacks.
-    pub missing: usize,
-}
-
-impl BucketUsage {
-    /// Whether a journal that reached `last` before the bucket was read has been trimmed after a checkpoint that the bucket
-    /// lacks. A lap begins only after a checkpoint in the lap before.
-    pub fn lacks_checkpoint_of(&self, last: Position) -> bool {
-        last.lap > self.checkpoints.last().map_or(0, |newest| newest.at.lap + 1)
-    }
+    pub(super) sizes: Sizes,
+    /// How many requests one call may make side by side.
+    threads: usize,
 }
 
 fn position_text(at: &Position) -> String {
@@ -52,11 +41,16 @@ fn position_text(at: &Position) -> String {
 
 impl Bucket {
     pub fn new(objects: Arc<dyn Objects>, id: &str) -> Self {
-        Self { objects, id: id.to_owned(), known_format: FORMAT }
+        let threads = oncelog_store::Sizes::REAL.threads;
+        Self { objects, id: id.to_owned(), known_format: FORMAT, sizes: Sizes::REAL, threads }
     }
 
     pub(super) fn of(setup: &Setup, id: &str) -> Self {
-        Self { known_format: setup.format, ..Self::new(Arc::clone(&setup.objects), id) }
+        Self::new(Arc::clone(&setup.objects), id).used_by(setup)
+    }
+
+    pub(super) fn used_by(self, setup: &Setup) -> Self {
+        Self { known_format: setup.format, sizes: setup.sizes, threads: setup.cache.sizes().threads, ..self }
     }
 
     pub fn id(&self) -> &str {
@@ -186,41 +180,6 @@ impl Bucket {
         damage.map_or(Ok(None), Err)
     }
 
-    pub(super) fn put_data(&self, name: &ObjectName, bytes: Bytes) -> Result<(), Unavailable> {
-        self.objects.put(&self.data_name(name), bytes)
-    }
-
-    /// Downloads and verifies a piece. An object that is missing or wrong is `Damaged`.
-    pub(super) fn piece(&self, piece: &Piece) -> Result<Bytes, StoreError> {
-        let range = u64::from(piece.offset)..u64::from(piece.offset) + u64::from(piece.length);
-        self.verified(piece, self.objects.get(&self.data_name(&piece.object), Some(range))?)
-    }
-
-    pub(super) fn object(&self, name: &ObjectName) -> Result<Option<Bytes>, Unavailable> {
-        self.objects.get(&self.data_name(name), None)
-    }
-
-    pub(super) fn verified(&self, piece: &Piece, bytes: Option<Bytes>) -> Result<Bytes, StoreError> {
-        let damaged = |why| Err(StoreError::damaged(format!("object {} {why}", self.data_name(&piece.object))));
-        match bytes {
-            Some(bytes) if u32::try_from(bytes.len()) == Ok(piece.length) && crc32c::crc32c(&bytes) == piece.crc => {
-                Ok(bytes)
-            }
-            Some(_) => damaged("in the bucket does not match its checksum"),
-            None => damaged("is missing from the bucket"),
-        }
-    }
-
-    /// Returns the objects with pieces, each with its size. Names of another form are not ours.
-    pub(super) fn data(&self) -> Result<Vec<(ObjectName, u64)>, Unavailable> {
-        let listed = self.objects.list(&format!("{}/data", self.id))?;
-        Ok(listed.iter().filter_map(|object| Some((ObjectName::parse(&object.name)?, object.bytes))).collect())
-    }
-
-    pub(super) fn delete_data(&self, names: &[ObjectName]) -> Result<(), Unavailable> {
-        self.objects.delete(&names.iter().map(|name| self.data_name(name)).collect::<Vec<String>>())
-    }
-
     /// Returns the positions of all manifests, oldest first.
     pub fn manifests(&self) -> Result<Vec<Position>, Unavailable> {
         self.positions(CHECKPOINTS)
@@ -260,15 +219,17 @@ impl Bucket {
             &bytes.ok_or_else(|| StoreError::Busy(format!("object {name} is missing from the bucket")))?,
             at,
             self.known_format,
+            &|page| self.page(page),
         )
     }
 
-    pub(super) fn put_manifest(&self, at: Position, manifest: &Manifest) -> Result<(), Unavailable> {
-        self.objects.put(&self.manifest_name(CHECKPOINTS, &at), manifest.encode(at))
+    /// See [`Manifest::encode`].
+    pub(super) fn put_manifest(&self, at: Position, manifest: &Manifest, layers: &[Page]) -> Result<(), Unavailable> {
+        self.objects.put(&self.manifest_name(CHECKPOINTS, &at), manifest.encode(at, layers))
     }
 
     pub(super) fn put_rescue(&self, at: Position, manifest: &Manifest) -> Result<(), Unavailable> {
-        self.objects.put(&self.manifest_name(RESCUES, &at), manifest.encode(at))
+        self.objects.put(&self.manifest_name(RESCUES, &at), manifest.encode(at, &[]))
     }
 
     pub(super) fn delete_rescues(&self, positions: &[Position]) -> Result<(), Unavailable> {
@@ -305,24 +266,5 @@ impl Bucket {
 
     pub(super) fn delete_tails(&self, names: &[TailName]) -> Result<(), Unavailable> {
         self.objects.delete(&names.iter().map(|name| self.tail_name(name)).collect::<Vec<String>>())
-    }
-
-    /// Compares a manifest with the objects that are there.
-    pub(super) fn usage_of(&self, manifest: &Manifest) -> Result<BucketUsage, Unavailable> {
-        let data = self.data()?;
-        let mut named = manifest.objects();
-        data.iter().for_each(|(name, _)| _ = named.remove(name));
-        Ok(BucketUsage {
-            checkpoints: manifest.checkpoints.clone(),
-            live_bytes: manifest.live_bytes(),
-            stored_bytes: data.iter().map(|(_, bytes)| bytes).sum(),
-            missing: named.len(),
-        })
-    }
-
-    /// Reads the newest manifest and lists all objects.
-    pub fn usage(&self) -> Result<BucketUsage, StoreError> {
-        let Some(newest) = self.manifests()?.pop() else { return Ok(BucketUsage::default()) };
-        Ok(self.usage_of(&self.manifest(newest)?)?)
     }
 }

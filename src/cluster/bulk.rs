@@ -10,8 +10,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_store::disk::Appends;
 
-use super::format::{Entry, FileNumber, Piece};
+use super::format::{Entry, FileNumber, PAGED, Piece};
 use super::node::{ReplicatedFile, read_held};
 use super::packing::pack;
 use super::spans::length;
@@ -70,14 +71,20 @@ impl Writer {
     }
 
     /// Counts the file's new bytes towards the database's rate, and returns whether they should go to the bucket.
-    pub(super) fn prefers_upload(&self, node: &ReplicatedFile) -> bool {
+    pub(super) fn prefers_upload(&self, node: &ReplicatedFile, appends: Appends) -> bool {
+        let sizes = self.mirror.sizes();
         let mut content = node.content.lock();
+        let unsent_bytes = content.size - content.sent;
+        if unsent_bytes < sizes.least_plain_piece_bytes.min(sizes.least_piece_bytes) {
+            return false;
+        }
         let new_bytes = content.size.saturating_sub(content.metered.max(content.sent));
         content.metered = content.size;
         drop(content);
         let rate = self.mirror.limits().database_bytes_per_second;
         let is_beyond = self.meter.lock().add(new_bytes, rate, self.mirror.now().mono_ms);
-        is_beyond && self.unsent_bytes(node.number) >= self.mirror.sizes().least_piece_bytes
+        let may_be_small = || appends == Appends::Plain && self.mirror.format() >= PAGED;
+        is_beyond && (unsent_bytes >= sizes.least_piece_bytes || may_be_small())
     }
 }
 
@@ -165,6 +172,21 @@ impl Pack {
 
 #[cfg(feature = "testing")]
 impl Writer {
+    /// Lengthens each file by a piece of one new object, and returns the object's name. Nothing is uploaded, so a benchmark
+    /// can build terabytes, of which it must read nothing.
+    pub fn append_stand_ins(&self, paths: &[String], length: u32) -> io::Result<String> {
+        let object = self.open_name();
+        let object_bytes = paths.iter().map(|_| length).sum();
+        let mut state = self.mirror.state.lock();
+        for (index, path) in (0..).zip(paths) {
+            let node = Arc::clone(state.directory.find(path)?);
+            let piece =
+                Piece { at: node.size(), length, crc: 0, object: object.name, offset: index * length, object_bytes };
+            state.send(Entry::Stored { file: node.number, used: piece.range(), piece })?;
+        }
+        Ok(self.mirror.bucket.data_name(&object.name))
+    }
+
     /// Returns the segments that have unsent bytes.
     pub fn bulk_files(&self) -> Vec<FileNumber> {
         let state = self.mirror.state.lock();

@@ -135,7 +135,7 @@ impl Cache {
         let (written, is_needed_to_open, unread_bytes) = Default::default();
         let chunk = Arc::new(Chunk { cache, number, at, file, written, last_used, is_needed_to_open, unread_bytes });
         self.count_as_open(&chunk);
-        chunk.append(parts).map(|()| chunk)
+        if parts.is_empty() { Ok(chunk) } else { chunk.append(parts).map(|()| chunk) }
     }
 
     fn count_as_open(&self, chunk: &Arc<Chunk>) {
@@ -167,11 +167,14 @@ impl Chunk {
         self.last_used.load(Ordering::Relaxed)
     }
 
-    /// Call this before any reader can find the chunk.
-    pub(super) fn count_as_unread(&self) {
-        let bytes = self.end() - self.at;
-        self.cache.unread_bytes.fetch_add(bytes, Ordering::Relaxed);
-        self.unread_bytes.store(bytes, Ordering::Relaxed);
+    /// Appends downloaded bytes, which no reader can find yet.
+    pub(super) fn append_unread(self: &Arc<Self>, bytes: &[u8]) -> io::Result<()> {
+        // An append counts as a use.
+        let unread_bytes = self.unread_bytes.load(Ordering::Relaxed) + bytes.len() as u64;
+        self.append(&[IoSlice::new(bytes)])?;
+        self.cache.unread_bytes.fetch_add(unread_bytes, Ordering::Relaxed);
+        self.unread_bytes.fetch_add(unread_bytes, Ordering::Relaxed);
+        Ok(())
     }
 
     fn count_as_read(&self) {

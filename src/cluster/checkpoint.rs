@@ -1,46 +1,73 @@
 //! A checkpoint copies the state at one position to the bucket, so that the journal before it can be trimmed.
 //!
 //! 1. **Cut.** Under the lock of the state, mark the queue, list the files, and hold the chunks that no piece covers.
-//!    Once the cut is confirmed, bring the replica to that point and copy it within the cache.
+//!    Once the cut is confirmed, bring the replica to that point and copy its changes within the cache.
 //! 2. **Upload** the held bytes, also those of files that were removed meanwhile, and send a `Stored` entry for each piece.
-//! 3. **Confirm** those entries, and only then upload the manifest. Every broker past them names the same objects, whether
-//!    it has started from this manifest or not. Garbage collection relies on that.
-//! 4. **Retain** it, by confirming the new list of checkpoints. The state before any deletion since the last one is saved by then.
+//! 3. **Page** the long lists of pieces, and send a `Paged` entry for each page. Upload the changes of `meta.db`.
+//! 4. **Confirm** those entries, and only then upload the manifest with its new layer. Every broker past them names the same
+//!    objects, whether it has started from this manifest or not. Garbage collection relies on that.
+//! 5. **Retain** it, by confirming the new list of checkpoints. The state before any deletion since the last one is saved by then.
+//!
+//! Format 1 has neither pages nor layers.
 
-use std::io::{self, IoSlice};
+use std::io;
 use std::ops::Range;
-use std::path::Path;
-use std::sync::Arc;
 
 use bytes::Bytes;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
-use oncelog_engine::sort_by_key;
 use oncelog_store::StoreError;
-use oncelog_store::names::META;
 
-use super::Sizes;
 use super::backend::{Position, Unavailable};
-use super::cache::{Local, as_usize};
-use super::format::{Entry, ObjectName, Piece, Retained};
-use super::garbage::retain;
-use super::manifest::{ListedFile, Manifest};
+use super::cut::{Cut, Leading, Part, unreadable, upload};
+use super::format::{Entry, FileNumber, ObjectName, PAGED, Page, Piece, Retained};
+use super::history::{read_history, retain};
+use super::layers::{Layers, NewLayer};
+use super::manifest::Manifest;
 use super::members::halted_advice;
 use super::mirror::{Mirror, State};
-use super::node::read_held;
-use super::packing::{into_objects, new_ranges, pack, sparse_objects};
-use super::spans::{Spans, length};
+use super::pages::{Run, due_runs, upload_next_runs};
 use super::tails::reaches;
 use super::writer::Writer;
 
 /// A checkpoint under way. A leader runs one at a time.
 pub struct Checkpoint {
-    manifest: Manifest,
+    cut: Cut,
     floor: ObjectName,
     wall_ms: i64,
     cut_before: Position,
-    /// The contents of the objects that are still to be uploaded, the next one last.
-    objects: Vec<Vec<Part>>,
+    /// The pieces that are still to be paged. They are known when all are uploaded.
+    runs: Option<Vec<Run>>,
+    /// The changes of the manifest's records. They are known when it lists itself.
+    layer: Option<NewLayer>,
+}
+
+/// What a leader remembers of its last checkpoint in a format with layers.
+#[derive(Default)]
+pub(super) struct LastCheckpoint {
+    checkpoints: Vec<Retained>,
+    layers: Layers,
+    meta_layers: Layers,
+}
+
+/// Has the next checkpoint upload everything if a page of the last one's layers is lost, because all later ones would
+/// share it. Without `reads_them`, it only asks whether their objects exist.
+pub(super) fn check_layers(writer: &Writer, reads_them: bool) -> Result<(), StoreError> {
+    let bucket = &writer.mirror.bucket;
+    let pages = |last: &LastCheckpoint| [last.layers.pages(), last.meta_layers.pages()].concat();
+    let pages = writer.last_checkpoint.lock().as_ref().map(pages).unwrap_or_default();
+    for piece in pages.iter().flat_map(Page::pieces) {
+        let object = bucket.data_name(&piece.object);
+        let is_whole =
+            if reads_them { bucket.close_pieces(&[piece])?.iter().all(Result::is_ok) } else { bucket.has(&object)? };
+        if !is_whole && let Some(last) = &mut *writer.last_checkpoint.lock() {
+            tracing::warn!(object, "an object is missing or wrong, so the next checkpoint uploads its contents again");
+            last.layers = Layers::default();
+            last.meta_layers = Layers::default();
+            break;
+        }
+    }
+    Ok(())
 }
 
 /// A checkpoint that is retained.
@@ -53,74 +80,67 @@ pub struct Finished {
     pub live_bytes: u64,
 }
 
-/// A range of a file that becomes a piece.
-pub(super) struct Part {
-    /// The file's index in the manifest, or `None` for `meta.db`.
-    pub(super) file: Option<usize>,
-    pub(super) range: Range<u64>,
-    pub(super) from: Origin,
-}
-
-pub(super) enum Origin {
-    Held(Spans<Local>),
-    /// An object that is mostly unused.
-    Piece(Piece),
-}
-
-impl Part {
-    /// Saves a download. The cache has the bytes of the cut only as far as the file is intact.
-    fn held_if_cached(self, state: &State, manifest: &Manifest) -> Self {
-        let node = self.file.and_then(|file| state.directory.node(manifest.files.get(file)?.number));
-        match node.map(|node| node.content.lock()) {
-            Some(content) if self.range.end <= content.intact && content.local.covers(&self.range) => {
-                Self { from: Origin::Held(content.local.part(&self.range)), ..self }
-            }
-            Some(_) | None => self,
-        }
-    }
-}
-
-pub(super) fn unreadable(error: io::Error) -> StoreError {
-    StoreError::from_write("a checkpoint", &error)
-}
-
 impl Checkpoint {
     /// Takes the cut. After `Busy` the leader can go on, and try again later. So it can after `Damaged`, which means that the
     /// bucket lacks the last checkpoint.
     pub fn begin(writer: &Writer) -> Result<Self, StoreError> {
-        let manifests = writer.mirror.bucket.manifests()?;
+        let mirror = &writer.mirror;
+        let manifests = mirror.bucket.manifests()?;
         check_newest_manifest(writer, &manifests)?;
-        check_last_checkpoint(&writer.mirror, &manifests)?;
+        check_last_checkpoint(mirror, &manifests)?;
+        let mut last = writer.last_checkpoint.lock();
+        if last.is_none() && mirror.format() >= PAGED {
+            let newest = mirror.counts().last_checkpoint;
+            let checkpoints =
+                newest.map_or(Ok(Vec::new()), |newest| read_history(&mirror.bucket, newest, &manifests))?;
+            *last = Some(LastCheckpoint { checkpoints, ..LastCheckpoint::default() });
+        }
         let cut_before = if is_in(Bug::ManifestBeforeStored) { writer.last_cut() } else { Position::default() };
         let mut floor = ObjectName::default();
         let mut wall_ms = 0;
-        let mut at_cut = |state: &mut State| {
+        let at_cut = &mut |state: &mut State| {
             state.queue.push(None);
             floor = writer.floor();
-            wall_ms = state.queue.time_of_next(writer.mirror.now().wall_ms);
+            wall_ms = state.queue.time_of_next(mirror.now().wall_ms);
         };
-        let (manifest, objects) = cut(&writer.mirror, &mut at_cut, &|| writer.confirm())?;
-        Ok(Self { manifest, floor, wall_ms, cut_before, objects })
+        let no_layers = Layers::default();
+        let meta_layers = last.as_ref().map_or(&no_layers, |last| &last.meta_layers);
+        let measured = &mut writer.sparse_objects.lock();
+        let mut cut =
+            Cut::take(mirror, Some(Leading { at_cut, confirm: &|| writer.confirm(), meta_layers, measured }))?;
+        last.iter().for_each(|last| cut.manifest.checkpoints.clone_from(&last.checkpoints));
+        Ok(Self { cut, floor, wall_ms, cut_before, runs: None, layer: None })
     }
 
     /// Uploads the next objects, or finishes the checkpoint. After `Busy` the step can be repeated.
     pub fn step(&mut self, writer: &Writer) -> Result<Option<Finished>, StoreError> {
         writer.check()?;
-        if self.objects.is_empty() {
-            return self.finish(writer).map(Some);
+        if !self.cut.objects.is_empty() {
+            return self.upload_objects(writer).map(|()| None);
         }
+        if self.cut.manifest.format >= PAGED && self.page_pieces(writer)? {
+            return Ok(None);
+        }
+        match self.cut.meta_layer.as_mut().filter(|layer| layer.remaining() > 0) {
+            Some(layer) => layer.upload_next(&|bytes| put_object(writer, bytes)).map(|()| None),
+            None => self.finish(writer).map(Some),
+        }
+    }
+
+    fn upload_objects(&mut self, writer: &Writer) -> Result<(), StoreError> {
         if is_in(Bug::CutHoldsNothing) {
             self.forget_removed(writer);
         }
-        let next = self.objects.split_off(self.objects.len().saturating_sub(writer.mirror.sizes().uploads));
-        let mut outcome = Ok(None);
+        let objects = &mut self.cut.objects;
+        let next = objects.split_off(objects.len().saturating_sub(writer.mirror.sizes().uploads));
+        let mut outcome = Ok(());
         // No cut can come before the pieces are recorded, so a name need not stay open.
         let upload_one = |parts: Vec<Part>| (upload(&writer.mirror, writer.open_name().name, &parts), parts);
         for (uploaded, parts) in writer.mirror.in_parallel(next, upload_one) {
             match uploaded {
                 Ok(pieces) => pieces.into_iter().try_for_each(|(file, piece)| self.record(writer, file, piece))?,
                 Err(error) => {
-                    self.objects.push(parts);
+                    self.cut.objects.push(parts);
                     outcome = Err(error);
                 }
             }
@@ -130,33 +150,51 @@ impl Checkpoint {
 
     fn forget_removed(&mut self, writer: &Writer) {
         let state = writer.mirror.state.lock();
-        let files = &self.manifest.files;
+        let files = &self.cut.manifest.files;
         let exists = |part: &Part| {
             part.file.and_then(|file| files.get(file)).is_none_or(|it| state.directory.node(it.number).is_some())
         };
-        self.objects.iter_mut().for_each(|parts| parts.retain(exists));
+        self.cut.objects.iter_mut().for_each(|parts| parts.retain(exists));
     }
 
     /// The number of objects that are still to be uploaded.
     pub fn remaining(&self) -> usize {
-        self.objects.len()
+        self.cut.objects.len()
     }
 
     fn record(&mut self, writer: &Writer, file: Option<usize>, piece: Piece) -> Result<(), StoreError> {
-        let Some(listed) = file.and_then(|file| self.manifest.files.get_mut(file)) else {
-            self.manifest.meta.put(piece.range(), piece);
-            return Ok(());
-        };
-        Arc::make_mut(&mut listed.pieces).put(piece.range(), piece);
-        let mut state = writer.mirror.state.lock();
-        // What was truncated since the cut must not come back.
-        let intact = state.directory.node(listed.number).map_or(0, |node| node.content.lock().intact);
-        let used =
-            piece.at..if is_in(Bug::TruncatedBytesStored) { piece.range().end } else { piece.range().end.min(intact) };
-        if used.is_empty() {
-            return Ok(());
+        self.cut.manifest.put(file, piece);
+        self.send(writer, file, piece.range(), |file, used| Entry::Stored { file, used, piece })
+    }
+
+    /// Uploads the next pages of pieces, and returns whether any were left.
+    fn page_pieces(&mut self, writer: &Writer) -> Result<bool, StoreError> {
+        let Cut { manifest, sealed, .. } = &mut self.cut;
+        let find = || due_runs(&manifest.files, &|file| sealed.contains(&file.number), writer.mirror.sizes());
+        let runs = self.runs.get_or_insert_with(find);
+        if runs.is_empty() {
+            return Ok(false);
         }
-        state.send(Entry::Stored { file: listed.number, used, piece }).map_err(unreadable)
+        let put = |bytes: &Bytes| put_object(writer, bytes);
+        for (file, page) in upload_next_runs(&mut manifest.files, runs, &writer.mirror.bucket, &put)? {
+            self.send(writer, Some(file), page.covered.clone(), |file, used| Entry::Paged { file, used, page })?;
+        }
+        Ok(true)
+    }
+
+    /// Tells all brokers where a range of the manifest's file is. What was truncated since the cut must not come back.
+    fn send(
+        &self,
+        writer: &Writer,
+        file: Option<usize>,
+        range: Range<u64>,
+        entry: impl FnOnce(FileNumber, Range<u64>) -> Entry,
+    ) -> Result<(), StoreError> {
+        let Some(listed) = file.and_then(|file| self.cut.manifest.files.get(file)) else { return Ok(()) };
+        let mut state = writer.mirror.state.lock();
+        let intact = state.directory.node(listed.number).map_or(0, |node| node.content.lock().intact);
+        let used = range.start..if is_in(Bug::TruncatedBytesStored) { range.end } else { range.end.min(intact) };
+        if used.is_empty() { Ok(()) } else { state.send(entry(listed.number, used)).map_err(unreadable) }
     }
 
     fn finish(&mut self, writer: &Writer) -> Result<Finished, StoreError> {
@@ -165,74 +203,59 @@ impl Checkpoint {
         }
         let mirror = &writer.mirror;
         let at = writer.last_cut();
-        if self.manifest.checkpoints.last().is_none_or(|last| last.at != at) {
+        let own = Retained { at, wall_ms: self.wall_ms, floor: self.floor, is_root: false };
+        let manifest = &mut self.cut.manifest;
+        if manifest.checkpoints.last() != Some(&own) {
             writer.save_deletions()?;
             let tails = reaches(&mirror.bucket.tails()?);
-            self.manifest.checkpoints.push(Retained { at, wall_ms: self.wall_ms, floor: self.floor, is_root: false });
-            retain(&mut self.manifest.checkpoints, mirror.setup.limits.history_ms, &tails);
+            manifest.checkpoints.push(own);
+            retain(&mut manifest.checkpoints, mirror.setup.limits.history_ms, &tails);
         }
-        mirror.witnessed(&|| mirror.bucket.put_manifest(at, &self.manifest))?;
-        let checkpoints = self.manifest.checkpoints.clone();
-        mirror.state.lock().send(Entry::Checkpoints(checkpoints.clone())).map_err(unreadable)?;
+        if self.cut.meta_layer.is_some() {
+            self.upload_layer(writer)?;
+        }
+        let manifest = &self.cut.manifest;
+        let layers = self.layer.as_ref().map(NewLayer::pages).unwrap_or_default();
+        mirror.witnessed(&|| mirror.bucket.put_manifest(at, manifest, &layers))?;
+        let checkpoints = manifest.checkpoints.clone();
+        let listed = if manifest.format >= PAGED { vec![own] } else { checkpoints.clone() };
+        mirror.state.lock().send(Entry::Checkpoints(listed)).map_err(unreadable)?;
         mirror.forget_upload();
+        let last = |(layer, meta): (NewLayer, NewLayer)| LastCheckpoint {
+            checkpoints: checkpoints.clone(),
+            layers: layer.into_layers(),
+            meta_layers: meta.into_layers(),
+        };
+        *writer.last_checkpoint.lock() = self.layer.take().zip(self.cut.meta_layer.take()).map(last);
         writer.confirm()?;
-        Ok(Finished { at, checkpoints, live_bytes: self.manifest.live_bytes() })
+        Ok(Finished { at, checkpoints, live_bytes: manifest.live_bytes() })
     }
-}
 
-/// Returns the manifest without the new pieces, and the contents of their objects, the first one last. `at_cut` runs under
-/// the lock of the state.
-fn cut(
-    mirror: &Mirror,
-    at_cut: &mut dyn FnMut(&mut State),
-    confirm: &dyn Fn() -> Result<(), StoreError>,
-) -> Result<(Manifest, Vec<Vec<Part>>), StoreError> {
-    let mut state = mirror.state.lock();
-    at_cut(&mut state);
-    state.mark_cut();
-    let (mut manifest, mut parts, small) = list_files(&state, mirror.sizes());
-    drop(state);
-    // The replica gets only confirmed commits, because a rescue cannot undo the others.
-    confirm()?;
-    let mut replica = mirror.replica.lock();
-    let commits = mirror.state.lock().take_commits_of_cut();
-    let commits = commits.ok_or_else(|| StoreError::Busy("the replica has passed the cut".to_owned()))?;
-    replica.apply(&commits)?;
-    replica.verify()?;
-    let meta = copy_meta(mirror).map_err(unreadable)?;
-    drop(replica);
-    for (file, length, held) in small {
-        let mut bytes = Vec::new();
-        read_held(&held, &(0..length), &mut bytes).map_err(unreadable)?;
-        if let Some(file) = manifest.files.get_mut(file) {
-            file.inline = std::mem::take(&mut bytes).into();
+    fn upload_layer(&mut self, writer: &Writer) -> Result<(), StoreError> {
+        let Cut { manifest, meta_layer, .. } = &mut self.cut;
+        manifest.meta_layers.pages = meta_layer.iter().flat_map(NewLayer::pages).collect();
+        let layer = match self.layer.take() {
+            Some(layer) => layer,
+            None => layer_of(writer, manifest).map_err(unreadable)?,
+        };
+        let layer = self.layer.insert(layer);
+        while layer.remaining() > 0 {
+            layer.upload_next(&|bytes| put_object(writer, bytes))?;
         }
+        Ok(())
     }
-    let moved = repacked(&mut manifest, &parts, mirror.sizes());
-    parts.extend(moved.into_iter().map(|part| part.held_if_cached(&mirror.state.lock(), &manifest)));
-    // The copy of `meta.db` is garbage after the next checkpoint, so it shares no object with anything else.
-    let mut objects: Vec<Vec<Part>> = meta.into_iter().map(|part| vec![part]).collect();
-    objects.extend(into_objects(parts, |part| length(&part.range), mirror.sizes()).into_iter().rev());
-    Ok((manifest, objects))
 }
 
-/// Returns the state's manifest without `meta.db` and without what is not uploaded, and the size of all its files.
-pub(super) fn outline(mirror: &Mirror) -> (Manifest, u64) {
-    let (manifest, parts, _) = list_files(&mirror.state.lock(), mirror.sizes());
-    let bytes = manifest.live_bytes() + parts.iter().map(|part| length(&part.range)).sum::<u64>();
-    (manifest, bytes)
+fn layer_of(writer: &Writer, manifest: &Manifest) -> io::Result<NewLayer> {
+    let no_layers = Layers::default();
+    let last = writer.last_checkpoint.lock();
+    let before = last.as_ref().map_or(&no_layers, |last| &last.layers);
+    NewLayer::above(before, &|visit| manifest.each_record(visit), &writer.mirror)
 }
 
-/// Uploads what the bucket lacks of a state that no leader has, under the names from `first` on, and returns its manifest.
-pub(super) fn upload_state(mirror: &Mirror, first: ObjectName) -> Result<Manifest, StoreError> {
-    let (mut manifest, objects) = cut(mirror, &mut |_| {}, &|| Ok(()))?;
-    for (counter, parts) in (first.counter..).zip(objects.iter().rev()) {
-        for (file, piece) in upload(mirror, ObjectName { counter, ..first }, parts)? {
-            let listed = file.and_then(|file| manifest.files.get_mut(file));
-            listed.map_or(&mut manifest.meta, |file| Arc::make_mut(&mut file.pieces)).put(piece.range(), piece);
-        }
-    }
-    Ok(manifest)
+fn put_object(writer: &Writer, bytes: &Bytes) -> Result<ObjectName, Unavailable> {
+    let name = writer.open_name().name;
+    writer.mirror.upload(&name, bytes).map(|()| name)
 }
 
 /// A manifest that this journal does not lead to means that the database went back, or that a copy of it uses this bucket.
@@ -264,115 +287,4 @@ fn check_last_checkpoint(mirror: &Mirror, manifests: &[Position]) -> Result<(), 
     }
     checked?;
     Err(StoreError::Busy("the bucket has the last checkpoint, but its listing is cut short".to_owned()))
-}
-
-/// A file's index in the manifest, its length and its bytes.
-type SmallFile = (usize, u64, Spans<Local>);
-
-/// Returns the manifest without the new pieces, the parts for those, and the files that the manifest holds itself.
-fn list_files(state: &State, sizes: &Sizes) -> (Manifest, Vec<Part>, Vec<SmallFile>) {
-    let directory = &state.directory;
-    let mut files = Vec::new();
-    let mut parts = Vec::new();
-    let mut small = Vec::new();
-    for (dir, name, node) in
-        directory.dirs().iter().flat_map(|(dir, files)| files.iter().map(move |(name, node)| (dir, name, node)))
-    {
-        let mut content = node.content.lock();
-        content.intact = content.sent;
-        if content.sent < sizes.inline_bytes && content.pieces.all().is_empty() {
-            small.push((files.len(), content.sent, content.local.clone()));
-        } else {
-            let part = |range| Part { file: Some(files.len()), from: Origin::Held(content.local.part(&range)), range };
-            parts.extend(new_ranges(&content, sizes).into_iter().map(part));
-        }
-        let number = node.number;
-        let modified_ms = content.modified_ms;
-        let pieces = Arc::clone(&content.pieces);
-        files.push(ListedFile { path: format!("{dir}/{name}"), number, modified_ms, inline: Bytes::new(), pieces });
-    }
-    let checkpoints = state.checkpoints.clone();
-    let dirs = directory.dirs().keys().cloned().collect();
-    let format = state.format;
-    let next_file = directory.next_file;
-    (Manifest { format, checkpoints, next_file, meta: Spans::default(), dirs, files }, parts, small)
-}
-
-/// Copies the replica's file into chunks, so that commits can be folded again while it is uploaded.
-pub(super) fn copy_meta(mirror: &Mirror) -> io::Result<Vec<Part>> {
-    let cache = &mirror.cache;
-    let file = cache.disk.open(Path::new(META)).map_err(|error| cache.failed(error))?;
-    let size = file.size().map_err(|error| cache.failed(error))?;
-    let step = mirror.sizes().meta_object_bytes;
-    let part = |start: u64| {
-        let range = start..size.min(start + step);
-        let mut held = Spans::default();
-        let mut bytes = vec![0; as_usize(length(&range))];
-        match file.read_at(&mut bytes, start).map_err(|error| cache.failed(error))? {
-            read if read < bytes.len() => return Err(cache.failed(io::ErrorKind::UnexpectedEof.into())),
-            _ => held.put(range.clone(), Local::Chunk(cache.chunk(start, &[IoSlice::new(&bytes)])?)),
-        }
-        Ok(Part { file: None, range, from: Origin::Held(held) })
-    };
-    (0..size).step_by(as_usize(step)).map(part).collect()
-}
-
-/// Returns the parts that empty the sparse objects. The pieces that `new` replaces leave the manifest first.
-fn repacked(manifest: &mut Manifest, new: &[Part], sizes: &Sizes) -> Vec<Part> {
-    for Part { file, range, .. } in new {
-        let replaced = file
-            .and_then(|file| manifest.files.get_mut(file))
-            .filter(|file| !file.pieces.overlapping(range).is_empty());
-        if let Some(file) = replaced {
-            Arc::make_mut(&mut file.pieces).remove(range.clone());
-        }
-    }
-    let sparse = sparse_objects(&manifest.files, sizes);
-    let mut parts = Vec::new();
-    for (file, listed) in manifest.files.iter().enumerate() {
-        let spans = listed.pieces.all().iter().filter(|span| sparse.contains(&span.value.object));
-        parts.extend(spans.map(|span| Part {
-            file: Some(file),
-            range: span.range.clone(),
-            from: Origin::Piece(span.value),
-        }));
-    }
-    sort_by_key(&mut parts, |part| if let Origin::Piece(piece) = part.from { Some(piece.object) } else { None });
-    parts
-}
-
-/// Uploads one object, and returns its pieces with their files. A piece that is lost stays where the manifest has it.
-pub(super) fn upload(
-    mirror: &Mirror,
-    name: ObjectName,
-    parts: &[Part],
-) -> Result<Vec<(Option<usize>, Piece)>, StoreError> {
-    let bucket = &mirror.bucket;
-    let mut bytes = Vec::with_capacity(as_usize(parts.iter().map(|part| length(&part.range)).sum()));
-    let mut source: Option<(ObjectName, Option<Bytes>)> = None;
-    let mut included: Vec<&Part> = Vec::new();
-    for part in parts {
-        match &part.from {
-            Origin::Held(held) => read_held(held, &part.range, &mut bytes).map_err(unreadable)?,
-            Origin::Piece(piece) => {
-                if source.as_ref().is_none_or(|(name, _)| *name != piece.object) {
-                    source = Some((piece.object, bucket.object(&piece.object)?));
-                }
-                let object = source.as_ref().and_then(|(_, object)| object.as_ref());
-                let within = as_usize(piece.offset.into())..as_usize(u64::from(piece.offset) + u64::from(piece.length));
-                let own = object.filter(|object| within.end <= object.len()).map(|object| object.slice(within));
-                let Ok(own) = bucket.verified(piece, own) else { continue };
-                bytes.extend_from_slice(
-                    &own.slice(as_usize(part.range.start - piece.at)..as_usize(part.range.end - piece.at)),
-                );
-            }
-        }
-        included.push(part);
-    }
-    drop(source);
-    let pieces = pack(name, &bytes, included.iter().map(|part| part.range.clone())).map_err(unreadable)?;
-    if !included.is_empty() {
-        mirror.upload(&name, &bytes.into())?;
-    }
-    Ok(included.iter().map(|part| part.file).zip(pieces).collect())
 }

@@ -4,11 +4,13 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
 use oncelog_engine::SortedMap;
+use oncelog_engine::log::segments::FileKind;
 
 use super::cache::Local;
-use super::format::{Entry, FileNumber};
+use super::format::{Entry, FileNumber, Place};
 use super::manifest::{ListedFile, Manifest};
 use super::node::{Content, ReplicatedFile};
+use super::spans::Spans;
 
 pub(super) type Dir = SortedMap<String, Arc<ReplicatedFile>>;
 
@@ -17,6 +19,44 @@ pub(super) struct Directory {
     dirs: SortedMap<String, Dir>,
     files: SortedMap<FileNumber, Arc<ReplicatedFile>>,
     pub(super) next_file: FileNumber,
+}
+
+/// Tells by their names which files of a log will not change.
+pub(super) struct Sealing<'a> {
+    /// The offsets of the last segment, and of the one in which the newest snapshot lies.
+    active: &'a str,
+    of_snapshot: &'a str,
+}
+
+/// Offsets in names have one length, so they sort as text.
+fn offset_of(name: &str) -> &str {
+    name.split_once('.').map_or(name, |(offset, _)| offset)
+}
+
+fn is_of_segment_below(name: &str, offset: &str) -> bool {
+    let own = offset_of(name);
+    own.bytes().all(|byte| byte.is_ascii_digit()) && own < offset && !name.ends_with(FileKind::Snapshot.suffix())
+}
+
+impl<'a> Sealing<'a> {
+    pub(super) fn of(files: &'a Dir) -> Self {
+        let newest_first = |kind: FileKind| {
+            files.keys().rev().filter(move |name| name.ends_with(kind.suffix())).map(|name| offset_of(name))
+        };
+        let snapshot = newest_first(FileKind::Snapshot).next().unwrap_or_default();
+        let active = newest_first(FileKind::Log).next().unwrap_or_default();
+        let of_snapshot = newest_first(FileKind::Log).find(|base| *base <= snapshot).unwrap_or_default();
+        Self { active, of_snapshot }
+    }
+
+    pub(super) fn is_sealed(&self, name: &str) -> bool {
+        is_of_segment_below(name, self.active)
+    }
+
+    /// Whether the log can be opened without reading the file.
+    pub(super) fn is_old(&self, name: &str) -> bool {
+        is_of_segment_below(name, self.of_snapshot)
+    }
 }
 
 impl Directory {
@@ -28,6 +68,7 @@ impl Directory {
             let ListedFile { path, number, modified_ms, inline, pieces } = file;
             let mut content = Content { size, sent: size, modified_ms, pieces, ..Content::default() };
             content.local.put(0..inline.len() as u64, Local::Memory(inline));
+            content.local.shrink_to_fit();
             directory.place(&path, ReplicatedFile::new(number, content))?;
         }
         Ok(directory)
@@ -66,7 +107,10 @@ impl Directory {
             }
             Entry::Rename { from, to } => self.rename(from, to),
             Entry::Remove(path) => self.take(path).map(drop),
-            Entry::Write { file, .. } | Entry::Truncate { file, .. } | Entry::Stored { file, .. } => {
+            Entry::Write { file, .. }
+            | Entry::Truncate { file, .. }
+            | Entry::Stored { file, .. }
+            | Entry::Paged { file, .. } => {
                 self.files.get(file).map_or(Ok(()), |node| change(&mut node.content.lock(), entry))
             }
             Entry::Rows(_) | Entry::Claim { .. } | Entry::Resign | Entry::Checkpoints(_) => Ok(()),
@@ -126,9 +170,21 @@ fn change(content: &mut Content, entry: &Entry) -> io::Result<()> {
         if used.start > sent {
             return gap(used.start, sent);
         }
-        Arc::make_mut(&mut content.pieces).put(used.clone(), *piece);
+        Arc::make_mut(&mut content.pieces).put(used.clone(), Place::Piece(*piece));
         content.sent = sent.max(used.end);
         content.size = content.size.max(used.end);
+        // Eviction frees only chunks.
+        let in_memory = content.local.all().first().filter(|span| matches!(span.value, Local::Memory(_)));
+        if in_memory.is_some_and(|span| span.range.end == content.size && content.pieces.covers(&span.range)) {
+            content.local = Spans::default();
+        }
+    } else if let Entry::Paged { used, page, .. } = entry {
+        if used.end > sent {
+            return gap(used.end, sent);
+        }
+        let pieces = Arc::make_mut(&mut content.pieces);
+        pieces.put(used.clone(), Place::Page(Arc::clone(page)));
+        pieces.shrink_to_fit();
     } else if let Entry::Truncate { length, .. } = entry {
         content.truncate(*length);
     }

@@ -4,6 +4,7 @@
 //! journal keeps the order, and group commit confirms before anything is answered or read.
 
 use std::io::{self, ErrorKind, IoSlice};
+use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::path::Path;
 use std::sync::Arc;
@@ -11,12 +12,12 @@ use std::sync::atomic::Ordering;
 
 use oncelog_engine::sort_by;
 use oncelog_store::Sizes;
-use oncelog_store::disk::{Disk, File, FlushRoute, TEMPORARY_SUFFIX};
+use oncelog_store::disk::{Appends, Disk, File, FlushRoute, TEMPORARY_SUFFIX};
 use oncelog_store::names::CHUNKS;
 
 use super::bulk::Pack;
 use super::cache::as_usize;
-use super::downloads::as_io;
+use super::downloads::{Priority, as_io};
 use super::format::Entry;
 use super::mirror::Mirror;
 use super::node::ReplicatedFile;
@@ -131,6 +132,16 @@ impl Disk for ClusterDisk {
 
     fn is_replicated(&self) -> bool {
         true
+    }
+
+    fn uncached_bytes(&self, path: &Path, range: Range<u64>) -> u64 {
+        text(path).and_then(|path| self.node(path)).map_or(0, |node| self.mirror().uncached_bytes(&node, &range))
+    }
+
+    fn prefetch(&self, path: &Path, range: Range<u64>) {
+        if let Ok(node) = text(path).and_then(|path| self.node(path)) {
+            self.mirror().prefetch(&node, &range, Priority::Urgent);
+        }
     }
 
     fn size(&self, path: &Path) -> io::Result<u64> {
@@ -324,10 +335,10 @@ impl File for Handle {
         Ok(has_room)
     }
 
-    fn flush_route(&self, end: u64) -> FlushRoute {
+    fn flush_route(&self, end: u64, appends: Appends) -> FlushRoute {
         match self.sending {
             _ if self.unsent(end) == 0 => FlushRoute::Sent,
-            Sending::InParts if self.writer.prefers_upload(&self.node) => FlushRoute::Upload(self.node.number),
+            Sending::InParts if self.writer.prefers_upload(&self.node, appends) => FlushRoute::Upload(self.node.number),
             Sending::InParts | Sending::Whole | Sending::Bulk => FlushRoute::Sync,
         }
     }

@@ -1,93 +1,123 @@
-//! Reads replicated files, and downloads the pieces that the cache lacks. Each piece is downloaded once at a time.
+//! Downloads the pieces and pages that the cache lacks, each once at a time.
 //!
-//! A slow bucket must not take the threads that cached reads and commits need. So few threads wait, and not for long. Any
-//! other read starts its download and fails with [`Unavailable`], and its caller tries again later.
+//! A read waits its turn for as long as the bucket answers. A bucket that is away or silent must not hold the threads that
+//! cached reads and commits need. Reads then fail at once with [`Unavailable`], and their callers try again later.
 
-use std::collections::VecDeque;
-use std::io::{self, IoSlice};
+mod queue;
+
+use std::io;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use bytes::Bytes;
 use oncelog_store::error::Damage;
 use parking_lot::{Condvar, Mutex};
 
-use oncelog_engine::SortedMap;
 use oncelog_store::StoreError;
 
 use super::backend::Unavailable;
-use super::cache::{Chunk, Local, as_usize};
-use super::format::{ObjectName, Piece};
+use super::cache::Chunk;
+use super::format::{Piece, PiecePage};
 use super::mirror::Mirror;
-use super::node::{ReplicatedFile, Source};
+use super::node::Uncached;
+use super::pages::PageCache;
+use super::spans::Spans;
+pub(super) use queue::Priority;
+use queue::Queue;
 
-const MAX_WAITERS: usize = 8;
+/// A read gives up if its download takes this long, or if none ends during this time.
 const WAIT: Duration = Duration::from_secs(5);
-const MAX_QUEUED: usize = 64;
-/// A sequential reader has this many chunks after its position downloaded.
-const AHEAD_CHUNKS: u64 = 2;
-/// All readers together get this share of a full cache for that. Otherwise they would evict each other's unread pieces.
+/// Fewer failures in a row concern only the reads that have waited for them.
+const OUTAGE_FAILURES: u32 = 3;
+const DOWNLOADING: &str = "its bytes are being downloaded";
+/// All readers together get this share of a full cache for reading ahead. Otherwise they would evict each other's unread
+/// pieces.
 const AHEAD_DIVISOR: u64 = 4;
 
-type Outcome = Arc<OnceLock<Result<Arc<Chunk>, StoreError>>>;
+#[derive(Clone)]
+pub(super) enum Wanted {
+    Piece(Uncached),
+    Page(Arc<PiecePage>),
+}
+
+#[derive(Clone)]
+enum Loaded {
+    Piece(Arc<Chunk>),
+    Page(Arc<Spans<Piece>>),
+}
+
+impl Wanted {
+    /// Where its bytes are.
+    pub(super) fn piece(&self) -> Piece {
+        match self {
+            Self::Piece(uncached) => uncached.piece,
+            Self::Page(page) => page.page.piece,
+        }
+    }
+}
 
 #[derive(Default)]
 pub(super) struct Downloads {
     state: Mutex<State>,
     queued: Condvar,
     done: Condvar,
+    /// No other lock is taken while this one is held.
+    pub(super) pages: Mutex<PageCache>,
 }
 
 #[derive(Default)]
 struct State {
-    queue: VecDeque<(Arc<ReplicatedFile>, Piece)>,
-    /// The queued and the running downloads.
-    outcomes: SortedMap<(ObjectName, u32), Outcome>,
-    waiters: usize,
-    /// The bucket's last answer, if it was an error. Nobody waits then.
+    queue: Queue<Wanted, Result<Loaded, StoreError>>,
+    /// How many requests have ended.
+    answers: u64,
+    /// How many of the last ones have failed.
+    failures: u32,
+    /// The error of a bucket that keeps failing, or that it is silent. Nobody waits then.
     outage: Option<String>,
     is_closed: bool,
 }
 
+impl State {
+    fn note_answer(&mut self, error: Option<String>) {
+        self.answers += 1;
+        self.failures = if error.is_some() { self.failures.saturating_add(1) } else { 0 };
+        self.outage = error.filter(|_| self.failures >= OUTAGE_FAILURES || self.outage.is_some());
+    }
+}
+
 impl Downloads {
-    fn request(
-        &self,
-        state: &mut State,
-        node: &Arc<ReplicatedFile>,
-        piece: Piece,
-        is_awaited: bool,
-    ) -> Option<Outcome> {
-        if let Some(outcome) = state.outcomes.get(&(piece.object, piece.offset)) {
-            let queued = state.queue.iter().position(|(_, queued)| is_awaited && *queued == piece);
-            if let Some(first) = queued.and_then(|at| state.queue.remove(at)) {
-                state.queue.push_front(first);
-            }
-            return Some(Arc::clone(outcome));
+    fn wait_for(&self, wanted: Wanted, priority: Priority) -> Result<Loaded, StoreError> {
+        let piece = wanted.piece();
+        let mut state = self.state.lock();
+        if let Some(why) = state.outage.clone() {
+            self.ask_again(&mut state, wanted);
+            return Err(StoreError::Busy(why));
         }
-        match (is_awaited, state.queue.len()) {
-            (true, _) => state.queue.push_front((Arc::clone(node), piece)),
-            (false, ..MAX_QUEUED) => state.queue.push_back((Arc::clone(node), piece)),
-            (false, _) => return None,
-        }
+        let outcome = state.queue.add(piece, wanted, priority);
         self.queued.notify_one();
-        Some(Arc::clone(state.outcomes.entry((piece.object, piece.offset)).or_default()))
+        loop {
+            let answers = state.answers;
+            let was_queued = state.queue.is_waiting(&piece);
+            let is_pending = |state: &mut State| outcome.get().is_none() && !state.is_closed;
+            self.done.wait_while_for(&mut state, is_pending, WAIT);
+            if let Some(outcome) = outcome.get() {
+                return outcome.clone();
+            }
+            if state.answers == answers {
+                state.outage.get_or_insert_with(|| DOWNLOADING.to_owned());
+            }
+            if state.outage.is_some() || state.is_closed || !was_queued {
+                return Err(StoreError::Busy(state.outage.clone().unwrap_or_else(|| DOWNLOADING.to_owned())));
+            }
+        }
     }
 
-    fn wait_for(&self, node: &Arc<ReplicatedFile>, piece: Piece) -> io::Result<Arc<Chunk>> {
-        let mut state = self.state.lock();
-        let waits = state.outage.is_none() && state.waiters < MAX_WAITERS && state.queue.len() < 2 * MAX_QUEUED;
-        let outcome = self.request(&mut state, node, piece, waits).unwrap_or_default();
-        if waits {
-            state.waiters += 1;
-            self.done.wait_while_for(&mut state, |state| outcome.get().is_none() && !state.is_closed, WAIT);
-            state.waiters -= 1;
+    /// A bucket that is away is asked by few downloads at a time.
+    fn ask_again(&self, state: &mut State, wanted: Wanted) {
+        if !state.queue.has_waiting() {
+            state.queue.add(wanted.piece(), wanted, Priority::Urgent);
+            self.queued.notify_one();
         }
-        let pending =
-            || Unavailable::new(state.outage.clone().unwrap_or_else(|| "its bytes are being downloaded".to_owned()));
-        outcome
-            .get()
-            .map_or_else(|| Err(io::Error::other(pending())), |outcome| outcome.as_ref().cloned().map_err(as_io))
     }
 }
 
@@ -104,101 +134,137 @@ pub(super) fn as_io(error: &StoreError) -> io::Error {
 }
 
 impl Mirror {
-    /// Reads until `buf` is full or the file ends.
-    pub(super) fn read(&self, node: &Arc<ReplicatedFile>, buf: &mut [u8], pos: u64) -> io::Result<usize> {
-        let mut filled = 0;
-        while let Some(rest) = buf.get_mut(filled..).filter(|rest| !rest.is_empty()) {
-            let at = pos.saturating_add(filled as u64);
-            let (local, end) = match node.locate(at)? {
-                Source::Local(local, end) => (local, end),
-                Source::Bucket(piece, end) => (Local::Chunk(self.download(node, piece)?), end),
-                Source::End => break,
-            };
-            let count = rest.len().min(as_usize(end - at));
-            local.read(rest.split_at_mut(count).0, at)?;
-            filled += count;
+    /// Starts downloads that somebody is about to wait for.
+    pub(super) fn request(&self, wanted: Vec<Wanted>, priority: Priority) {
+        if !self.setup.has_download_threads || wanted.is_empty() {
+            return;
         }
-        Ok(filled)
-    }
-
-    /// Starts the downloads that a sequential reader at `pos` needs next.
-    pub(super) fn read_ahead(&self, node: &Arc<ReplicatedFile>, pos: u64) {
-        let pieces = node.uncached(&(pos..pos.saturating_add(AHEAD_CHUNKS * self.sizes().chunk_bytes)));
-        if self.setup.has_download_threads && !pieces.is_empty() {
-            let mut state = self.downloads.state.lock();
-            let mut ahead_bytes =
-                self.cache.unread_bytes() + state.queue.iter().map(|(_, piece)| u64::from(piece.length)).sum::<u64>();
-            let limit = self.setup.limits.cache_bytes;
-            // What a reader has left unread stays until the cache is full, and must not stop others before that.
-            let allowed = if self.cache.bytes() < limit / 2 { limit / 2 } else { limit / AHEAD_DIVISOR };
-            for piece in pieces.into_iter().take(MAX_WAITERS) {
-                ahead_bytes += u64::from(piece.length);
-                if state.outage.is_some() || ahead_bytes > allowed {
-                    break;
-                }
-                drop(self.downloads.request(&mut state, node, piece, false));
-            }
-        }
-    }
-
-    /// Returns up to where the bytes from `pos` on can be read without a wait, and starts the download that comes next.
-    pub(super) fn cached_end(&self, node: &Arc<ReplicatedFile>, pos: u64) -> u64 {
-        let content = node.content.lock();
-        let gap = content.local.gaps(&(pos.min(content.size)..content.size)).first().map(|gap| gap.start);
-        let Some(end) = gap.filter(|_| self.setup.has_download_threads) else { return content.size };
-        let piece = content.pieces.find(end).map(|span| span.value);
-        drop(content);
         let mut state = self.downloads.state.lock();
-        // A bucket that is away is asked by one download at a time.
-        let may_ask = if state.outage.is_some() { state.outcomes.is_empty() } else { state.queue.len() < MAX_QUEUED };
-        drop(piece.filter(|_| may_ask).map(|piece| self.downloads.request(&mut state, node, piece, true)));
-        drop(state);
-        self.read_ahead(node, end);
-        end
-    }
-
-    fn download(&self, node: &Arc<ReplicatedFile>, piece: Piece) -> io::Result<Arc<Chunk>> {
-        self.counters.misses.fetch_add(1, Ordering::Relaxed);
-        if self.setup.has_download_threads {
-            return self.downloads.wait_for(node, piece);
-        }
-        self.fetch(node, &piece).map_err(|error| as_io(&error))
-    }
-
-    /// A piece is lost only if the right bucket lacks it. Otherwise its log would stay damaged when that bucket is back.
-    fn download_piece(&self, piece: &Piece) -> Result<Bytes, StoreError> {
-        match self.bucket.piece(piece) {
-            Err(StoreError::Damaged(_)) => {
-                self.check_bucket_for_read()?;
-                self.bucket.piece(piece)
+        for wanted in wanted {
+            if state.outage.is_some() {
+                return self.downloads.ask_again(&mut state, wanted);
             }
-            downloaded => downloaded,
+            state.queue.add(wanted.piece(), wanted, priority);
+            self.downloads.queued.notify_one();
         }
     }
 
-    pub(super) fn fetch(&self, node: &ReplicatedFile, piece: &Piece) -> Result<Arc<Chunk>, StoreError> {
-        let bytes = self.download_piece(piece).inspect_err(|error| {
-            self.counters.lost_pieces.fetch_add(matches!(error, StoreError::Damaged(_)).into(), Ordering::Relaxed);
-        })?;
-        let chunk = self.cache.chunk(piece.at, &[IoSlice::new(&bytes)]);
-        let chunk = chunk.map_err(|error| StoreError::from_write("a download", &error))?;
-        chunk.count_as_unread();
-        node.install(piece, &chunk);
-        Ok(chunk)
+    /// Starts downloads that a reader may need later, as far as the cache has room for them.
+    pub(super) fn request_ahead(&self, wanted: Vec<Wanted>) {
+        if !self.setup.has_download_threads || wanted.is_empty() {
+            return;
+        }
+        let limit = self.setup.limits.cache_bytes;
+        // What a reader has left unread stays until the cache is full, and must not stop others before that.
+        let allowed = if self.cache.bytes() < limit / 2 { limit / 2 } else { limit / AHEAD_DIVISOR };
+        let mut state = self.downloads.state.lock();
+        for wanted in wanted {
+            let piece = wanted.piece();
+            let bytes = self.cache.unread_bytes() + state.queue.waiting_bytes() + u64::from(piece.length);
+            if state.outage.is_some() || bytes > allowed || state.queue.is_long() {
+                break;
+            }
+            state.queue.add(piece, wanted, Priority::Ahead);
+            self.downloads.queued.notify_one();
+        }
+    }
+
+    pub(super) fn download(&self, uncached: Uncached, priority: Priority) -> Result<Arc<Chunk>, StoreError> {
+        match self.obtain(Wanted::Piece(uncached), priority)? {
+            Loaded::Piece(chunk) => Ok(chunk),
+            Loaded::Page(_) => Err(StoreError::broken_invariant(&"a piece lies where a page does")),
+        }
+    }
+
+    pub(super) fn load_page(&self, page: &Arc<PiecePage>, priority: Priority) -> Result<Arc<Spans<Piece>>, StoreError> {
+        let cached = self.downloads.pages.lock().get(&page.page);
+        match cached.map_or_else(|| self.obtain(Wanted::Page(Arc::clone(page)), priority), |it| Ok(Loaded::Page(it)))? {
+            Loaded::Page(pieces) => Ok(pieces),
+            Loaded::Piece(_) => Err(StoreError::broken_invariant(&"a page lies where a piece does")),
+        }
+    }
+
+    fn obtain(&self, wanted: Wanted, priority: Priority) -> Result<Loaded, StoreError> {
+        self.counters.misses.fetch_add(1, Ordering::Relaxed);
+        if self.setup.has_download_threads { self.downloads.wait_for(wanted, priority) } else { self.fetch(&wanted) }
+    }
+
+    /// An object is lost only if the right bucket lacks it. Otherwise its log would stay damaged when that bucket is back.
+    fn read_right_bucket<T>(&self, read: impl Fn() -> Result<T, StoreError>) -> Result<T, StoreError> {
+        let outcome = match read() {
+            Err(StoreError::Damaged(_)) => self.check_bucket_for_read().map_err(StoreError::from).and_then(|()| read()),
+            outcome => outcome,
+        };
+        self.counters.lost_pieces.fetch_add(matches!(outcome, Err(StoreError::Damaged(_))).into(), Ordering::Relaxed);
+        outcome
+    }
+
+    fn fetch(&self, wanted: &Wanted) -> Result<Loaded, StoreError> {
+        match wanted {
+            Wanted::Piece(uncached) => {
+                self.install(uncached, &self.read_right_bucket(|| self.bucket.piece(&uncached.piece))?)
+            }
+            Wanted::Page(page) => Ok(self.keep_page(page, self.read_right_bucket(|| self.bucket.page_pieces(page))?)),
+        }
+    }
+
+    fn install(&self, uncached: &Uncached, bytes: &[u8]) -> Result<Loaded, StoreError> {
+        let chunk = uncached.install(&self.cache, bytes);
+        chunk.map(Loaded::Piece).map_err(|error| StoreError::from_write("a download", &error))
+    }
+
+    /// Reads neighbors in one object with one request. Whatever that does not give is asked for by itself.
+    fn fetch_together(&self, all: &[Wanted]) -> Vec<Result<Loaded, StoreError>> {
+        if let [only] = all {
+            return vec![self.fetch(only)];
+        }
+        let pieces: Vec<Piece> = all.iter().map(Wanted::piece).collect();
+        let read = match self.bucket.close_pieces(&pieces) {
+            Ok(read) => read,
+            Err(error) => return all.iter().map(|_| Err(error.clone().into())).collect(),
+        };
+        let load = |(wanted, bytes): (&Wanted, Result<bytes::Bytes, StoreError>)| match (wanted, bytes) {
+            (Wanted::Piece(uncached), Ok(bytes)) => self.install(uncached, &bytes),
+            (Wanted::Page(page), Ok(bytes)) => match page.decode_pieces(&bytes) {
+                Some(pieces) => Ok(self.keep_page(page, pieces)),
+                None => self.fetch(wanted),
+            },
+            (_, Err(_)) => self.fetch(wanted),
+        };
+        all.iter().zip(read).map(load).collect()
+    }
+
+    fn keep_page(&self, page: &PiecePage, pieces: Spans<Piece>) -> Loaded {
+        let pieces = Arc::new(pieces);
+        self.downloads.pages.lock().insert(&page.page, Arc::clone(&pieces), self.limits().transfers.page_bytes);
+        Loaded::Page(pieces)
     }
 
     /// Runs downloads until [`close_downloads`](Self::close_downloads). Several threads may do so.
     pub fn run_downloads(&self) {
-        let Downloads { state, queued, done } = &self.downloads;
+        let Downloads { state, queued, done, .. } = &self.downloads;
         loop {
             let mut waiting = state.lock();
-            queued.wait_while(&mut waiting, |state| state.queue.is_empty() && !state.is_closed);
-            let Some((node, piece)) = waiting.queue.pop_front().filter(|_| !waiting.is_closed) else { return };
+            let taken = loop {
+                if waiting.is_closed {
+                    return;
+                }
+                match waiting.queue.take(&self.limits().transfers) {
+                    Some(taken) => break taken,
+                    None => queued.wait(&mut waiting),
+                }
+            };
+            // The limits may have held back more than one request.
+            queued.notify_one();
             drop(waiting);
-            let fetched = self.fetch(&node, &piece);
+            let outcomes = self.fetch_together(&taken.wanted);
             let mut state = state.lock();
-            state.outage = if let Err(StoreError::Busy(why)) = &fetched { Some(why.clone()) } else { None };
-            drop(state.outcomes.remove(&(piece.object, piece.offset)).map(|outcome| outcome.set(fetched)));
+            let why = |outcome: &_| if let Err(StoreError::Busy(why)) = outcome { Some(why.clone()) } else { None };
+            state.note_answer(outcomes.iter().find_map(why));
+            state.queue.finish(&taken, outcomes);
+            if let Some(why) = state.outage.clone() {
+                state.queue.fail_waiting(&Err(StoreError::Busy(why)));
+            }
             drop(state);
             done.notify_all();
             self.evict();
@@ -209,5 +275,20 @@ impl Mirror {
         self.downloads.state.lock().is_closed = true;
         self.downloads.queued.notify_all();
         self.downloads.done.notify_all();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::State;
+
+    #[test]
+    fn an_outage_takes_three_failures_in_a_row_and_ends_with_an_answer() {
+        let mut state = State::default();
+        let outages = "x.xx.xxxx.x".chars().map(|answer| {
+            state.note_answer((answer == 'x').then(String::new));
+            if state.outage.is_some() { '!' } else { ' ' }
+        });
+        assert_eq!(outages.collect::<String>(), "       !!  ");
     }
 }

@@ -1,5 +1,6 @@
 //! Keeps the cache within its limit. Only bytes that the bucket has can leave it.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -20,8 +21,8 @@ struct Candidate {
     /// Opening a log reads its indexes, its snapshots and its end, so those go last, up to half of the cache.
     is_needed_to_open: bool,
     last_used: u64,
-    bytes: u64,
     node: Arc<ReplicatedFile>,
+    range: Range<u64>,
     local: Local,
 }
 
@@ -31,8 +32,8 @@ impl Candidate {
         Some(Self {
             is_needed_to_open: is_needed_to_open || chunk.is_needed_to_open.load(Ordering::Relaxed),
             last_used: chunk.last_used(),
-            bytes: length(&span.range),
             node: Arc::clone(node),
+            range: span.range.clone(),
             local: span.value.clone(),
         })
     }
@@ -65,18 +66,20 @@ impl Mirror {
         sort_by_key(&mut candidates, |candidate| candidate.last_used);
         let mut needed_bytes = 0;
         for candidate in candidates.iter_mut().rev().filter(|candidate| candidate.is_needed_to_open) {
-            needed_bytes += candidate.bytes;
+            needed_bytes += length(&candidate.range);
             candidate.is_needed_to_open = needed_bytes <= self.setup.limits.cache_bytes / 2;
         }
         sort_by_key(&mut candidates, |candidate| (candidate.is_needed_to_open, candidate.last_used));
-        for Candidate { node, local, .. } in candidates {
+        for Candidate { node, range, local, .. } in candidates {
             if self.cache.bytes() <= bytes {
                 break;
             }
             let mut content = node.content.lock();
-            let mut spans = std::mem::take(&mut content.local);
-            spans.retain(|span| !(span.value.is_same_chunk(&local) && content.may_evict(span)));
-            content.local = spans;
+            let spans = content.local.overlapping(&range).iter();
+            let evicted = spans.filter(|span| span.value.is_same_chunk(&local) && content.may_evict(span));
+            for range in evicted.map(|span| span.range.clone()).collect::<Vec<_>>() {
+                content.local.remove(range);
+            }
         }
     }
 

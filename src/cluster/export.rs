@@ -14,15 +14,19 @@ use oncelog_store::names::{DAMAGE_DIR, META};
 
 use super::bucket::Bucket;
 use super::cache::as_usize;
+use super::cut::Origin;
+use super::downloads::Priority;
 use super::follower::Follower;
 use super::members::{DRAFT, halted_advice};
 use super::mirror::Mirror;
-use super::node::{ReplicatedFile, Source};
+use super::node::{ReplicatedFile, Source, read_held};
 use super::restore::{choose, refused};
+use super::spans::{Span, Spans, length};
 use super::{Progress, Setup};
 
-/// How many pieces are downloaded side by side. Each is in memory meanwhile.
-const DOWNLOADS: usize = 4;
+/// Pieces are downloaded side by side, and are in memory meanwhile: this many, or as many as fill so many objects.
+const DOWNLOADS: usize = 64;
+const DOWNLOADED_OBJECTS: u64 = 4;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Exported {
@@ -61,7 +65,7 @@ pub fn export(
     let mut next = Vec::new();
     let mut copy_next = |next: &mut Vec<Part>| {
         progress(Progress::Bytes { doing: "downloading", done, total });
-        done += next.iter().map(|part| part.range.end - part.range.start).sum::<u64>();
+        done += next.iter().map(|part| length(&part.range)).sum::<u64>();
         mirror
             .in_parallel(std::mem::take(next), |part| part.copy(&mirror.bucket))
             .into_iter()
@@ -70,10 +74,13 @@ pub fn export(
     for (path, node) in &files {
         let file = to.create(Path::new(path)).map_err(unwritten)?;
         let mut at = 0;
-        while let Some(part) = Part::at(node, at, &file).map_err(|error| StoreError::from_read(path, &error))? {
+        while let Some(part) =
+            Part::at(&mirror, node, at, &file).map_err(|error| StoreError::from_read(path, &error))?
+        {
             at = part.range.end;
             next.push(part);
-            if next.len() == DOWNLOADS {
+            let bytes: u64 = next.iter().map(|part| length(&part.range)).sum();
+            if next.len() == DOWNLOADS || bytes >= DOWNLOADED_OBJECTS * setup.sizes.object_bytes {
                 copy_next(&mut next)?;
             }
         }
@@ -144,29 +151,38 @@ fn copy_meta(setup: &Setup, to: &dyn Disk) -> io::Result<()> {
 /// A range of a file, where its bytes are, and the file that gets them.
 struct Part {
     range: Range<u64>,
-    from: Source,
+    from: Origin,
     to: Arc<dyn File>,
 }
 
 impl Part {
-    fn at(node: &ReplicatedFile, at: u64, to: &Arc<dyn File>) -> io::Result<Option<Self>> {
-        let from = node.locate(at)?;
-        let (Source::Local(_, end) | Source::Bucket(_, end)) = from else { return Ok(None) };
+    fn at(mirror: &Mirror, node: &ReplicatedFile, at: u64, to: &Arc<dyn File>) -> io::Result<Option<Self>> {
+        let (end, from) = match node.locate(at)? {
+            Source::Local(local, end) => {
+                let mut held = Spans::default();
+                held.put(at..end, local);
+                (end, Origin::Held(held))
+            }
+            Source::Bucket(span, _) => {
+                let Span { range, value } = mirror.piece_at(&span, at, Priority::Sequential)?;
+                (range.end, Origin::Piece(value))
+            }
+            Source::End => return Ok(None),
+        };
         Ok(Some(Self { range: at..end, from, to: Arc::clone(to) }))
     }
 
     fn copy(self, bucket: &Bucket) -> Result<(), StoreError> {
         let Self { range, from, to } = self;
         let bytes = match from {
-            Source::Bucket(piece, _) => {
+            Origin::Piece(piece) => {
                 bucket.piece(&piece)?.slice(as_usize(range.start - piece.at)..as_usize(range.end - piece.at))
             }
-            Source::Local(local, _) => {
+            Origin::Held(held) => {
                 let mut bytes = Vec::new();
-                local.read_verified(&range, &mut bytes).map_err(|error| StoreError::from_read("the cache", &error))?;
+                read_held(&held, &range, &mut bytes).map_err(|error| StoreError::from_read("the cache", &error))?;
                 bytes.into()
             }
-            Source::End => return Ok(()),
         };
         to.write_at(&[IoSlice::new(&bytes)], range.start).map_err(|error| StoreError::from_write("the export", &error))
     }

@@ -1,7 +1,8 @@
 //! Encodes the frames of the cluster's journal. docs/contributing/format.md describes the bytes.
 
 use std::fmt;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -11,7 +12,9 @@ use oncelog_store::StoreError;
 use super::backend::{Position, Row};
 
 /// One number for frames, manifests, statements and files. A new kind of any of them needs a new format.
-pub const FORMAT: u8 = 1;
+pub const FORMAT: u8 = 2;
+/// The first format with pages.
+pub(super) const PAGED: u8 = 2;
 const LEADER: &str = "the cluster's leader";
 const UPGRADE: &str = "start a newer release";
 
@@ -38,6 +41,30 @@ pub(super) struct Piece {
     /// Where its first byte is in the object.
     pub(super) offset: u32,
     pub(super) object_bytes: u32,
+}
+
+/// Bytes that describe the state, and that many checkpoints may share. Two objects have them, at the same offset.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Page {
+    pub(super) piece: Piece,
+    pub(super) copy: ObjectName,
+}
+
+/// A page that lists consecutive pieces of one file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct PiecePage {
+    pub(super) page: Page,
+    /// The bytes of the file that its pieces cover.
+    pub(super) covered: Range<u64>,
+    /// The lowest and the highest object of its pieces.
+    pub(super) objects: RangeInclusive<ObjectName>,
+}
+
+/// Where the bucket has a range of a file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Place {
+    Piece(Piece),
+    Page(Arc<PiecePage>),
 }
 
 /// A checkpoint that garbage collection keeps whole.
@@ -87,6 +114,12 @@ pub(super) enum Entry {
         used: Range<u64>,
         piece: Piece,
     },
+    /// The page replaces the pieces of these bytes, which were sent before.
+    Paged {
+        file: FileNumber,
+        used: Range<u64>,
+        page: Arc<PiecePage>,
+    },
     /// The frame's writer leads from here on, and writes this format.
     Claim {
         node: i32,
@@ -94,6 +127,7 @@ pub(super) enum Entry {
     },
     /// This is the writer's last frame.
     Resign,
+    /// The retained checkpoints. From format 2 on it has only the newest, whose manifest lists the others.
     Checkpoints(Vec<Retained>),
 }
 
@@ -122,6 +156,13 @@ pub(super) fn numbers(name: &str) -> Option<[i64; 3]> {
 }
 
 impl ObjectName {
+    pub(super) const HIGHEST: Self = Self { claim: i64::MAX, counter: i64::MAX, writer: i64::MAX };
+
+    /// The lowest name above this one.
+    pub(super) fn successor(self) -> Self {
+        Self { writer: self.writer.saturating_add(1), ..self }
+    }
+
     pub(super) fn parse(name: &str) -> Option<Self> {
         numbers(name).map(|[claim, counter, writer]| Self { claim, counter, writer })
     }
@@ -138,6 +179,10 @@ impl ObjectName {
 impl Piece {
     pub(super) fn range(&self) -> Range<u64> {
         self.at..self.at.saturating_add(self.length.into())
+    }
+
+    pub(super) fn range_in_object(&self) -> Range<u64> {
+        u64::from(self.offset)..u64::from(self.offset) + u64::from(self.length)
     }
 
     /// Encodes the piece and the part of it that is in use.
@@ -158,18 +203,63 @@ impl Piece {
     }
 }
 
-pub(super) fn encode_retained(list: &[Retained], out: &mut Writer) {
-    out.count(list.len());
-    for Retained { at, wall_ms, floor, is_root } in list {
-        floor.encode(out.i64(at.number).i64(at.writer).i64(at.lap).i64(*wall_ms).u8((*is_root).into()));
+impl Page {
+    /// The same bytes in both objects.
+    pub(super) fn pieces(&self) -> [Piece; 2] {
+        [self.piece, Piece { object: self.copy, ..self.piece }]
+    }
+
+    pub(super) fn encode(&self, out: &mut Writer) {
+        self.piece.object.encode(out);
+        self.copy.encode(out);
+        for number in [self.piece.length, self.piece.crc, self.piece.offset, self.piece.object_bytes] {
+            out.raw(&number.to_be_bytes());
+        }
+    }
+
+    pub(super) fn decode(from: &mut Reader<'_>) -> Option<Self> {
+        let object = ObjectName::decode(from)?;
+        let copy = ObjectName::decode(from)?;
+        let mut number = || from.array().map(u32::from_be_bytes);
+        let piece =
+            Piece { at: 0, object, length: number()?, crc: number()?, offset: number()?, object_bytes: number()? };
+        Some(Self { piece, copy })
     }
 }
 
-pub(super) fn decode_retained(from: &mut Reader<'_>) -> Option<Vec<Retained>> {
-    decode_list(from, |from| {
+impl PiecePage {
+    /// Encodes the page and the part of it that is in use.
+    pub(super) fn encode(&self, used: &Range<u64>, out: &mut Writer) {
+        self.page.encode(out.u64(used.start).u64(used.end).u64(self.covered.start).u64(self.covered.end));
+        self.objects.start().encode(out);
+        self.objects.end().encode(out);
+    }
+
+    pub(super) fn decode(from: &mut Reader<'_>) -> Option<(Range<u64>, Arc<Self>)> {
+        let used = from.u64()?..from.u64()?;
+        let covered = from.u64()?..from.u64()?;
+        let page = Page::decode(from)?;
+        let objects = ObjectName::decode(from)?..=ObjectName::decode(from)?;
+        let is_valid = covered.start <= used.start && used.end <= covered.end && !objects.is_empty();
+        is_valid.then(|| (used, Arc::new(Self { page, covered, objects })))
+    }
+}
+
+impl Retained {
+    pub(super) fn encode(&self, out: &mut Writer) {
+        let Self { at, wall_ms, floor, is_root } = self;
+        floor.encode(out.i64(at.number).i64(at.writer).i64(at.lap).i64(*wall_ms).u8((*is_root).into()));
+    }
+
+    pub(super) fn decode(from: &mut Reader<'_>) -> Option<Self> {
         let at = Position { number: from.i64()?, writer: from.i64()?, lap: from.i64()? };
-        Some(Retained { at, wall_ms: from.i64()?, is_root: from.u8()? != 0, floor: ObjectName::decode(from)? })
-    })
+        Some(Self { at, wall_ms: from.i64()?, is_root: from.u8()? != 0, floor: ObjectName::decode(from)? })
+    }
+}
+
+pub(super) fn encode_retained(list: &[Retained], out: &mut Writer) {
+    out.count(list.len());
+    list.iter().for_each(|checkpoint| checkpoint.encode(out));
 }
 
 pub(super) fn decode_list<T>(from: &mut Reader<'_>, item: impl Fn(&mut Reader<'_>) -> Option<T>) -> Option<Vec<T>> {
@@ -187,6 +277,7 @@ impl Entry {
             }
             Self::Rename { from, to } => from.len() + to.len(),
             Self::Checkpoints(list) => list.len() * size_of::<Retained>(),
+            Self::Paged { .. } => size_of::<PiecePage>(),
             Self::Truncate { .. } | Self::Stored { .. } | Self::Claim { .. } | Self::Resign => 0,
         }
     }
@@ -203,6 +294,10 @@ impl Entry {
             Self::Truncate { file, length } => out.u8(7).u64(*file).u64(*length),
             Self::Stored { file, used, piece } => {
                 piece.encode(used, out.u8(8).u64(*file));
+                out
+            }
+            Self::Paged { file, used, page } => {
+                page.encode(used, out.u8(12).u64(*file));
                 out
             }
             Self::Claim { node, format } => out.u8(9).i32(*node).u8(*format),
@@ -236,7 +331,12 @@ impl Entry {
             }
             9 => Self::Claim { node: from.i32()?, format: from.u8()? },
             10 => Self::Resign,
-            11 => Self::Checkpoints(decode_retained(from)?),
+            11 => Self::Checkpoints(decode_list(from, Retained::decode)?),
+            12 => {
+                let file = from.u64()?;
+                let (used, page) = PiecePage::decode(from)?;
+                Self::Paged { file, used, page }
+            }
             _ => return None,
         })
     }
@@ -287,12 +387,12 @@ pub(super) fn seal(mut out: Writer, at: Position) -> Bytes {
 }
 
 /// Verifies the checksum and that the format is at most `known`, and decodes what is between them.
-pub(super) fn unseal<T>(
-    bytes: &[u8],
+pub(super) fn unseal<'a, T>(
+    bytes: &'a [u8],
     at: Position,
     known: u8,
     what: &dyn Fn() -> String,
-    decode: impl FnOnce(u8, Reader<'_>) -> Option<T>,
+    decode: impl FnOnce(u8, Reader<'a>) -> Option<T>,
 ) -> Result<T, StoreError> {
     let damaged = |why: &str| StoreError::damaged(format!("{} {why}", what()));
     match bytes.split_last_chunk().filter(|(body, sum)| **sum == checksum(body, at)) {

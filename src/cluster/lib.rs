@@ -9,6 +9,7 @@
 //! |---|---|
 //! | `backend`, `memory`, `bucket` | The database and the bucket; both in memory; the names of a cluster's objects |
 //! | `format`, `manifest` | The encodings of frames and of checkpoints |
+//! | `layers`, `pages` | What checkpoints share: records that have not changed, and long lists of pieces |
 //! | `mirror`, `directory`, `node`, `spans` | A broker's copy of the state, which changes only by applying entries |
 //! | `cache`, `reading`, `downloads`, `eviction`, `warming` | The bytes on the local disk |
 //! | `view` | The disk on which a follower opens a log |
@@ -17,7 +18,7 @@
 //! | `members`, `settings`, `differences` | What brokers tell each other, and where they disagree |
 //! | `chain`, `follower`, `writer` | Appending and its repair; reading and claiming; queueing and confirming |
 //! | `disk`, `rows` | The leader's [`Disk`] and `CoordinatorStore` |
-//! | `checkpoint`, `packing`, `garbage`, `restore` | Moving bytes to the bucket, deleting them there, and starting over from it |
+//! | `checkpoint`, `cut`, `packing`, `history`, `garbage`, `restore` | Moving bytes to the bucket, deleting them there, and starting over from it |
 //! | `tails` | Keeping the state before a topic's deletion, and going back to it |
 //! | `signs`, `rescue`, `unconfirmed` | What a leader leaves in the bucket for a restore: that it lives, and its confirmed state |
 //! | `adopt`, `export` | Moving a single node's files in and out |
@@ -31,6 +32,7 @@ mod bulk;
 mod cache;
 mod chain;
 mod checkpoint;
+mod cut;
 pub mod differences;
 mod directory;
 mod disk;
@@ -41,6 +43,8 @@ pub mod findings;
 mod follower;
 mod format;
 mod garbage;
+mod history;
+mod layers;
 mod manifest;
 pub mod members;
 #[cfg(any(test, feature = "testing"))]
@@ -48,6 +52,7 @@ pub mod memory;
 mod mirror;
 mod node;
 mod packing;
+mod pages;
 mod reading;
 mod rescue;
 mod restore;
@@ -75,7 +80,7 @@ pub use disk::ClusterDisk;
 pub use export::{Exported, export};
 pub use follower::{Claimed, Follower, JoinError, Polled};
 pub use format::{FORMAT, FileNumber, Retained};
-pub use garbage::Collected;
+pub use garbage::{Collected, Collection};
 pub use mirror::{Counts, Mirror};
 pub use rescue::Rescue;
 pub use restore::{Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into};
@@ -97,6 +102,10 @@ pub const FIRST_RETRY_MS: u64 = 500;
 /// The time, as the caller knows it.
 pub trait Timing: Send + Sync {
     fn now(&self) -> Now;
+    /// The monotonic time, for measurements.
+    fn mono_us(&self) -> i64 {
+        self.now().mono_ms.saturating_mul(1_000)
+    }
     /// Waits before a retry.
     fn pause(&self, ms: u64);
 }
@@ -150,6 +159,31 @@ pub struct Limits {
     pub history_ms: i64,
     /// Large appends beyond this rate go to the bucket.
     pub database_bytes_per_second: u64,
+    pub transfers: Transfers,
+}
+
+/// What a process may spend on requests to the bucket.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Transfers {
+    pub download_threads: usize,
+    /// The memory for running downloads. A larger one runs alone.
+    pub download_bytes: u64,
+    /// The memory for the pages that were read last.
+    pub page_bytes: u64,
+    /// Each holds an object of appends in memory.
+    pub upload_threads: usize,
+}
+
+impl Transfers {
+    pub fn within(memory_bytes: u64) -> Self {
+        let threads = |bytes_each: u64| cache::as_usize(memory_bytes / bytes_each);
+        Self {
+            download_threads: threads(8 << 20).clamp(4, 32),
+            download_bytes: (memory_bytes / 8).clamp(8 << 20, 128 << 20),
+            page_bytes: (memory_bytes / 64).clamp(1 << 20, 16 << 20),
+            upload_threads: threads(32 << 20).clamp(4, 16),
+        }
+    }
 }
 
 #[cfg(test)]

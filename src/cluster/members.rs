@@ -69,6 +69,10 @@ pub struct Condition {
     /// Whether a leader is appending a frame so large that the journal may be silent for longer than a lease.
     pub is_sending: bool,
     pub bucket: BucketAccess,
+    /// How long a follower's shortest calls of the database have lately taken.
+    pub round_trip_us: Option<i64>,
+    /// The node id to which a leader is about to hand over.
+    pub successor: Option<i32>,
 }
 
 /// Whether a member can write to the bucket. A follower tries that only while the leader cannot.
@@ -232,7 +236,19 @@ impl Description {
                 let bucket =
                     from.u8().and_then(|at| BucketAccess::ALL.get(usize::from(at)).copied()).unwrap_or_default();
                 let served = served.filter(|_| !leads);
-                let condition = Condition { standing, is_isolated, lag_ms, served, fitness, is_sending, bucket };
+                let round_trip_us = from.i64().filter(|us| *us >= 0);
+                let successor = from.i32().filter(|node| *node >= 0);
+                let condition = Condition {
+                    standing,
+                    is_isolated,
+                    lag_ms,
+                    served,
+                    fitness,
+                    is_sending,
+                    bucket,
+                    round_trip_us,
+                    successor,
+                };
                 (Some(Contact { settings, ..contact }), condition)
             }
         };
@@ -281,6 +297,7 @@ pub(super) fn announce(
         if let Some(settings) = &contact.settings {
             settings.encode(&mut body);
             body.u8(condition.fitness as u8).u8(condition.is_sending.into()).u8(condition.bucket as u8);
+            body.i64(condition.round_trip_us.unwrap_or(-1)).i32(condition.successor.unwrap_or(-1));
         }
     }
     journal.announce(Some(&Member { node: setup.node, writer: setup.writer, body: body.finish().into() }), leads)

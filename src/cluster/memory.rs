@@ -398,6 +398,10 @@ impl MemObjects {
     }
 }
 
+fn listed(folder: &str, (name, bytes): (&String, &Bytes)) -> Option<Listed> {
+    Some(Listed { name: name.strip_prefix(folder)?.strip_prefix('/')?.to_owned(), bytes: bytes.len() as u64 })
+}
+
 impl Objects for MemObjects {
     fn put(&self, name: &str, bytes: Bytes) -> Result<(), Unavailable> {
         let hook = self.0.lock().before_put.clone();
@@ -414,10 +418,12 @@ impl Objects for MemObjects {
     }
 
     fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {
-        let listed = |(name, bytes): (&String, &Bytes)| {
-            Some(Listed { name: name.strip_prefix(folder)?.strip_prefix('/')?.to_owned(), bytes: bytes.len() as u64 })
-        };
-        self.call(|objects| objects.iter().filter_map(listed).collect())
+        self.list_after(folder, "", usize::MAX)
+    }
+
+    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<Listed>, Unavailable> {
+        let first = format!("{folder}/{after}\0");
+        self.call(|objects| objects.range(first..).map_while(|object| listed(folder, object)).take(most).collect())
     }
 
     fn folders(&self) -> Result<Vec<String>, Unavailable> {

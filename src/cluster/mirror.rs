@@ -20,8 +20,10 @@ use super::cache::{Cache, as_usize};
 use super::directory::Directory;
 use super::downloads::Downloads;
 use super::format::{Entry, Retained, check_format};
+use super::layers::{Key, decode_records};
 use super::manifest::Manifest;
 use super::members::Contact;
+use super::node::ReplicatedFile;
 use super::tails::Deletion;
 use super::unconfirmed::Unconfirmed;
 use super::view::is_segment;
@@ -52,9 +54,12 @@ pub(super) struct State {
     pub(super) unfolded_bytes: usize,
     /// How many of them are before a checkpoint's cut that waits to be confirmed.
     before_cut: Option<usize>,
+    /// From format 2 on, this may have only the newest.
     pub(super) checkpoints: Vec<Retained>,
     /// The newest one that this broker has applied or formed.
     pub(super) last_deletion: Option<Deletion>,
+    /// The files with the ends of the pieces that a follower has learned of since it last [tidied](Mirror::tidy).
+    new_pieces: Vec<(Arc<ReplicatedFile>, u64)>,
     /// The leader's entries that are in no frame yet. They are queued under the same lock as they are applied.
     pub(super) queue: Queue,
     pub(super) unconfirmed: Unconfirmed,
@@ -173,7 +178,7 @@ impl Mirror {
             let node = self.state.lock().directory.node(*file).cloned();
             match node {
                 // It follows the piece of a bulk append, which a reader or a take-over will need.
-                Some(node) if bytes.is_empty() => self.read_ahead(&node, at.saturating_sub(self.sizes().pack_bytes())),
+                Some(node) if bytes.is_empty() => self.state.lock().new_pieces.push((node, *at)),
                 Some(node) => node.append(&self.cache, &[IoSlice::new(bytes)], *at).map_err(broken)?,
                 None => {}
             }
@@ -189,6 +194,8 @@ impl Mirror {
 
     /// Folds commits into the replica, evicts chunks and removes unused ones, as far as each is due. Call it often.
     pub fn tidy(&self) -> Result<(), StoreError> {
+        let new_pieces = std::mem::take(&mut self.state.lock().new_pieces);
+        self.read_new_pieces(&new_pieces);
         // A checkpoint that has the replica folds them itself.
         if let Some(mut replica) = self.replica.try_lock() {
             let mut state = self.state.lock();
@@ -324,6 +331,7 @@ fn reshapes(entry: &Entry) -> bool {
         | Entry::RemoveDir(_)
         | Entry::Write { .. }
         | Entry::Stored { .. }
+        | Entry::Paged { .. }
         | Entry::Rows(_)
         | Entry::Claim { .. }
         | Entry::Resign
@@ -337,5 +345,19 @@ fn download_meta(setup: &Setup, bucket: &Bucket, manifest: &Manifest) -> Result<
     manifest.meta.all().iter().try_for_each(|span| {
         let used = as_usize(span.range.start - span.value.at)..as_usize(span.range.end - span.value.at);
         file.write_at(&[IoSlice::new(&bucket.piece(&span.value)?.slice(used))], span.range.start).map_err(broken)
-    })
+    })?;
+    for page in &manifest.meta_layers.pages {
+        let bytes = bucket.page(page)?;
+        let undecodable =
+            || StoreError::damaged(format!("object {} is no layer", bucket.data_name(&page.piece.object)));
+        for (key, block) in decode_records(&bytes).ok_or_else(undecodable)? {
+            let Key::Block(at) = key else { return Err(undecodable()) };
+            // The file may have been longer when this layer was written.
+            let room = as_usize(manifest.meta_layers.bytes.saturating_sub(at));
+            if let Some(block) = block.filter(|_| room > 0) {
+                file.write_at(&[IoSlice::new(block.split_at(room.min(block.len())).0)], at).map_err(broken)?;
+            }
+        }
+    }
+    Ok(())
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::cache::{Cache, Chunk, Local, as_usize};
-use super::format::{FileNumber, Piece};
+use super::format::{FileNumber, Piece, Place};
 use super::spans::{Span, Spans};
 
 /// The locks are taken in the order `changing`, the mirror's state, `content`.
@@ -35,15 +35,26 @@ pub(super) struct Content {
     pub(super) metered: u64,
     pub(super) modified_ms: i64,
     /// A cut shares them.
-    pub(super) pieces: Arc<Spans<Piece>>,
+    pub(super) pieces: Arc<Spans<Place>>,
     pub(super) local: Spans<Local>,
 }
 
 /// Where the bytes at a position are, and up to where.
 pub(super) enum Source {
     Local(Local, u64),
-    Bucket(Piece, u64),
+    /// With the file's count of truncations.
+    Bucket(Span<Place>, u64),
     End,
+}
+
+/// A piece that the cache lacks.
+#[derive(Clone)]
+pub(super) struct Uncached {
+    pub(super) node: Arc<ReplicatedFile>,
+    pub(super) piece: Piece,
+    /// The part of it that the file had, at this count of truncations.
+    pub(super) used: Range<u64>,
+    pub(super) truncations: u64,
 }
 
 impl ReplicatedFile {
@@ -98,24 +109,41 @@ impl ReplicatedFile {
         match (content.local.find(pos), content.pieces.find(pos)) {
             _ if pos >= content.size => Ok(Source::End),
             (Some(span), _) => Ok(Source::Local(span.value.clone(), span.range.end)),
-            (None, Some(span)) => Ok(Source::Bucket(span.value, span.range.end)),
+            (None, Some(span)) => Ok(Source::Bucket(span.clone(), content.truncations)),
             (None, None) => Err(io::Error::other(format!("byte {pos} is neither in the cache nor in the bucket"))),
         }
     }
+}
 
-    /// Returns the pieces that overlap `range` and are not wholly cached.
-    pub(super) fn uncached(&self, range: &Range<u64>) -> Vec<Piece> {
-        let content = self.content.lock();
-        let missing = content.pieces.overlapping(range).iter().filter(|span| !content.local.covers(&span.range));
-        missing.map(|span| span.value).collect()
+impl Uncached {
+    /// Caches the piece's bytes, and returns their chunk.
+    pub(super) fn install(&self, cache: &Arc<Cache>, bytes: &[u8]) -> io::Result<Arc<Chunk>> {
+        // A chunk is a file, so small pieces share one. That must not keep an append waiting.
+        let changing = self.node.changing.try_lock().filter(|_| bytes.len() as u64 <= cache.sizes.part_bytes);
+        let before = changing.as_ref().and_then(|_| self.chunk_before(cache));
+        let (start, chunk) = match before {
+            Some(Span { range, value: chunk }) => (range.start, chunk.append_unread(bytes).map(|()| chunk)?),
+            None => {
+                drop(changing);
+                let chunk = cache.chunk(self.piece.at, &[])?;
+                (self.used.start, chunk.append_unread(bytes).map(|()| chunk)?)
+            }
+        };
+        let mut content = self.node.content.lock();
+        if content.truncations == self.truncations {
+            content.local.put(start..self.used.end, Local::Chunk(Arc::clone(&chunk)));
+        }
+        Ok(chunk)
     }
 
-    /// Caches a downloaded piece, as far as the file still uses it.
-    pub(super) fn install(&self, piece: &Piece, chunk: &Arc<Chunk>) {
-        let Content { pieces, local, .. } = &mut *self.content.lock();
-        for span in pieces.overlapping(&piece.range()).iter().filter(|span| span.value == *piece) {
-            local.put(span.range.clone(), Local::Chunk(Arc::clone(chunk)));
-        }
+    /// Returns the chunk that ends where the piece begins, if that may take it.
+    fn chunk_before(&self, cache: &Cache) -> Option<Span<Arc<Chunk>>> {
+        let at = self.piece.at;
+        let content = self.node.content.lock();
+        let Span { range, value: Local::Chunk(chunk) } = content.local.find(at.checked_sub(1)?)? else { return None };
+        let is_adjacent = self.used.start == at && range.end == at && chunk.end() == at;
+        let has_room = self.used.end - chunk.at <= cache.chunk_limit(true);
+        (is_adjacent && has_room).then(|| Span { range: range.clone(), value: Arc::clone(chunk) })
     }
 }
 

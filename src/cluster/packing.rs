@@ -1,7 +1,7 @@
 //! Decides what a checkpoint uploads, and into which objects. Nothing here does I/O.
 
 use std::io;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use oncelog_engine::{SortedMap, SortedSet, sort_by_key};
 
@@ -14,7 +14,13 @@ use super::spans::length;
 
 /// One checkpoint uploads at most this many full objects again to free objects that are partly unused.
 const REPACKED_OBJECTS: u64 = 32;
-/// That is done while the unused bytes exceed the used ones divided by this, and are worth the requests.
+/// A request counts as this share of an object in that.
+const REQUEST_DIVISOR: u64 = 128;
+/// It reads at most about this many pages to find their pieces.
+const REPACKED_PAGES: usize = 2_048;
+/// One request reads two pieces if less lies between them than this, or than the second has.
+const GAP_BYTES: u64 = 16 << 10;
+/// Objects are repacked while the unused bytes exceed the used ones divided by this, and are worth the requests.
 const WASTE_DIVISOR: u64 = 8;
 
 /// Returns the ranges of a file to upload: the sent bytes that no piece covers.
@@ -39,25 +45,110 @@ pub(super) fn new_ranges(content: &Content, sizes: &Sizes) -> Vec<Range<u64>> {
     ranges
 }
 
-/// Returns the objects whose used pieces are uploaded again, the emptiest first.
-pub(super) fn sparse_objects(files: &[ListedFile], sizes: &Sizes) -> SortedSet<ObjectName> {
-    let mut objects: SortedMap<ObjectName, (u64, u64)> = SortedMap::new();
-    for span in files.iter().flat_map(|file| file.pieces.all()) {
-        objects.entry(span.value.object).or_insert((0, span.value.object_bytes.into())).0 += length(&span.range);
+/// How much of an object a state names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) struct Usage {
+    pub(super) used_bytes: u64,
+    pub(super) pieces: u64,
+    pub(super) object_bytes: u64,
+}
+
+impl Usage {
+    pub(super) fn add(&mut self, bytes: u64, piece: &Piece) {
+        self.used_bytes += bytes;
+        self.pieces += 1;
+        self.object_bytes = piece.object_bytes.into();
     }
-    let mut objects: Vec<(ObjectName, (u64, u64))> = objects.into_iter().collect();
-    sort_by_key(&mut objects, |(_, (used, size))| (used << 16) / size.max(&1));
-    let allowed =
-        sizes.tolerated_waste_bytes.max(objects.iter().map(|(_, (used, _))| used).sum::<u64>() / WASTE_DIVISOR);
-    let mut waste = objects.iter().map(|(_, (used, size))| size.saturating_sub(*used)).sum::<u64>();
+
+    fn unused_bytes(&self) -> u64 {
+        self.object_bytes.saturating_sub(self.used_bytes)
+    }
+
+    /// Whether a state of such objects alone would be repacked.
+    pub(super) fn is_sparse(&self) -> bool {
+        self.unused_bytes() > self.used_bytes / WASTE_DIVISOR
+    }
+
+    /// The used share, in 65,536ths.
+    pub(super) fn density(&self) -> u64 {
+        (self.used_bytes << 16) / self.object_bytes.max(1)
+    }
+}
+
+/// Ranges of names that are sorted and do not overlap.
+#[derive(Debug, Default)]
+pub(super) struct NameRanges(Vec<RangeInclusive<ObjectName>>);
+
+impl NameRanges {
+    pub(super) fn of(mut ranges: Vec<RangeInclusive<ObjectName>>) -> Self {
+        sort_by_key(&mut ranges, |range| *range.start());
+        let mut merged: Vec<RangeInclusive<ObjectName>> = Vec::new();
+        for range in ranges {
+            match merged.last_mut().filter(|last| range.start() <= last.end()) {
+                Some(last) => *last = *last.start()..=*last.end().max(range.end()),
+                None => merged.push(range),
+            }
+        }
+        Self(merged)
+    }
+
+    /// Returns the lowest name from `name` on that a range has.
+    pub(super) fn first_from(&self, name: ObjectName) -> Option<ObjectName> {
+        self.0.get(self.0.partition_point(|range| *range.end() < name)).map(|range| name.max(*range.start()))
+    }
+
+    pub(super) fn contains(&self, name: ObjectName) -> bool {
+        self.first_from(name) == Some(name)
+    }
+}
+
+/// Returns the objects whose used pieces are uploaded again.
+///
+/// The files do not show how much of an object their pages name. Garbage collection reads the pages, and has `measured`
+/// the sparse objects among those.
+pub(super) fn sparse_objects(
+    files: &[ListedFile],
+    measured: &SortedMap<ObjectName, Usage>,
+    sizes: &Sizes,
+) -> SortedSet<ObjectName> {
+    let page_ranges = || files.iter().flat_map(ListedFile::piece_pages).map(|span| span.value.objects.clone());
+    let paged = NameRanges::of(page_ranges().collect());
+    let mut objects: SortedMap<ObjectName, Usage> = SortedMap::new();
+    for span in files.iter().flat_map(ListedFile::loose_pieces).filter(|span| !paged.contains(span.value.object)) {
+        objects.entry(span.value.object).or_default().add(length(&span.range), &span.value);
+    }
+    objects.extend(measured.iter().filter(|(name, _)| paged.contains(**name)).map(|(name, usage)| (*name, *usage)));
+    let live_bytes = files.iter().flat_map(|file| file.pieces.all()).map(|span| length(&span.range)).sum();
+    let mut sparse = emptiest(objects, live_bytes, sizes);
+    let mut first_of_pages: Vec<ObjectName> =
+        page_ranges().filter_map(|range| sparse.range(range).next().copied()).collect();
+    sort_by_key(&mut first_of_pages, |name| *name);
+    if let Some(last) = first_of_pages.get(REPACKED_PAGES) {
+        sparse.retain(|name| name <= last);
+    }
+    sparse
+}
+
+/// Returns the emptiest objects, as far as the waste beside `live_bytes` and the limit of one checkpoint call for it.
+pub(super) fn emptiest(objects: SortedMap<ObjectName, Usage>, live_bytes: u64, sizes: &Sizes) -> SortedSet<ObjectName> {
+    let mut objects: Vec<(ObjectName, Usage)> = objects.into_iter().collect();
+    sort_by_key(&mut objects, |(_, usage)| usage.density());
+    let allowed = sizes.tolerated_waste_bytes.max(live_bytes / WASTE_DIVISOR);
+    let mut waste: u64 = objects.iter().map(|(_, usage)| usage.unused_bytes()).sum();
     let mut moved = 0;
-    let is_due = |(_, (used, size)): &(ObjectName, (u64, u64))| {
+    let is_due = |(_, usage): &(ObjectName, Usage)| {
         let is_due = waste > allowed && moved < REPACKED_OBJECTS * sizes.object_bytes;
-        waste -= size.saturating_sub(*used);
-        moved += used;
+        waste -= usage.unused_bytes();
+        moved += usage.used_bytes.max(usage.pieces * sizes.object_bytes / REQUEST_DIVISOR);
         is_due
     };
     objects.into_iter().take_while(is_due).map(|(name, _)| name).collect()
+}
+
+/// Whether one request should read both pieces, and what lies between them.
+pub(super) fn are_close(before: &Piece, next: &Piece) -> bool {
+    let gap = u64::from(next.offset).saturating_sub(before.range_in_object().end);
+    before.object == next.object && before.offset <= next.offset && gap <= GAP_BYTES.max(next.length.into())
 }
 
 /// Splits parts into the contents of objects, and keeps their order.

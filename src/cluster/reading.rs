@@ -1,16 +1,135 @@
 //! The reads of a replicated file, on the leader and on followers alike.
 
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
 use super::backend::Unavailable;
 use super::cache::{Local, as_usize};
+use super::downloads::{Priority, Wanted, as_io};
+use super::format::{Piece, Place};
 use super::mirror::Mirror;
-use super::node::{ReplicatedFile, Source};
+use super::node::{ReplicatedFile, Source, Uncached};
+use super::spans::{Span, intersection};
 
 /// A read of this size is taken for that of a consumer or a scan.
 const SEQUENTIAL_BYTES: usize = 32 << 10;
+
+/// A sequential reader has this many chunks after its position downloaded, in at most so many pieces.
+const AHEAD_CHUNKS: u64 = 2;
+const AHEAD_PIECES: usize = 32;
+/// One call starts no more downloads than this.
+const MAX_REQUESTED: usize = 1_024;
+
+/// Finding the bytes that the cache lacks.
+impl Mirror {
+    /// Returns what must be downloaded next for a range: its first uncached pieces, or the pages that list them.
+    fn wanted(&self, node: &Arc<ReplicatedFile>, range: &Range<u64>, most: usize) -> Vec<Wanted> {
+        let content = node.content.lock();
+        let truncations = content.truncations;
+        let of = |used, piece| Wanted::Piece(Uncached { node: Arc::clone(node), piece, used, truncations });
+        let mut wanted = Vec::new();
+        for gap in content.local.gaps(&intersection(range, &(0..content.size))) {
+            for Span { range, value } in content.pieces.overlapping(&gap) {
+                match value {
+                    _ if wanted.len() >= most => return wanted,
+                    Place::Piece(piece) => wanted.push(of(range.clone(), *piece)),
+                    Place::Page(page) => match self.downloads.pages.lock().get(&page.page) {
+                        None => wanted.push(Wanted::Page(Arc::clone(page))),
+                        Some(pieces) => {
+                            let spans = pieces.overlapping(&intersection(&gap, range)).iter().take(most - wanted.len());
+                            wanted.extend(spans.map(|span| of(intersection(&span.range, range), span.value)));
+                        }
+                    },
+                }
+            }
+        }
+        wanted
+    }
+
+    /// Returns the piece of a span that has the byte at `pos`, and may wait for a page.
+    pub(super) fn piece_at(&self, span: &Span<Place>, pos: u64, priority: Priority) -> io::Result<Span<Piece>> {
+        let page = match &span.value {
+            Place::Piece(piece) => return Ok(Span { range: span.range.clone(), value: *piece }),
+            Place::Page(page) => self.load_page(page, priority).map_err(|error| as_io(&error))?,
+        };
+        let found = page.find(pos).ok_or_else(|| io::Error::other(format!("no piece of its page has byte {pos}")))?;
+        Ok(Span { range: intersection(&found.range, &span.range), value: found.value })
+    }
+
+    /// Reads until `buf` is full or the file ends.
+    pub(super) fn read(&self, node: &Arc<ReplicatedFile>, buf: &mut [u8], pos: u64) -> io::Result<usize> {
+        let priority = if buf.len() >= SEQUENTIAL_BYTES { Priority::Sequential } else { Priority::Urgent };
+        let end = pos.saturating_add(buf.len() as u64);
+        let mut filled = 0;
+        while let Some(rest) = buf.get_mut(filled..).filter(|rest| !rest.is_empty()) {
+            let at = pos.saturating_add(filled as u64);
+            let (local, local_end) = match node.locate(at)? {
+                Source::Local(local, end) => (local, end),
+                Source::Bucket(span, truncations) => {
+                    let Span { range: used, value: piece } = self.piece_at(&span, at, priority)?;
+                    let used_end = used.end;
+                    self.request_ahead(self.wanted(node, &(used_end..end), AHEAD_PIECES));
+                    let chunk = self.download(Uncached { node: Arc::clone(node), piece, used, truncations }, priority);
+                    (Local::Chunk(chunk.map_err(|error| as_io(&error))?), used_end)
+                }
+                Source::End => break,
+            };
+            let count = rest.len().min(as_usize(local_end - at));
+            local.read(rest.split_at_mut(count).0, at)?;
+            filled += count;
+        }
+        Ok(filled)
+    }
+
+    /// Starts the downloads that a sequential reader at `pos` needs next.
+    fn read_ahead(&self, node: &Arc<ReplicatedFile>, pos: u64) {
+        let range = pos..pos.saturating_add(AHEAD_CHUNKS * self.sizes().chunk_bytes);
+        self.request_ahead(self.wanted(node, &range, AHEAD_PIECES));
+    }
+
+    /// Starts the downloads of the pieces that end at these positions, all at once, so that neighbors share a request.
+    pub(super) fn read_new_pieces(&self, ends: &[(Arc<ReplicatedFile>, u64)]) {
+        let wanted = ends.iter().flat_map(|(node, end)| self.wanted(node, &(end.saturating_sub(1)..*end), 1));
+        self.request_ahead(wanted.collect());
+    }
+
+    /// Returns up to where the bytes from `pos` on can be read without a wait, and starts the download that comes next.
+    pub(super) fn cached_end(&self, node: &Arc<ReplicatedFile>, pos: u64) -> u64 {
+        let content = node.content.lock();
+        let gap = content.local.gaps(&(pos.min(content.size)..content.size)).first().map(|gap| gap.start);
+        let Some(end) = gap.filter(|_| self.setup.has_download_threads) else { return content.size };
+        drop(content);
+        self.request(self.wanted(node, &(end..end + 1), 1), Priority::Sequential);
+        self.read_ahead(node, end);
+        end
+    }
+
+    /// See [`Disk::uncached_bytes`](oncelog_store::disk::Disk::uncached_bytes).
+    pub(super) fn uncached_bytes(&self, node: &Arc<ReplicatedFile>, range: &Range<u64>) -> u64 {
+        let bytes = |wanted: &Wanted| match wanted {
+            Wanted::Piece(uncached) => u64::from(uncached.piece.length),
+            Wanted::Page(page) => {
+                super::spans::length(&intersection(&page.covered, range)).max(self.sizes().part_bytes)
+            }
+        };
+        self.wanted(node, range, usize::MAX).iter().map(bytes).sum()
+    }
+
+    /// See [`Disk::prefetch`](oncelog_store::disk::Disk::prefetch). The read that follows reports any error.
+    pub(super) fn prefetch(&self, node: &Arc<ReplicatedFile>, range: &Range<u64>, priority: Priority) {
+        if !self.setup.has_download_threads {
+            return;
+        }
+        let wanted = self.wanted(node, range, MAX_REQUESTED);
+        self.request(wanted.clone(), priority);
+        let pages = wanted.iter().filter_map(|it| if let Wanted::Page(page) = it { Some(page) } else { None });
+        for page in pages.take_while(|page| self.load_page(page, priority).is_ok()) {
+            self.request(self.wanted(node, &intersection(&page.covered, range), MAX_REQUESTED), priority);
+        }
+    }
+}
 
 /// Each method is the one of [`File`](oncelog_store::disk::File) with its name.
 impl Mirror {

@@ -12,8 +12,8 @@ use oncelog_store::StoreError;
 
 use super::Sizes;
 use super::backend::Position;
-use super::checkpoint::{Origin, Part, copy_meta, unreadable, upload};
-use super::format::{FileNumber, Piece, Retained};
+use super::cut::{Origin, Part, copy_meta, unreadable, upload};
+use super::format::{FileNumber, Retained};
 use super::manifest::{ListedFile, Manifest};
 use super::node::{Content, read_held};
 use super::packing::{into_objects, new_ranges};
@@ -40,7 +40,7 @@ impl Rescue {
         drop(state);
         replica.apply(&commits)?;
         replica.verify()?;
-        let meta = copy_meta(mirror).map_err(unreadable)?;
+        let mut objects = copy_meta(mirror).map_err(unreadable)?;
         drop(replica);
 
         let own = Retained { at: confirmed.at, wall_ms: confirmed.wall_ms, floor: writer.floor(), is_root: false };
@@ -56,7 +56,6 @@ impl Rescue {
             }
             manifest.dirs.push(dir);
         }
-        let mut objects: Vec<Vec<Part>> = meta.into_iter().map(|part| vec![part]).collect();
         objects.extend(into_objects(parts, |part| length(&part.range), mirror.sizes()));
         Ok(Self { own, manifest, objects })
     }
@@ -80,7 +79,7 @@ impl Rescue {
             writer.mirror.in_parallel(next, |parts| (upload(&writer.mirror, writer.open_name().name, &parts), parts))
         {
             match uploaded {
-                Ok(pieces) => pieces.into_iter().for_each(|(file, piece)| self.record(file, piece)),
+                Ok(pieces) => pieces.into_iter().for_each(|(file, piece)| self.manifest.put(file, piece)),
                 Err(error) => {
                     if !is_in(Bug::RescueSkipsFailedUpload) {
                         self.objects.push(parts);
@@ -90,13 +89,6 @@ impl Rescue {
             }
         }
         outcome
-    }
-
-    fn record(&mut self, file: Option<usize>, piece: Piece) {
-        match file.and_then(|file| self.manifest.files.get_mut(file)) {
-            Some(listed) => Arc::make_mut(&mut listed.pieces).put(piece.range(), piece),
-            None => self.manifest.meta.put(piece.range(), piece),
-        }
     }
 }
 

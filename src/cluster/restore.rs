@@ -269,11 +269,11 @@ fn plan(
 /// The highest number of a frame that the database or the bucket shows.
 fn highest_number(survey: &Survey) -> Result<i64, StoreError> {
     let numbers = [
-        survey.bucket.data()?.last().map(|(name, _)| name.claim),
         survey.sign_names.last().map(|name| name.claim),
         survey.database.as_ref().map(|database| database.last().number),
     ];
-    Ok(numbers.into_iter().flatten().fold(survey.choice.highest.number, i64::max))
+    let highest = numbers.into_iter().flatten().fold(survey.choice.highest.number, i64::max);
+    Ok(survey.bucket.highest_claim(highest)?)
 }
 
 /// Writes a state as the root that follows `checkpoints`.
@@ -293,6 +293,6 @@ fn put_root(
     };
     checkpoints.push(root);
     manifest.checkpoints = checkpoints;
-    bucket.put_manifest(root.at, &manifest)?;
+    bucket.put_manifest(root.at, &manifest, &[])?;
     Ok(root)
 }

@@ -22,6 +22,12 @@ pub(super) fn length(range: &Range<u64>) -> u64 {
     range.end.saturating_sub(range.start)
 }
 
+/// The result is empty if they do not overlap.
+pub(super) fn intersection(one: &Range<u64>, other: &Range<u64>) -> Range<u64> {
+    let start = one.start.max(other.start);
+    start..one.end.min(other.end).max(start)
+}
+
 impl<T: Clone> Spans<T> {
     pub(super) fn all(&self) -> &[Span<T>] {
         &self.0
@@ -70,8 +76,15 @@ impl<T: Clone> Spans<T> {
         self.replace(length..u64::MAX, None);
     }
 
-    pub(super) fn retain(&mut self, keeps: impl FnMut(&Span<T>) -> bool) {
-        self.0.retain(keeps);
+    pub(super) fn shrink_to_fit(&mut self) {
+        self.0.shrink_to_fit();
+    }
+
+    /// Returns the parts of the spans that lie within `range`.
+    pub(super) fn within(&self, range: &Range<u64>) -> impl Iterator<Item = Span<T>> + use<'_, T> {
+        let spans = if range.is_empty() { &[] } else { self.overlapping(range) };
+        let range = range.clone();
+        spans.iter().map(move |span| Span { range: intersection(&span.range, &range), value: span.value.clone() })
     }
 
     /// Returns a copy of the spans that overlap `range`.

@@ -20,7 +20,7 @@ use oncelog_store::names::{CHUNKS, META};
 use super::Setup;
 use super::backend::{Position, Row, Unavailable};
 use super::bucket::Bucket;
-use super::checkpoint::upload_state;
+use super::cut::upload_state;
 use super::format::{Frame, ObjectName, Retained, decode_list};
 use super::manifest::Manifest;
 use super::mirror::Mirror;

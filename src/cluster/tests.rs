@@ -7,14 +7,20 @@ use bytes::Bytes;
 use oncelog_engine::fields::Writer;
 
 use super::backend::{Position, Row};
+use super::bucket::Bucket;
 use super::cache::Local;
-use super::format::{Entry, FORMAT, Frame, ObjectName, Piece, Retained, seal};
-use super::garbage::{MAX_TAILS, retain};
-use super::manifest::{ListedFile, Manifest};
+use super::format::{Entry, FORMAT, Frame, ObjectName, Page, Piece, PiecePage, Place, Retained, seal};
+use super::history::{MAX_TAILS, read_history, retain};
+use super::manifest::{ListedFile, Manifest, MetaLayers};
+use super::memory::MemObjects;
 use super::node::Content;
 use super::packing::{new_ranges, pack, sparse_objects};
+use super::pages::due_runs;
+use super::restore::LEAP;
 use super::spans::Spans;
 use super::tails::Reaches;
+use oncelog_engine::SortedMap;
+use oncelog_store::StoreError;
 
 const AT: Position = Position { number: 7, writer: 8, lap: 9 };
 
@@ -24,9 +30,9 @@ fn piece(counter: i64, range: std::ops::Range<u64>, object_bytes: u32) -> Piece 
     Piece { at: range.start, length, crc: 4, object, offset: 5, object_bytes }
 }
 
-fn pieces(all: impl IntoIterator<Item = Piece>) -> Spans<Piece> {
+fn pieces(all: impl IntoIterator<Item = Piece>) -> Spans<Place> {
     let mut pieces = Spans::default();
-    all.into_iter().for_each(|piece| pieces.put(piece.range(), piece));
+    all.into_iter().for_each(|piece| pieces.put(piece.range(), Place::Piece(piece)));
     pieces
 }
 
@@ -52,7 +58,7 @@ fn frame() -> Frame {
     Frame { format: 1, predecessor: 10, wall_ms: 11, confirmed: 6, entries }
 }
 
-fn file(number: u64, inline: &'static [u8], all: Spans<Piece>) -> ListedFile {
+fn file(number: u64, inline: &'static [u8], all: Spans<Place>) -> ListedFile {
     ListedFile {
         path: format!("t-0/{number}"),
         number,
@@ -64,8 +70,38 @@ fn file(number: u64, inline: &'static [u8], all: Spans<Piece>) -> ListedFile {
 
 fn manifest() -> Manifest {
     let files = vec![file(1, b"small", Spans::default()), file(2, b"", pieces([piece(1, 0..3, 9), piece(2, 3..8, 9)]))];
-    let (checkpoints, meta) = (vec![retained(6, false)], pieces([piece(3, 0..9, 9)]));
-    Manifest { format: 1, checkpoints, next_file: 3, meta, dirs: vec!["t-0".to_owned()], files }
+    let checkpoints = vec![retained(6, false)];
+    let dirs = vec!["t-0".to_owned()];
+    let mut manifest = Manifest { format: 1, checkpoints, next_file: 3, dirs, files, ..Manifest::default() };
+    manifest.put(None, piece(3, 0..9, 9));
+    manifest
+}
+
+fn page(counter: i64, length: u64) -> Page {
+    Page { piece: piece(counter, 0..length, 900), copy: piece(counter + 1, 0..0, 0).object }
+}
+
+fn piece_page(counter: i64, covered: std::ops::Range<u64>) -> Arc<PiecePage> {
+    Arc::new(PiecePage {
+        page: page(counter, 900),
+        covered,
+        objects: piece(1, 0..0, 0).object..=piece(2, 0..0, 0).object,
+    })
+}
+
+fn paged_frame() -> Frame {
+    Frame { format: 2, entries: vec![Entry::Paged { file: 3, used: 8..20, page: piece_page(4, 8..30) }], ..frame() }
+}
+
+fn paged_manifest() -> Manifest {
+    let meta_layers = MetaLayers { bytes: 2_048, pages: vec![page(6, 900)] };
+    let mut manifest = Manifest { format: 2, meta: Spans::default(), meta_layers, ..manifest() };
+    Arc::make_mut(&mut manifest.files[1].pieces).put(8..20, Place::Page(piece_page(4, 8..30)));
+    manifest
+}
+
+fn decode(bytes: &[u8], at: Position) -> Result<Manifest, StoreError> {
+    Manifest::decode(bytes, at, FORMAT, &|page| panic!("{page:?} is read"))
 }
 
 /// Databases and buckets hold these bytes, so every later release must read them.
@@ -73,17 +109,66 @@ fn manifest() -> Manifest {
 fn format_1_stays_readable() {
     let (frame_bytes, manifest_bytes) = (include_bytes!("tests/group-1.bin"), include_bytes!("tests/manifest-1.bin"));
     assert_eq!(Frame::decode(&Row { at: AT, body: Bytes::from_static(frame_bytes) }, FORMAT).unwrap(), frame());
-    assert_eq!(Manifest::decode(manifest_bytes, AT, FORMAT).unwrap(), manifest());
-    assert_eq!((&*frame().encode(AT).body, &*manifest().encode(AT)), (&frame_bytes[..], &manifest_bytes[..]));
+    assert_eq!(decode(manifest_bytes, AT).unwrap(), manifest());
+    assert_eq!((&*frame().encode(AT).body, &*manifest().encode(AT, &[])), (&frame_bytes[..], &manifest_bytes[..]));
+}
+
+#[test]
+fn format_2_stays_readable() {
+    let (frame_bytes, manifest_bytes) = (include_bytes!("tests/frame-2.bin"), include_bytes!("tests/manifest-2.bin"));
+    assert_eq!(Frame::decode(&Row { at: AT, body: Bytes::from_static(frame_bytes) }, FORMAT).unwrap(), paged_frame());
+    assert_eq!(decode(manifest_bytes, AT).unwrap(), paged_manifest());
+    assert_eq!(&*paged_frame().encode(AT).body, frame_bytes);
+    assert_eq!(&*paged_manifest().encode(AT, &[]), manifest_bytes);
+}
+
+#[test]
+fn a_history_that_is_rebuilt_from_an_older_manifest_keeps_a_root() {
+    let checkpoint = |number, is_root| Retained { at: Position { number, ..AT }, ..retained(0, is_root) };
+    let (old, root, later) = (checkpoint(1, false), checkpoint(LEAP + 1, true), checkpoint(LEAP + 2, false));
+    let last = checkpoint(LEAP + 3, false);
+    for (listed_before, expected) in
+        [(vec![old, root, later], vec![root, later, last]), (vec![old], vec![old, checkpoint(LEAP + 3, true)])]
+    {
+        let bucket = Bucket::new(Arc::new(MemObjects::default()), "id");
+        let at = listed_before.last().unwrap().at;
+        bucket.put_manifest(at, &Manifest { checkpoints: listed_before, ..manifest() }, &[]).unwrap();
+        assert_eq!(read_history(&bucket, last, &[at]).unwrap(), expected);
+    }
+}
+
+#[test]
+fn long_runs_of_pieces_and_parts_of_pages_become_pages() {
+    let sizes = super::Sizes { active_page_pieces: 3, sealed_page_pieces: 2, ..super::Sizes::REAL };
+    // Each letter is ten bytes: a piece, a whole page, or a part of one.
+    for (layout, is_sealed, expected) in [
+        ("pp", false, "[]"),
+        ("pp", true, "[0..20]"),
+        ("pppWppWppp", false, "[0..30, 70..100]"),
+        ("WfpfW", false, "[10..40]"),
+        ("WWW", false, "[]"),
+        ("WWW", true, "[0..30]"),
+    ] {
+        let mut spans = Spans::default();
+        for (start, letter) in (0..).step_by(10).zip(layout.chars()) {
+            let place = match letter {
+                'p' => Place::Piece(piece(1, start..start + 10, 10)),
+                'W' => Place::Page(piece_page(4, start..start + 10)),
+                _ => Place::Page(piece_page(4, 0..100)),
+            };
+            spans.put(start..start + 10, place);
+        }
+        let runs = due_runs(&[file(0, b"", spans)], &|_| is_sealed, &sizes);
+        assert_eq!(format!("{:?}", runs.iter().map(|run| &run.range).collect::<Vec<_>>()), expected, "{layout}");
+    }
 }
 
 #[test]
 fn a_flipped_bit_a_cut_and_another_position_are_damage() {
     let decodes = |body: &[u8], at| {
-        Frame::decode(&Row { at, body: Bytes::copy_from_slice(body) }, FORMAT).is_ok()
-            || Manifest::decode(body, at, FORMAT).is_ok()
+        Frame::decode(&Row { at, body: Bytes::copy_from_slice(body) }, FORMAT).is_ok() || decode(body, at).is_ok()
     };
-    for whole in [frame().encode(AT).body, manifest().encode(AT)] {
+    for whole in [frame().encode(AT).body, manifest().encode(AT, &[]), paged_manifest().encode(AT, &[])] {
         assert!(decodes(&whole, AT) && !decodes(&whole, Position { lap: 0, ..AT }));
         for at in 0..whole.len() {
             let mut flipped = whole.to_vec();
@@ -158,7 +243,7 @@ fn the_emptiest_objects_are_repacked_until_little_is_wasted() {
         let files: Vec<_> =
             (0..).zip(used).map(|(object, used)| file(0, b"", pieces([piece(object, 0..*used, 700)]))).collect();
         assert_eq!(
-            sparse_objects(&files, &SMALL).iter().map(|name| name.counter).collect::<Vec<_>>(),
+            sparse_objects(&files, &SortedMap::new(), &SMALL).iter().map(|name| name.counter).collect::<Vec<_>>(),
             expected,
             "{used:?}"
         );

@@ -125,7 +125,7 @@ impl State {
                 notes.extend(directory.node(*file).map(|node| Before::Length(*file, node.content.lock().sent)));
             }
             Entry::Truncate { file, .. } => notes.extend(directory.node(*file).map(note_file)),
-            Entry::Resign | Entry::Checkpoints(_) => {}
+            Entry::Paged { .. } | Entry::Resign | Entry::Checkpoints(_) => {}
         }
         notes
     }

@@ -20,8 +20,10 @@ use oncelog_store::disk::{Disk, File};
 use super::backend::Unavailable;
 use super::cache::{Local, as_usize};
 use super::directory::Dir;
+use super::downloads::Priority;
 use super::mirror::Mirror;
 use super::node::ReplicatedFile;
+use super::spans::{Span, Spans, length};
 
 /// Only the interval matters, because nothing is appended.
 pub const VIEW_SETTINGS: SegmentSettings = SegmentSettings {
@@ -72,6 +74,8 @@ struct ViewedFile {
     node: Option<Arc<ReplicatedFile>>,
     truncations: u64,
     size: AtomicU64,
+    /// The ranges that warming has needed.
+    needed: Mutex<Spans<()>>,
 }
 
 pub(super) fn is_segment(path: &str) -> bool {
@@ -113,7 +117,14 @@ impl View {
             let content = node.content.lock();
             let size = content.size.into();
             let truncations = content.truncations;
-            let file = ViewedFile { mirror, purpose, node: Some(Arc::clone(node)), truncations, size };
+            let file = ViewedFile {
+                mirror,
+                purpose,
+                node: Some(Arc::clone(node)),
+                truncations,
+                size,
+                needed: Mutex::default(),
+            };
             (Path::new(dir).join(name), Arc::new(file))
         };
         let viewed: SortedMap<PathBuf, _> = files.iter().map(file).collect();
@@ -122,6 +133,12 @@ impl View {
         let reshapes = mirror.counters.reshapes.load(Ordering::Relaxed);
         let compared = Mutex::new(Comparison { freshness: Freshness::Current, reshapes });
         Self { mirror: Arc::clone(mirror), purpose, dir: dir.to_owned(), files: Mutex::new(viewed), segments, compared }
+    }
+
+    /// Call it when warming has opened the log. A piece can be a thousand times as large as what that reads of it.
+    pub(super) fn keep_only_needed(&self) -> io::Result<()> {
+        let files: Vec<Arc<ViewedFile>> = self.files.lock().values().cloned().collect();
+        files.iter().try_for_each(|file| file.keep_only_needed())
     }
 
     /// Lets the last segment reach as far as it can be read without a download. Returns whether it has grown.
@@ -189,11 +206,29 @@ impl Disk for View {
         let mirror = Arc::clone(&self.mirror);
         let purpose = self.purpose;
         purpose.write()?;
-        Ok(Arc::new(ViewedFile { mirror, purpose, node: None, truncations: 0, size: AtomicU64::new(0) }))
+        let needed = Mutex::default();
+        Ok(Arc::new(ViewedFile { mirror, purpose, node: None, truncations: 0, size: AtomicU64::new(0), needed }))
     }
 
     fn is_replicated(&self) -> bool {
         true
+    }
+
+    fn uncached_bytes(&self, path: &Path, range: Range<u64>) -> u64 {
+        let node = self.file(path).ok().and_then(|file| file.node.clone());
+        node.map_or(0, |node| self.mirror.uncached_bytes(&node, &range))
+    }
+
+    fn prefetch(&self, path: &Path, range: Range<u64>) {
+        let Ok(file) = self.file(path) else { return };
+        let Some(node) = &file.node else { return };
+        match self.purpose {
+            Purpose::Reading => self.mirror.prefetch(node, &range, Priority::Urgent),
+            Purpose::Warming => {
+                self.mirror.prefetch(node, &range, Priority::Ahead);
+                file.note_needed(node, range);
+            }
+        }
     }
 
     fn size(&self, path: &Path) -> io::Result<u64> {
@@ -244,6 +279,45 @@ impl Disk for View {
 }
 
 impl ViewedFile {
+    fn note_needed(&self, node: &ReplicatedFile, range: Range<u64>) {
+        mark(node, &range, true);
+        let mut needed = self.needed.lock();
+        // Ranges that are close share a chunk.
+        let near = self.mirror.sizes().block_bytes as u64;
+        let neighbors = needed.overlapping(&(range.start.saturating_sub(near)..range.end.saturating_add(near)));
+        let start = neighbors.first().map_or(range.start, |first| first.range.start.min(range.start));
+        let end = neighbors.last().map_or(range.end, |last| last.range.end.max(range.end));
+        needed.put(start..end, ());
+    }
+
+    /// Copies the needed bytes out of the chunks that are much larger, which may then be evicted.
+    fn keep_only_needed(&self) -> io::Result<()> {
+        let Some(node) = &self.node else { return Ok(()) };
+        let needed = self.needed.lock();
+        let is_wasteful = |span: &&Span<Local>| {
+            let needed_bytes: u64 = needed.within(&span.range).map(|it| length(&it.range)).sum();
+            needed_bytes > 0 && length(&span.range) > 2 * needed_bytes + self.mirror.sizes().block_bytes as u64
+        };
+        let content = node.content.lock();
+        let stored = content.local.all().iter().filter(|span| content.pieces.covers(&span.range));
+        let wasteful: Vec<Span<Local>> = stored.filter(is_wasteful).cloned().collect();
+        drop(content);
+        for Span { range, value } in &wasteful {
+            for Span { range, .. } in needed.within(range) {
+                let mut bytes = Vec::new();
+                value.read_verified(&range, &mut bytes)?;
+                let chunk = self.mirror.cache.chunk(range.start, &[IoSlice::new(&bytes)])?;
+                let mut content = node.content.lock();
+                if content.truncations == self.truncations {
+                    content.local.put(range, Local::Chunk(chunk));
+                }
+            }
+        }
+        wasteful.iter().for_each(|span| mark(node, &span.range, false));
+        needed.all().iter().for_each(|span| mark(node, &span.range, true));
+        Ok(())
+    }
+
     fn within(&self, pos: u64, len: usize) -> usize {
         len.min(as_usize(self.size.load(Ordering::Relaxed).saturating_sub(pos)))
     }
@@ -271,7 +345,7 @@ impl File for ViewedFile {
             return self.unless_cut(node, self.mirror.read_at(node, buf, pos));
         }
         let read = self.mirror.read(node, buf, pos)?;
-        mark(node, &(pos..pos + read as u64), true);
+        self.note_needed(node, pos..pos + read as u64);
         Ok(read)
     }
 

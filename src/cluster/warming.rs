@@ -5,7 +5,6 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog_engine::SortedMap;
 use oncelog_engine::batch::Header;
 use oncelog_engine::catalog::{Catalog, Topic};
 use oncelog_engine::coordinator::rows::PartitionRow;
@@ -13,33 +12,57 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::Incarnations;
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_engine::partition::Aborted;
-use oncelog_store::StoreError;
-use oncelog_store::log::{Log, LogFacts, Replay};
+use oncelog_engine::{SortedMap, SortedSet};
+use oncelog_store::log::{Log, LogFacts, Replay, prefetch_for_opening, uncached_for_opening};
+use oncelog_store::{StoreError, parallel};
 
 use super::directory::Dir;
 use super::mirror::Mirror;
-use super::node::ReplicatedFile;
 use super::spans::length;
 use super::view::{Purpose, VIEW_SETTINGS, View};
+
+/// One step opens at most this many logs, and downloads about this share of the cache.
+const LOGS_AT_ONCE: usize = 512;
+const CACHE_DIVISOR: u64 = 8;
 
 /// Goes through the logs in *passes*, and opens those whose uncached bytes have changed since it last did.
 pub struct Warmer {
     mirror: Arc<Mirror>,
-    /// The [`coldness`] of each log after it was opened. It has an entry for no more than every log.
-    warmed: SortedMap<String, u64>,
+    /// The state of each log after it was opened. It has an entry for no more than every log.
+    warmed: SortedMap<String, Fingerprint>,
     /// The logs that this pass has yet to open, with the incarnations of a take-over.
-    due: Vec<(String, Arc<Topic>, PartitionRow)>,
+    due: Vec<DueLog>,
     starts: Option<Incarnations>,
 }
 
-/// A number that changes when other bytes of the files are missing from the cache, and is 0 if none are.
-fn coldness(files: &Dir) -> u64 {
-    let of_node = |node: &Arc<ReplicatedFile>| {
-        let content = node.content.lock();
-        let missing = content.size - content.local.all().iter().map(|span| length(&span.range)).sum::<u64>();
-        missing.wrapping_mul(node.number.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)
-    };
-    files.values().map(of_node).fold(0, u64::wrapping_add)
+struct DueLog {
+    dir: String,
+    topic: Arc<Topic>,
+    row: PartitionRow,
+    /// Its state when it was last put into a view. What it has gained since is left to the next pass.
+    viewed: Fingerprint,
+}
+
+/// Numbers that change with the files of a log.
+#[derive(Clone, Copy, Default)]
+struct Fingerprint {
+    of_sizes: u64,
+    /// Of the bytes that the cache lacks. It is 0 if there are none.
+    of_uncached: u64,
+}
+
+impl Fingerprint {
+    fn of(files: &Dir) -> Self {
+        let mut sums = Self::default();
+        for node in files.values() {
+            let content = node.content.lock();
+            let cached: u64 = content.local.all().iter().map(|span| length(&span.range)).sum();
+            let weight = node.number.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
+            sums.of_sizes = sums.of_sizes.wrapping_add(content.size.wrapping_mul(weight));
+            sums.of_uncached = sums.of_uncached.wrapping_add((content.size - cached).wrapping_mul(weight));
+        }
+        sums
+    }
 }
 
 impl Warmer {
@@ -47,7 +70,8 @@ impl Warmer {
         Self { mirror, warmed: SortedMap::new(), due: Vec::new(), starts: None }
     }
 
-    /// Opens one log, and returns how many are left in this pass. After the last, the next call begins another.
+    /// Opens the next logs side by side, and returns how many are left in this pass. After the last, the next call begins
+    /// another.
     ///
     /// # Errors
     /// `Busy` while the bucket is away or slow. The next call goes on.
@@ -55,31 +79,73 @@ impl Warmer {
         if self.due.is_empty() {
             self.plan()?;
         }
-        let (Some((dir, topic, row)), Some(starts)) = (self.due.last(), &self.starts) else { return Ok(0) };
-        let files = self.mirror.state.lock().directory.dirs().get(dir).cloned().unwrap_or_default();
-        let starts = &starts.at(topic.leader_epoch(starts.current()));
-        let facts = LogFacts::after_crash(row, starts);
-        let view = Arc::new(View::of(&self.mirror, dir, &files, Purpose::Warming));
-        // Damage is for the leader to report. It can also be an effect of the view, or of a row that is older than it.
-        if let Err(error @ StoreError::Busy(_)) = Log::open(view, Path::new(dir), VIEW_SETTINGS, facts, &mut Unread) {
-            return Err(error);
+        let logs = self.take_next();
+        let Some(starts) = self.starts.as_ref().filter(|_| !logs.is_empty()) else { return Ok(0) };
+        let setup = &self.mirror.setup;
+        let threads = if setup.has_download_threads { setup.limits.transfers.download_threads } else { 1 };
+        // Neighbors often share an object, and then a request if they are asked for together.
+        let ask = |(log, view): &(DueLog, Arc<View>)| prefetch_for_opening(&**view, Path::new(&log.dir), log.row.point);
+        parallel::map(threads, logs.iter().collect(), ask);
+        let mut outcome = Ok(());
+        for (opened, log) in parallel::map(threads, logs, |(log, view)| (open(&log, &view, starts), log)) {
+            match opened {
+                Ok(()) => {
+                    let now = self.fingerprint(&log.dir);
+                    self.warmed.insert(log.dir, if now.of_sizes == log.viewed.of_sizes { now } else { log.viewed });
+                }
+                Err(error) => {
+                    self.due.push(log);
+                    outcome = Err(error);
+                }
+            }
         }
-        self.warmed.insert(dir.clone(), coldness(&files));
-        self.due.pop();
-        Ok(self.due.len())
+        if self.due.is_empty() {
+            self.accept_evictions();
+        }
+        outcome.map(|()| self.due.len())
+    }
+
+    fn take_next(&mut self) -> Vec<(DueLog, Arc<View>)> {
+        let mut logs = Vec::new();
+        let mut bytes = 0;
+        while logs.len() < LOGS_AT_ONCE
+            && bytes <= self.mirror.limits().cache_bytes / CACHE_DIVISOR
+            && let Some(mut log) = self.due.pop()
+        {
+            let files = self.mirror.state.lock().directory.dirs().get(&log.dir).cloned().unwrap_or_default();
+            log.viewed = Fingerprint { of_uncached: 0, ..Fingerprint::of(&files) };
+            let view = Arc::new(View::of(&self.mirror, &log.dir, &files, Purpose::Warming));
+            bytes += uncached_for_opening(&*view, Path::new(&log.dir), log.row.point);
+            logs.push((log, view));
+        }
+        logs
+    }
+
+    fn fingerprint(&self, dir: &str) -> Fingerprint {
+        self.mirror.state.lock().directory.dirs().get(dir).map(Fingerprint::of).unwrap_or_default()
+    }
+
+    /// What this pass has evicted of a log that it had opened, the next one would evict again.
+    fn accept_evictions(&mut self) {
+        for (dir, then) in std::mem::take(&mut self.warmed) {
+            let now = self.fingerprint(&dir);
+            self.warmed.insert(dir, if now.of_sizes == then.of_sizes { now } else { then });
+        }
     }
 
     fn plan(&mut self) -> Result<(), StoreError> {
         let dirs: Vec<String> = self.mirror.state.lock().directory.dirs().keys().cloned().collect();
         let mut before = std::mem::take(&mut self.warmed);
-        let mut cold = SortedMap::new();
+        let mut cold = SortedSet::new();
         for dir in dirs {
-            let now = self.mirror.state.lock().directory.dirs().get(&dir).map_or(0, coldness);
+            let now = self.fingerprint(&dir);
             match before.remove(&dir) {
-                _ if now == 0 => None,
-                Some(then) if then == now || is_in(Bug::WarmedOnlyOnce) => self.warmed.insert(dir, then),
-                Some(_) | None => cold.insert(dir, now),
-            };
+                _ if now.of_uncached == 0 => {}
+                Some(then) if then.of_uncached == now.of_uncached || is_in(Bug::WarmedOnlyOnce) => {
+                    self.warmed.insert(dir, then);
+                }
+                Some(_) | None => drop(cold.insert(dir)),
+            }
         }
         if cold.is_empty() {
             return Ok(());
@@ -89,11 +155,21 @@ impl Warmer {
         let log = |(_, row): (_, PartitionRow)| {
             let topic = catalog.topic_by_id(row.topic)?;
             let dir = partition_dir(topic.name.as_str(), row.index);
-            cold.contains_key(&dir).then(|| (dir, Arc::clone(topic), row))
+            cold.contains(&dir).then(|| DueLog { dir, topic: Arc::clone(topic), row, viewed: Fingerprint::default() })
         };
         self.due = rows.parts.into_iter().filter_map(log).collect();
         self.starts = Some(starts);
         Ok(())
+    }
+}
+
+fn open(log: &DueLog, view: &Arc<View>, starts: &Incarnations) -> Result<(), StoreError> {
+    let starts = &starts.at(log.topic.leader_epoch(starts.current()));
+    let facts = LogFacts::after_crash(&log.row, starts);
+    // Damage is for the leader to report. It can also be an effect of the view, or of a row that is older than it.
+    match Log::open(Arc::<View>::clone(view), Path::new(&log.dir), VIEW_SETTINGS, facts, &mut Unread) {
+        Err(error @ StoreError::Busy(_)) => Err(error),
+        Ok(_) | Err(_) => view.keep_only_needed().map_err(|error| StoreError::from_write("the cache", &error)),
     }
 }
 

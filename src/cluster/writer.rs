@@ -8,16 +8,19 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
-use oncelog_engine::SortedSet;
 use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_store::StoreError;
 
 use super::backend::{Outage, Position, Roster, Row, SharedJournal, Unavailable};
 use super::bulk::Meter;
 use super::chain::{Chain, Resync};
+use super::checkpoint::LastCheckpoint;
 use super::format::{Entry, Frame, ObjectName};
+use super::garbage::LastCollection;
 use super::members::{Condition, Description, announce, halted_advice, stopped_row};
 use super::mirror::{Mirror, State};
+use super::packing::Usage;
 use super::tails::{Deletion, Saved};
 
 const LONGEST_PAUSE_MS: u64 = 250;
@@ -65,7 +68,10 @@ impl Queue {
     pub(super) fn push(&mut self, entry: Option<Entry>) {
         self.bytes += entry.as_ref().map_or(0, Entry::size);
         self.pushed += 1;
-        self.changes += u64::from(!matches!(entry, None | Some(Entry::Stored { .. } | Entry::Checkpoints(_))));
+        self.changes += u64::from(!matches!(
+            entry,
+            None | Some(Entry::Stored { .. } | Entry::Paged { .. } | Entry::Checkpoints(_))
+        ));
         let overtakes = is_in(Bug::MarkerSentBeforeDecision) && matches!(entry, Some(Entry::Write { .. }));
         let overtaken = self.entries.pop_back_if(|last| overtakes && matches!(last, Some(Entry::Rows(_))));
         self.entries.push_back(entry);
@@ -148,6 +154,10 @@ pub struct Writer {
     pub(super) meter: Mutex<Meter>,
     /// Held while a tail is saved, before all other locks.
     pub(super) saved_tail: Mutex<Saved>,
+    pub(super) last_checkpoint: Mutex<Option<LastCheckpoint>>,
+    pub(super) last_collection: Mutex<Option<LastCollection>>,
+    /// The objects that garbage collection has found to be sparse, and that no checkpoint has repacked since.
+    pub(super) sparse_objects: Mutex<SortedMap<ObjectName, Usage>>,
     confirmed: AtomicI64,
     /// The newest confirmed frame that has entries.
     filled_frame: AtomicI64,
@@ -236,6 +246,9 @@ impl Writer {
             names: Arc::new(Mutex::new(names)),
             meter: Mutex::default(),
             saved_tail: Mutex::default(),
+            last_checkpoint: Mutex::default(),
+            last_collection: Mutex::default(),
+            sparse_objects: Mutex::default(),
             filled_frame: AtomicI64::new(0),
             confirmed: AtomicI64::new(at.number),
             rules_frame: AtomicI64::new(at.number),
@@ -540,11 +553,16 @@ impl Writer {
         self.mirror.state.lock().queue.changes
     }
 
-    /// How many `Stored` entries are in no frame yet.
+    /// How many `Stored` and `Paged` entries are in no frame yet.
     #[cfg(feature = "testing")]
     pub fn queued_pieces(&self) -> usize {
         let state = self.mirror.state.lock();
-        state.queue.entries.iter().filter(|entry| matches!(entry, Some(Entry::Stored { .. }))).count()
+        state
+            .queue
+            .entries
+            .iter()
+            .filter(|entry| matches!(entry, Some(Entry::Stored { .. } | Entry::Paged { .. })))
+            .count()
     }
 
     #[cfg(feature = "testing")]

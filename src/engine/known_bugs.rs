@@ -131,6 +131,14 @@ pub enum Bug {
     RootsCollected,
     /// A cut's floor passes an object whose upload is under way.
     NameClosedBeforeStored,
+    /// Garbage collection deletes a page that a retained checkpoint names.
+    NamedPageCollected,
+    /// Garbage collection does not read pages, and deletes the objects that only they name.
+    PagedPiecesCollected,
+    /// A layer that takes in the one below it drops its removals.
+    RemovalLostInMerge,
+    /// A page counts as lost although its copy is whole.
+    CopyOfPageIgnored,
     /// A leader goes on with a bucket that lacks its last checkpoint.
     BucketTakenOnTrust,
     /// The bucket is checked before a checkpoint, but not after each upload.

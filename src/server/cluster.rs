@@ -12,7 +12,7 @@ use oncelog_cluster::{Connect, FORMAT, Limits, Setup, Sizes};
 use oncelog_config::{BucketCredentials, Cluster, Config};
 use oncelog_engine::TopicId;
 use oncelog_engine::log::epochs::topic_id_text;
-use oncelog_runtime::cluster::RealTiming;
+use oncelog_runtime::cluster::{RealTiming, transfers};
 use oncelog_store::disk::Disk;
 use oncelog_store::names::{CACHE, CHUNKS, META, root_file};
 use oncelog_store::os_disk::OsDisk;
@@ -136,6 +136,7 @@ fn limits(config: &Config, free_bytes: u64) -> Result<Limits, String> {
         journal_bytes,
         history_ms,
         database_bytes_per_second,
+        transfers: transfers(config),
         copies_bytes: copies_bytes.map_or(COPIES_BYTES, |share| share.min(COPIES_BYTES)),
     })
 }

@@ -23,8 +23,6 @@ use super::{BackEnds, StartError};
 /// The file beside the cache's chunks that holds the writer number of its process.
 const WRITER: &str = "writer";
 const START_RETRY_MS: u64 = 1_000;
-/// Each holds a piece in memory.
-const DOWNLOAD_THREADS: usize = 3;
 
 /// Why a startup has ended without the lead.
 pub(super) enum NoLead {
@@ -103,7 +101,7 @@ impl Member {
 
     /// The downloads go on when the broker leads. Dropping the result ends the warming and the probes.
     pub(super) fn start_threads(&self, mirror: &Arc<Mirror>) -> Result<[Sender<()>; 2], StartError> {
-        for _ in 0..DOWNLOAD_THREADS {
+        for _ in 0..mirror.limits().transfers.download_threads {
             let mirror = Arc::clone(mirror);
             thread("downloads", move || mirror.run_downloads())?;
         }

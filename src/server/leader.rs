@@ -10,10 +10,9 @@ use parking_lot::Mutex;
 use oncelog_cluster::{Pace, Writer};
 use oncelog_config::{Cluster, Config};
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{Checkpointer, Leadership, Rescuer, Schedule, Signing, Upkeep};
+use oncelog_runtime::cluster::{Checkpointer, IdleLogs, Leadership, Rescuer, Schedule, Signing, Upkeep};
 use oncelog_runtime::scheduler::partitions::Partitions;
 use oncelog_runtime::scheduler::router::{OnBroken, Router};
-use oncelog_runtime::scheduler::uploads::UPLOADS_AT_ONCE;
 use oncelog_store::StoreError;
 
 use super::StartError;
@@ -66,9 +65,12 @@ impl Leader {
             Ok(HEARTBEAT_MS)
         })?;
         let mut shown = seen;
+        let router = Arc::clone(&leader.router);
         leader.repeat("readers", move |leadership| {
+            let is_writing =
+                router.get().and_then(Weak::upgrade).is_some_and(|it| it.partitions.commits().is_writing());
             let pause_ms;
-            (shown, pause_ms) = leadership.show_confirmed(shown)?;
+            (shown, pause_ms) = leadership.show_confirmed(shown, is_writing)?;
             Ok(pause_ms)
         })?;
         leader.repeat("cache", |leadership| {
@@ -139,6 +141,11 @@ impl Leader {
     pub(super) fn serve(&mut self, router: &Arc<Router>) -> Result<(), StartError> {
         self.router.get_or_init(|| Arc::downgrade(router));
         self.start_uploads(&router.partitions)?;
+        let watched = Arc::downgrade(router);
+        let mut idle_logs = IdleLogs::default();
+        self.repeat("idle-logs", move |_| {
+            Ok(watched.upgrade().map_or(STALL_CHECK_MS, |router| idle_logs.step(&router)))
+        })?;
         // A damaged log may mean that the local disk has changed its cached bytes, which a restart mends.
         let watched = Arc::downgrade(router);
         let mut verified = 0;
@@ -166,7 +173,7 @@ impl Leader {
     }
 
     fn start_uploads(&mut self, partitions: &Arc<Partitions>) -> Result<(), StartError> {
-        for _ in 0..UPLOADS_AT_ONCE {
+        for _ in 0..self.writer().mirror().limits().transfers.upload_threads {
             let partitions = Arc::downgrade(partitions);
             self.repeat("uploads", move |leadership| {
                 let Some(partitions) = partitions.upgrade() else { return Ok(STALL_CHECK_MS) };

@@ -147,7 +147,7 @@ struct Threads {
     /// The coordinator's thread leaves its store here when it stops, so that shutdown can close it.
     store: Arc<Mutex<Option<Box<dyn CoordinatorStore>>>>,
     journal: [JoinHandle<()>; 2],
-    pools: [(Pool, JoinHandle<()>); 2],
+    pools: Vec<(Pool, JoinHandle<()>)>,
     sweeper: JoinHandle<()>,
     sweeps: Sender<SweepMessage>,
     /// The cleaner and the scrubber.

@@ -20,7 +20,7 @@ use oncelog_runtime::events::history::History;
 use oncelog_runtime::events::{Events, TxnTracer};
 use oncelog_runtime::owners::coordinator::CoordinatorSettings;
 use oncelog_runtime::owners::group_commit::{CommitStorage, FlushRows, GroupCommit};
-use oncelog_runtime::owners::partition::{PartitionSettings, RECOVERY_POINT_BYTES};
+use oncelog_runtime::owners::partition::{PartitionSettings, RECOVERY_POINT_BYTES, UnverifiedTotal};
 use oncelog_runtime::recovery::PartitionRecovery;
 use oncelog_runtime::scheduler::partitions::Partitions;
 use oncelog_store::StoreError;
@@ -46,6 +46,7 @@ pub(super) struct DataDir {
     pub(super) boot: Boot,
     pub(super) flush_rows: FlushRows,
     pub(super) recovery_point_bytes: u64,
+    pub(super) unverified: UnverifiedTotal,
 }
 
 pub(super) enum RowStore {
@@ -90,7 +91,15 @@ pub(super) fn open_data_dir(
     log_opened(&boot, config);
     let rows = RowStore::Local(Box::new(meta));
     let flush_rows = Arc::new(move || wal.sync());
-    Ok(DataDir { disk, space, rows, boot, flush_rows, recovery_point_bytes: RECOVERY_POINT_BYTES })
+    Ok(DataDir {
+        disk,
+        space,
+        rows,
+        boot,
+        flush_rows,
+        recovery_point_bytes: RECOVERY_POINT_BYTES,
+        unverified: UnverifiedTotal::default(),
+    })
 }
 
 /// Logs whether the last shutdown was clean, which explains the time that recovery takes, and the durability in effect.
@@ -128,7 +137,7 @@ pub(super) struct Recovered {
 /// Steps 4 to 6: brings `meta.db` and the logs into agreement.
 pub(super) fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, StartError> {
     let Inputs { config, clock, shared, wrap_store, traces, history } = inputs;
-    let DataDir { disk, space, rows, boot, flush_rows, recovery_point_bytes } = data_dir;
+    let DataDir { disk, space, rows, boot, flush_rows, recovery_point_bytes, unverified } = data_dir;
     let Shared { metrics, connected, .. } = shared;
     let config = &*config;
     let span = stage(traces.as_ref(), "recover");
@@ -159,6 +168,7 @@ pub(super) fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, St
     let commits = GroupCommit::new(journal, storage, clock.clone(), metrics);
     let part_settings = PartitionSettings {
         recovery_point_bytes,
+        unverified: Arc::new(unverified),
         ..partition_settings(config, &boot.starts, commits, events.clone(), Arc::clone(&space), this_boot)
     };
     let mut store = with_reserve(wrap_store(store), &part_settings);

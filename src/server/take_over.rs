@@ -25,8 +25,8 @@ use super::{StartError, Wrap, service_watch};
 use oncelog_cluster::{ClusterDisk, ClusterRows, Writer};
 use oncelog_cluster::{Follower, Limits};
 use oncelog_config::Config;
-use oncelog_runtime::cluster::{Candidacy, Candidate, Opening};
-use oncelog_runtime::owners::partition::recovery_point_bytes_within;
+use oncelog_runtime::cluster::{Candidacy, Candidate, Opened, Opening, transfers};
+use oncelog_runtime::owners::partition::{UnverifiedTotal, recovery_point_bytes_within};
 use oncelog_runtime::scheduler::router::OnBroken;
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
@@ -34,7 +34,9 @@ use oncelog_store::meta::{Boot, CacheTrust, DirContents};
 use oncelog_store::space::Space;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::mpsc::channel;
+use std::sync::mpsc::{Sender, channel};
+
+use parking_lot::Mutex;
 
 /// Returns `None` if the broker was asked to leave before it came to lead.
 pub(super) async fn take_over(
@@ -111,14 +113,27 @@ fn log_joined(follower: &Follower, config: &Config) {
     }
 }
 
+/// Starts threads that open logs for a follower's consumers, until the returned sender is dropped.
+fn start_openers(threads: usize, to_finish: &Sender<Opened>) -> Result<Sender<Opening>, StartError> {
+    let (to_open, openings) = channel::<Opening>();
+    let openings = Arc::new(Mutex::new(openings));
+    for _ in 0..threads {
+        let openings = Arc::clone(&openings);
+        let to_finish = to_finish.clone();
+        let next = move || openings.lock().iter().next();
+        thread("open-logs", move || drop(std::iter::from_fn(next).try_for_each(|it| to_finish.send(it.run()))))?;
+    }
+    Ok(to_open)
+}
+
 /// Returns when this broker's claim is confirmed.
 fn follow_until_claimed(member: &Member, follower: Follower) -> Result<Arc<Writer>, NoLead> {
     let Member { config, metrics, membership, is_leaving, .. } = member;
     let timing = membership.timing();
     let mut candidate = Candidate::new(follower, Arc::clone(membership), Arc::clone(config), Arc::clone(metrics));
-    let (to_open, openings) = channel::<Opening>();
     let (to_finish, opened) = channel();
-    thread("open-logs", move || drop(openings.iter().try_for_each(|opening| to_finish.send(opening.run()))))?;
+    let to_open = start_openers(1, &to_finish)?;
+    let to_open_cold = start_openers(transfers(config).download_threads / 2, &to_finish)?;
     while !is_leaving.load(Ordering::Relaxed) {
         let pause_ms = match candidate.step(timing.now())? {
             Candidacy::Leads(writer) => return Ok(writer),
@@ -128,7 +143,8 @@ fn follow_until_claimed(member: &Member, follower: Follower) -> Result<Arc<Write
             }
         };
         for opening in candidate.exchange_logs(opened.try_iter()) {
-            if to_open.send(opening).is_err() {
+            let openers = if opening.is_cold() { &to_open_cold } else { &to_open };
+            if openers.send(opening).is_err() {
                 return Err(StoreError::Broken("the thread that opens logs has ended".to_owned()).into());
             }
         }
@@ -148,7 +164,9 @@ fn open_cluster(config: &Config, writer: &Arc<Writer>, wrap_disk: Wrap<Arc<dyn D
     let (store, rows, starts) = ClusterRows::open(writer)?;
     let cluster_id = writer.mirror().cluster_id().to_owned();
     let boot = Boot { starts, clean: false, found: DirContents::Data, cluster_id, cache: CacheTrust::Verified };
-    let recovery_point_bytes = recovery_point_bytes_within(writer.mirror().limits().cache_bytes);
+    let cache_bytes = writer.mirror().limits().cache_bytes;
+    let recovery_point_bytes = recovery_point_bytes_within(cache_bytes);
+    let unverified = UnverifiedTotal::within(cache_bytes);
     let rows = RowStore::Cluster(store, Box::new(rows));
     let writer = Arc::clone(writer);
     // Measuring needs no I/O here. Once a second would let a fast writer take the journal far beyond its limit.
@@ -157,5 +175,5 @@ fn open_cluster(config: &Config, writer: &Arc<Writer>, wrap_disk: Wrap<Arc<dyn D
         writer.confirm()?;
         measured.measure().map(drop).map_err(|error| StoreError::from_read("the journal's size", &error))
     });
-    Ok(DataDir { disk, space, rows, boot, flush_rows, recovery_point_bytes })
+    Ok(DataDir { disk, space, rows, boot, flush_rows, recovery_point_bytes, unverified })
 }

@@ -16,6 +16,7 @@ use oncelog_runtime::background::damage_watcher::DamageWatcher;
 use oncelog_runtime::background::disk_space::SpaceMonitor;
 use oncelog_runtime::background::retention::{self};
 use oncelog_runtime::background::scrubber::Scrubber;
+use oncelog_runtime::cluster::transfers;
 use oncelog_runtime::messages::CoordinatorMessage;
 use oncelog_runtime::owners::coordinator::Coordinator;
 use oncelog_runtime::scheduler::partitions::Pool;
@@ -70,7 +71,11 @@ impl Threads {
             thread(name, move || router.partitions.run_pool(pool, &router, threads)).map(|thread| (pool, thread))
         };
         // They end in this order, because opening a partition may leave a turn to the other pool.
-        let pools = [run_pool("files", Pool::Files, FILE_THREADS)?, run_pool("partitions", Pool::Turns, threads)?];
+        let mut pools = vec![run_pool("files", Pool::Files, FILE_THREADS)?];
+        if config.cluster.is_enabled {
+            pools.push(run_pool("cold-logs", Pool::Cold, transfers(config).download_threads)?);
+        }
+        pools.push(run_pool("partitions", Pool::Turns, threads)?);
         let (sweeps, messages) = channel();
         let sweeper = {
             let clock = clock.clone();

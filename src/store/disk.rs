@@ -4,6 +4,7 @@
 //! [`StoreError`](crate::StoreError), because the meaning depends on whether it wrote, flushed or read.
 
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::path::Path;
 use std::sync::Arc;
@@ -23,6 +24,14 @@ pub enum FlushRoute {
     Sent,
     /// An upload of the file with this number, which may leave some bytes or fail. The question is asked again after it.
     Upload(u64),
+}
+
+/// What a flush covers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Appends {
+    /// Batches outside transactions, and nothing else.
+    Plain,
+    Other,
 }
 
 /// An open file. It has no cursor, so threads can share it.
@@ -79,7 +88,7 @@ pub trait File: Send + Sync {
     }
 
     /// Says how the bytes below `end` should become durable. It never waits.
-    fn flush_route(&self, _end: u64) -> FlushRoute {
+    fn flush_route(&self, _end: u64, _appends: Appends) -> FlushRoute {
         FlushRoute::Sync
     }
 
@@ -118,6 +127,14 @@ pub trait Disk: Send + Sync {
     fn is_replicated(&self) -> bool {
         false
     }
+
+    /// Returns about how much a replicated disk must download in order to read this range of a file. It never waits.
+    fn uncached_bytes(&self, _path: &Path, _range: Range<u64>) -> u64 {
+        0
+    }
+
+    /// Has a replicated disk start those downloads side by side. It may wait until it knows where the bytes are.
+    fn prefetch(&self, _path: &Path, _range: Range<u64>) {}
 
     fn sizes(&self) -> Sizes {
         Sizes::REAL

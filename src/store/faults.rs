@@ -247,6 +247,14 @@ impl Disk for FaultyDisk {
         self.inner.is_replicated()
     }
 
+    fn uncached_bytes(&self, path: &Path, range: std::ops::Range<u64>) -> u64 {
+        self.inner.uncached_bytes(path, range)
+    }
+
+    fn prefetch(&self, path: &Path, range: std::ops::Range<u64>) {
+        self.inner.prefetch(path, range);
+    }
+
     fn size(&self, path: &Path) -> io::Result<u64> {
         self.faults.check(Operation::Stat, path)?;
         self.inner.size(path)
@@ -333,8 +341,8 @@ struct FaultyFile {
 }
 
 impl File for FaultyFile {
-    fn flush_route(&self, end: u64) -> super::disk::FlushRoute {
-        self.inner.flush_route(end)
+    fn flush_route(&self, end: u64, appends: super::disk::Appends) -> super::disk::FlushRoute {
+        self.inner.flush_route(end, appends)
     }
 
     fn write_at(&self, parts: &[IoSlice<'_>], pos: u64) -> io::Result<()> {

@@ -426,8 +426,8 @@ fn the_bucket_alone_restores_whole_transactions() {
 
 #[test]
 fn a_damaged_checkpoint_costs_nothing_while_the_journal_reaches_back_to_another() {
-    // The newest object that begins like an SQLite file is the newest checkpoint's `meta.db`.
-    for (folder, start) in [("/checkpoints/", ""), ("/data/", "SQLite format 3")] {
+    // The two newest objects with the header of an SQLite file are both copies of the newest checkpoint's `meta.db`.
+    for (folder, text, copies) in [("/checkpoints/", "", 1), ("/data/", "SQLite format 3", 2)] {
         let (mut broker, mut client) = leader(|config| config.cluster.checkpoint_interval_ms = 3_600_000);
         let writer = Arc::clone(&broker.running().broker.leadership().unwrap().writer);
         for id in ["a", "b"] {
@@ -442,9 +442,13 @@ fn a_damaged_checkpoint_costs_nothing_while_the_journal_reaches_back_to_another(
             restore(&back_ends.setup(&dir), RestoreRequest { force, ..RestoreRequest::default() }, &|_| {})
         };
         back_ends.objects.with(|objects| {
-            let found =
-                objects.iter().filter(|(name, bytes)| name.contains(folder) && bytes.starts_with(start.as_bytes()));
-            objects.insert(found.last().unwrap().0.clone(), "damaged".into());
+            let found = objects
+                .iter()
+                .filter(|(name, bytes)| name.contains(folder) && String::from_utf8_lossy(bytes).contains(text));
+            let mut names: Vec<String> = found.map(|(name, _)| name.clone()).collect();
+            for name in names.split_off(names.len() - copies) {
+                objects.insert(name, "damaged".into());
+            }
         });
 
         let alone = MemBackEnds { objects: back_ends.objects.fork(), ..MemBackEnds::default() };

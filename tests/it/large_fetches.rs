@@ -363,7 +363,7 @@ fn beyond_256_transfers_records_are_copied() {
         let select = async || {
             broker
                 .reader()
-                .select(&readable, span, &mut broker.reader().reads().reserve_exact(size).await)
+                .select(&readable, span, &mut broker.reader().reads().reserve_exact(size).await, None)
                 .await
                 .unwrap()
         };

@@ -250,6 +250,21 @@ fn a_handover_keeps_transactions_and_the_successors_connections() {
 }
 
 #[test]
+fn a_handover_goes_to_the_follower_that_it_names() {
+    let mut leader = leader(|_| {});
+    let [other, named] = [2, 3].map(|node| follower(&leader, node));
+    let ask = |query: &str| request(other.admin, &format!("POST /v1/cluster/handover?{query}"), &OPERATOR, "");
+    assert_eq!(["to=1", "to=9", "to=x", "node=3"].map(|query| ask(query).status), [409, 409, 400, 400]);
+    assert_eq!(ask("to=3").json(), serde_json::json!({ "from": 1, "candidates": [3] }));
+    other.runtime.block_on(leader.running().handover_requested());
+    leader.stop();
+    let controller = || Client::connect(other.kafka).metadata(None, false).controller_id.0;
+    assert_eq!(eventually("a new leader", || Some(controller()).filter(|node| *node > 1)), 3);
+    other.started.abort();
+    named.runtime.block_on(async { named.started.await.unwrap().unwrap().stop().await.unwrap() });
+}
+
+#[test]
 fn a_request_that_waits_for_the_database_is_answered_before_a_handover() {
     let mut leader = leader(|_| {});
     let journal = leader.back_ends.journal.clone();
@@ -400,7 +415,7 @@ fn the_admin_port_and_the_console_work_through_a_follower() {
     assert_eq!(request(follower.console, "GET /", &["Host: evil.example"], "").status, 421);
 
     let upgraded = request(follower.admin, "POST /v1/cluster/upgrade", &OPERATOR, "").json();
-    assert_eq!(upgraded, serde_json::json!({ "previous_format": 1, "format": 1 }));
+    assert_eq!(upgraded, serde_json::json!({ "previous_format": 2, "format": 2 }));
     assert_eq!(request(reader.admin, "POST /v1/transactions/a/fence", &OPERATOR, "").status, 403);
     let own = ["ready", "cluster_leader", "cluster_warm", "cluster_node_id"];
     assert_eq!(own.map(|name| metric(follower.admin, &format!("oncelog_{name}"))), [1.0, 0.0, 1.0, 2.0]);

@@ -45,8 +45,6 @@ pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
         // As the manual says, clients use the others only now. The earlier release takes no forwarded requests.
         cluster.open_routes(&IDS);
         wait("three warm members", || cluster.nodes[1].page("/v1/cluster").matches("\"warm\"").count() == 3);
-        let said = cluster.nodes[1].output(&["cluster", "upgrade"], 0);
-        assert!(said.contains("writes format 1, and its brokers know no newer one"), "{said}");
     });
     rollout.step("this release hands over", &[1, 2, 3], |cluster| {
         cluster.nodes[1].output(&["cluster", "handover"], 0);

@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "these files are the bucket, not the broker's disk")]
 
+use std::collections::BinaryHeap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::ops::{ControlFlow, Range};
@@ -14,6 +15,8 @@ use percent_encoding::percent_decode_str;
 use oncelog_cluster::backend::{Listed, Objects, Outage, Unavailable};
 
 use super::check_name;
+
+const MOVED: &str = "a directory was moved or removed during the listing";
 
 /// The folder itself is never created: if it is missing, its volume probably is too.
 pub(super) struct Folder(PathBuf);
@@ -33,13 +36,18 @@ fn outage_of(error: &io::Error) -> Outage {
     if is_lasting { Outage::Lasting } else { Outage::Unreachable }
 }
 
-/// Yields the entries of a directory with their names, except unfinished objects and the file system's own.
+/// Unfinished objects and the file system's own entries are none.
+fn is_object(name: &str) -> bool {
+    !name.starts_with('.') && name != "lost+found"
+}
+
+/// Yields the entries of a directory with their names.
 fn entries(directory: &Path) -> io::Result<Vec<(String, fs::DirEntry)>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
-        if !name.starts_with('.') && name != "lost+found" {
+        if is_object(&name) {
             found.push((name, entry));
         }
     }
@@ -68,9 +76,38 @@ fn walk(directory: &Path, prefix: &str, visit: Visit<'_>) -> io::Result<ControlF
         }
     }
     if identity(directory)? != before {
-        return Err(io::Error::other("a directory was moved or removed during the listing"));
+        return Err(io::Error::other(MOVED));
     }
     Ok(ControlFlow::Continue(()))
+}
+
+/// Lists a part of a directory, which may have millions of files. See [`walk`] for what can happen meanwhile.
+fn first_files(directory: &Path, after: &str, most: usize) -> io::Result<Vec<Listed>> {
+    let Some(before) = identity(directory)? else { return Ok(Vec::new()) };
+    let mut first = BinaryHeap::new();
+    for entry in fs::read_dir(directory)? {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        if is_object(&name) && name.as_str() > after {
+            first.push(name);
+        }
+        if first.len() > most {
+            first.pop();
+        }
+    }
+    let last = first.peek().filter(|_| first.len() == most).cloned();
+    let mut listed = Vec::new();
+    for name in first.into_sorted_vec() {
+        let found = if_present(fs::metadata(directory.join(&name)))?.filter(fs::Metadata::is_file);
+        listed.extend(found.map(|found| Listed { name, bytes: found.len() }));
+    }
+    if identity(directory)? != Some(before) {
+        return Err(io::Error::other(MOVED));
+    }
+    // A short list would say that nothing follows.
+    if let Some(last) = last.filter(|_| listed.len() < most) {
+        listed.extend(first_files(directory, &last, most - listed.len())?);
+    }
+    Ok(listed)
 }
 
 impl Folder {
@@ -158,6 +195,11 @@ impl Objects for Folder {
         })?;
         listed.sort_unstable_by(|a, b| a.name.cmp(&b.name));
         Ok(listed)
+    }
+
+    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<Listed>, Unavailable> {
+        check_name(folder)?;
+        self.call("listed", || first_files(&self.0.join(folder), after, most))
     }
 
     fn folders(&self) -> Result<Vec<String>, Unavailable> {

@@ -184,6 +184,24 @@ impl Objects for S3 {
         })
     }
 
+    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<Listed>, Unavailable> {
+        let after = self.path(&format!("{folder}/{after}"))?;
+        let folder = self.path(folder)?;
+        self.call("list objects", async {
+            let mut found = self.store.list_with_offset(Some(&folder), &after);
+            let mut listed = Vec::new();
+            while listed.len() < most
+                && let Some(object) = found.try_next().await?
+            {
+                // A server may not know where to begin.
+                let name = below(&folder, &object.location).filter(|_| object.location.as_ref() > after.as_ref());
+                listed.extend(name.map(|name| Listed { name: name.to_owned(), bytes: object.size }));
+            }
+            listed.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+            Ok(listed)
+        })
+    }
+
     fn folders(&self) -> Result<Vec<String>, Unavailable> {
         self.call("list objects", async {
             let mut names = Vec::new();

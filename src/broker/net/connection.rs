@@ -62,7 +62,7 @@ where
     W: AsyncWrite + Unpin + Send,
 {
     let activity = Activity::new();
-    let pipeline = Pipeline::new(net.limits.max_ahead);
+    let pipeline = Pipeline::new(net.limits.max_ahead, net.service.rounds().cloned());
     let reading = async {
         let reader = FrameReader::new(read, &activity, &peer.state.presence);
         let reason = requests::read(reader, session, peer, net, &pipeline, shutdown).await;

@@ -5,10 +5,13 @@
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use parking_lot::Mutex;
 
+use oncelog_runtime::scheduler::gathering::CommitWaiters;
+use oncelog_runtime::scheduler::rounds::Rounds;
 use oncelog_wire::{Api, Order};
 
 use super::requests::ReadyRequest;
@@ -16,6 +19,7 @@ use super::requests::ReadyRequest;
 /// Both halves run in one task, so the lock is never contended.
 pub(super) struct Pipeline {
     places: usize,
+    rounds: Option<Arc<Rounds>>,
     state: Mutex<State>,
 }
 
@@ -25,6 +29,8 @@ struct State {
     ready: VecDeque<ReadyRequest>,
     /// The places of those, and of the requests whose responses are not written.
     taken: usize,
+    /// How many of those requests wait for a commit.
+    committing: usize,
     is_closed: bool,
     reader: Option<Waker>,
     writer: Option<Waker>,
@@ -37,8 +43,15 @@ fn register(slot: &mut Option<Waker>, context: &Context<'_>) {
 }
 
 impl Pipeline {
-    pub(super) fn new(max_ahead: u32) -> Self {
-        Self { places: usize::try_from(max_ahead).unwrap_or(1).max(1), state: Mutex::default() }
+    pub(super) fn new(max_ahead: u32, rounds: Option<Arc<Rounds>>) -> Self {
+        Self { places: usize::try_from(max_ahead).unwrap_or(1).max(1), rounds, state: Mutex::default() }
+    }
+
+    fn waiters_of(&self, api: Api) -> Option<&CommitWaiters> {
+        use Api::{AddOffsetsToTxn, AddPartitionsToTxn, EndTxn, OffsetCommit, Produce, TxnOffsetCommit};
+        let commits =
+            matches!(api, Produce | AddPartitionsToTxn | AddOffsetsToTxn | TxnOffsetCommit | EndTxn | OffsetCommit);
+        self.rounds.as_ref().filter(|_| commits).map(|rounds| &rounds.commit_waiters)
     }
 
     fn places_of(&self, api: Api) -> usize {
@@ -86,6 +99,10 @@ impl Pipeline {
     pub(super) fn push(&self, request: ReadyRequest) {
         let mut state = self.state.lock();
         state.taken += self.places_of(request.action.api());
+        if let Some(waiters) = self.waiters_of(request.action.api()) {
+            waiters.arrive(state.committing);
+            state.committing += 1;
+        }
         state.ready.push_back(request);
         state.writer.iter().for_each(Waker::wake_by_ref);
     }
@@ -119,8 +136,20 @@ impl Pipeline {
     pub(super) fn release(&self, api: Api) {
         let mut state = self.state.lock();
         state.taken -= self.places_of(api);
+        if let Some(waiters) = self.waiters_of(api) {
+            state.committing -= 1;
+            waiters.answer(state.committing);
+        }
         if let Some(reader) = state.reader.take() {
             reader.wake();
+        }
+    }
+}
+
+impl Drop for Pipeline {
+    fn drop(&mut self) {
+        if let Some(rounds) = &self.rounds {
+            (0..self.state.get_mut().committing).rev().for_each(|left| rounds.commit_waiters.answer(left));
         }
     }
 }

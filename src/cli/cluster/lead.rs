@@ -16,6 +16,8 @@ use crate::cli::{Credentials, values};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(100);
+/// The releases that know this format let a hand-over name its successor.
+const NAMING_FORMAT: u8 = 2;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct ViaAdmin {
@@ -26,20 +28,39 @@ pub(crate) struct ViaAdmin {
     pub credentials: Credentials,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub(crate) struct HandOver {
+    /// The warm follower that is to lead (default: the one nearest to the database)
+    #[arg(long, value_name = "NODE_ID", value_parser = clap::value_parser!(i32).range(0..))]
+    pub to: Option<i32>,
+    #[command(flatten)]
+    pub via: ViaAdmin,
+}
+
 fn call<T: DeserializeOwned>(port: &AdminPort, method: &str, path: &str, operator: &str) -> Result<T, String> {
     let response = call_admin(port, &AdminRequest { method, path, operator: Some(operator) }, REQUEST_TIMEOUT);
     parse_body(&response.map_err(AdminError::with_advice)?.success()?)
 }
 
 /// Returns once another broker serves as the leader.
-pub(crate) fn hand_over(port: &AdminPort, operator: &str) -> Result<String, String> {
-    let Handover { from, .. } = call(port, "POST", "/v1/cluster/handover", operator)?;
+pub(crate) fn hand_over(port: &AdminPort, operator: &str, to: Option<i32>) -> Result<String, String> {
+    if to.is_some() {
+        let ClusterView { members, .. } = call(port, "GET", "/v1/cluster", operator)?;
+        if let Some(old) = members.iter().find(|member| member.format < NAMING_FORMAT) {
+            return Err(format!("node {} runs a release that would ignore --to: upgrade it first", old.node_id));
+        }
+    }
+    let query = to.map(|node| format!("?to={node}")).unwrap_or_default();
+    let Handover { from, .. } = call(port, "POST", &format!("/v1/cluster/handover{query}"), operator)?;
     let clock = Clock::system();
     loop {
         // If this is the old leader's port, it answers again when that broker follows.
         let why = match call(port, "GET", "/v1/cluster", operator) {
             Ok(ClusterView { leader, .. }) if leader != from => {
-                return Ok(format!("Node {from} has handed over, and node {leader} leads.\n"));
+                return match to.filter(|named| *named != leader) {
+                    Some(named) => Err(format!("node {from} has handed over, but node {leader} leads and not {named}")),
+                    None => Ok(format!("Node {from} has handed over, and node {leader} leads.\n")),
+                };
             }
             Ok(_) => format!("node {from} leads"),
             Err(why) => why,

@@ -47,7 +47,7 @@ pub(crate) enum ClusterCommand {
     /// Check that the database and the bucket can be used; exit 0 if they can
     Doctor,
     /// Make the leader resign and start over as a follower, and wait until another broker leads
-    Handover(lead::ViaAdmin),
+    Handover(lead::HandOver),
     /// Raise the cluster's format once all brokers know a newer one; a rollback is impossible afterwards
     Upgrade(lead::ViaAdmin),
     /// Start a new journal from the bucket, after the database was lost or the cluster was halted
@@ -65,15 +65,20 @@ pub(crate) enum ClusterCommand {
 }
 
 /// Takes an admin port and the operator's name.
-type AdminCommand = fn(&AdminPort, &str) -> Result<String, String>;
+type AdminCommand = Box<dyn Fn(&AdminPort, &str) -> Result<String, String>>;
 
 impl Cluster {
     /// Returns the arguments and the work of a command that needs a running broker.
     pub(crate) fn via_admin(&self) -> Option<(&lead::ViaAdmin, AdminCommand)> {
-        if let Some(ClusterCommand::Handover(args)) = &self.subcommand {
-            return Some((args, lead::hand_over));
+        if let Some(ClusterCommand::Handover(lead::HandOver { to, via })) = &self.subcommand {
+            let to = *to;
+            return Some((via, Box::new(move |port, operator| lead::hand_over(port, operator, to))));
         }
-        if let Some(ClusterCommand::Upgrade(args)) = &self.subcommand { Some((args, lead::upgrade)) } else { None }
+        if let Some(ClusterCommand::Upgrade(args)) = &self.subcommand {
+            Some((args, Box::new(lead::upgrade)))
+        } else {
+            None
+        }
     }
 
     /// Runs any other command.

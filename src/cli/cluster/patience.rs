@@ -139,6 +139,10 @@ impl Objects for Patient<Arc<dyn Objects>> {
         self.waiter.repeat(|| self.inner.list(folder))
     }
 
+    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<Listed>, Unavailable> {
+        self.waiter.repeat(|| self.inner.list_after(folder, after, most))
+    }
+
     fn folders(&self) -> Result<Vec<String>, Unavailable> {
         self.waiter.repeat(|| self.inner.folders())
     }

@@ -51,6 +51,8 @@ struct Member {
     /// `warm`, `cold`, `isolated`, `joining` or `refused`.
     state: &'static str,
     lag_ms: i64,
+    /// To the database, if a follower tells it.
+    round_trip_us: Option<i64>,
     /// The highest format that its release knows.
     format: u8,
     rack: Option<String>,
@@ -64,13 +66,25 @@ impl Member {
         let state = condition.as_str();
         let lag_ms = condition.lag_ms;
         let addresses = listeners.iter().map(|(_, address)| address.to_string()).collect();
-        Self { node_id, is_leader, release, group, state, lag_ms, format, rack, addresses }
+        Self {
+            node_id,
+            is_leader,
+            release,
+            group,
+            state,
+            lag_ms,
+            round_trip_us: condition.round_trip_us,
+            format,
+            rack,
+            addresses,
+        }
     }
 
     fn text(&self) -> String {
-        let Self { node_id, is_leader, release, group, state, lag_ms, format, rack, addresses } = self;
+        let Self { node_id, is_leader, release, group, state, lag_ms, round_trip_us, format, rack, addresses } = self;
         let mut parts = vec![format!("node {node_id}, oncelog {release}, at frame {group}")];
         parts.extend((!is_leader).then(|| format!("{state}, {lag_ms} ms behind")));
+        parts.extend(round_trip_us.map(|us| format!("{}.{} ms from the database", us / 1_000, us % 1_000 / 100)));
         parts.push(format!("knows format {format}"));
         parts.extend(rack.iter().map(|rack| format!("rack {rack}")).chain(addresses.iter().cloned()));
         parts.join(", ")

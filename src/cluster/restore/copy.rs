@@ -4,18 +4,21 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use oncelog_engine::SortedMap;
-use oncelog_store::{StoreError, parallel};
+use oncelog_store::StoreError;
 
 use super::plan::{Objections, Plan, missing_advice, not_final};
 use super::survey::Survey;
 use super::{Fenced, LEAP, RestoreRequest, Restored, database, put_root, refused};
-use crate::backend::Objects;
+use crate::backend::{Objects, Unavailable};
 use crate::bucket::Bucket;
-use crate::cache::as_usize;
 use crate::follower::first_row;
 use crate::format::{ObjectName, Piece};
 use crate::manifest::Manifest;
+use crate::packing::Usage;
+use crate::spans::{Span, length};
 use crate::{Progress, Setup};
 
 /// How many objects are copied side by side. Each is in memory meanwhile.
@@ -41,10 +44,10 @@ pub(super) fn plan(
         objections.raise(DATABASE_IN_USE)?;
     }
     let original = database::find_bucket(setup, None)?;
-    let mut copy = Bucket::new(Arc::clone(target), &setup.fresh_id);
+    let mut copy = Bucket::new(Arc::clone(target), &setup.fresh_id).used_by(setup);
     let folders = target.folders()?;
     if let Some(id) = folders.first() {
-        let begun = Bucket::new(Arc::clone(target), id);
+        let begun = Bucket::new(Arc::clone(target), id).used_by(setup);
         if folders.len() == 1 && begun.is_copy_of(&original)? && begun.manifests()?.is_empty() {
             copy = begun;
         } else {
@@ -71,7 +74,7 @@ pub fn restore_into(
     let mut manifest = plan.manifest().clone();
     copy.begin_copy_of(original)?;
     let mut missing_objects = copy_objects(setup, original, &copy, &manifest, progress)?;
-    let highest = copy.data()?.last().map_or(0, |(name, _)| name.claim).max(plan.survey.choice.highest.number);
+    let highest = copy.highest_claim(plan.survey.choice.highest.number)?;
     let number = highest.saturating_add(LEAP);
     let moment = &plan.survey.choice.moment;
     if plan.takes_moment() && moment.has_tail() {
@@ -95,6 +98,13 @@ pub fn restore_into(
     Ok(Restored { cluster_id: copy.id().to_owned(), missing_objects, ..plan.outcome })
 }
 
+/// An object to copy.
+#[derive(Default)]
+struct Named {
+    pieces: Vec<Piece>,
+    usage: Usage,
+}
+
 /// Returns how many objects are missing or wrong in the original.
 fn copy_objects(
     setup: &Setup,
@@ -103,43 +113,85 @@ fn copy_objects(
     manifest: &Manifest,
     progress: &dyn Fn(Progress<'_>),
 ) -> Result<usize, StoreError> {
-    let mut objects: SortedMap<ObjectName, Vec<Piece>> = SortedMap::new();
-    for span in manifest.pieces() {
-        objects.entry(span.value.object).or_default().push(span.value);
-    }
-    // An earlier attempt has verified what it has copied.
-    for (name, _) in copy.data()? {
-        objects.remove(&name);
-    }
-    let objects: Vec<(ObjectName, Vec<Piece>)> = objects.into_iter().collect();
-    let size = |(_, pieces): &(ObjectName, Vec<Piece>)| pieces.first().map_or(0, |piece| u64::from(piece.object_bytes));
-    let total = objects.iter().map(size).sum();
+    let piece_pages: Vec<_> = manifest.piece_pages().collect();
+    let mut missing = copy_pages(original, copy, manifest)?;
+    let total = manifest.live_bytes();
     let mut done = 0;
-    let mut missing = 0;
-    for next in objects.chunks(COPIES) {
-        progress(Progress::Bytes { doing: "copying", done, total });
-        for is_copied in parallel::map(setup.cache.sizes().threads, next.iter().collect(), |(name, pieces)| {
-            copy_object(original, copy, name, pieces)
-        }) {
-            missing += usize::from(!is_copied?);
+    let mut next = Some(ObjectName::default());
+    while let Some(first) = next {
+        let window = original.data_from(first, setup.sizes.listed_objects)?;
+        let names = window.names(first);
+        let mut objects: SortedMap<ObjectName, Named> = SortedMap::new();
+        let mut add = |Span { range, value }: Span<Piece>| {
+            let named = objects.entry(value.object).or_default();
+            named.pieces.push(value);
+            named.usage.add(length(&range), &value);
+        };
+        manifest.loose_pieces().filter(|span| names.contains(&span.value.object)).for_each(&mut add);
+        // The original may have collected a page meanwhile. Those that the copy lacks are counted already.
+        copy.each_paged_piece(&piece_pages, &names, &mut add)?;
+        done += skip_copied(copy, &mut objects)?;
+        for next in objects.into_iter().collect::<Vec<_>>().chunks(COPIES) {
+            progress(Progress::Bytes { doing: "copying", done, total });
+            let copy_one = |(name, named): &(ObjectName, Named)| copy_object(original, copy, name, &named.pieces);
+            for is_copied in original.in_parallel(next, copy_one) {
+                missing += usize::from(!is_copied?);
+            }
+            done += next.iter().map(|(_, named)| named.usage.used_bytes).sum::<u64>();
         }
-        done += next.iter().map(size).sum::<u64>();
+        next = window.next;
     }
-    progress(Progress::Bytes { doing: "copying", done, total });
+    progress(Progress::Bytes { doing: "copying", done: total, total });
     Ok(missing)
 }
 
-/// Returns false, and copies nothing, unless the object has all of `pieces`.
-fn copy_object(original: &Bucket, copy: &Bucket, name: &ObjectName, pieces: &[Piece]) -> Result<bool, StoreError> {
-    let Some(bytes) = original.object(name)? else { return Ok(false) };
-    let is_whole = |piece: &Piece| {
-        let start = as_usize(piece.offset.into());
-        let range = start..start + as_usize(piece.length.into());
-        original.verified(piece, (range.end <= bytes.len()).then(|| bytes.slice(range))).is_ok()
-    };
-    if !pieces.iter().all(is_whole) {
-        return Ok(false);
+/// Removes the objects that an earlier attempt has verified and copied, and returns the size of their pieces.
+fn skip_copied(copy: &Bucket, objects: &mut SortedMap<ObjectName, Named>) -> Result<u64, StoreError> {
+    let mut bytes = 0;
+    let mut next = objects.keys().next().copied();
+    while let Some(first) = next {
+        let window = copy.data_from(first, copy.sizes.listed_objects)?;
+        let copied = window.objects.iter().filter_map(|(name, _)| objects.remove(name));
+        bytes += copied.map(|named| named.usage.used_bytes).sum::<u64>();
+        next = window.next.and_then(|next| objects.range(next..).next()).map(|(name, _)| *name);
     }
-    copy.put_data(name, bytes)?;
-    Ok(true)
+    Ok(bytes)
+}
+
+/// Writes both objects of each page from one that is whole. Returns for how many there is none.
+fn copy_pages(original: &Bucket, copy: &Bucket, manifest: &Manifest) -> Result<usize, StoreError> {
+    let mut objects: SortedMap<(ObjectName, ObjectName), Vec<Piece>> = SortedMap::new();
+    // The copy's root holds its records itself.
+    for page in manifest.pages().filter(|page| !manifest.read_from.contains(page)) {
+        objects.entry((page.piece.object, page.copy)).or_default().push(page.piece);
+    }
+    let copy_both = |((first, second), pieces): &((ObjectName, ObjectName), Vec<Piece>)| {
+        if copy.has(&copy.data_name(second))? {
+            return Ok(true);
+        }
+        for source in [first, second] {
+            if let Some(bytes) = whole_object(original, source, pieces)? {
+                copy.put_data(first, bytes.clone())?;
+                return copy.put_data(second, bytes).map(|()| true);
+            }
+        }
+        Ok(false)
+    };
+    let mut missing = 0;
+    for next in objects.into_iter().collect::<Vec<_>>().chunks(COPIES) {
+        for is_copied in original.in_parallel(next, copy_both) {
+            missing += usize::from(!is_copied?);
+        }
+    }
+    Ok(missing)
+}
+
+/// Returns the object if it has all of `pieces`.
+fn whole_object(bucket: &Bucket, name: &ObjectName, pieces: &[Piece]) -> Result<Option<Bytes>, Unavailable> {
+    Ok(bucket.object(name)?.filter(|bytes| pieces.iter().all(|piece| bucket.piece_in(piece, Some(bytes), 0).is_ok())))
+}
+
+/// Returns false, and copies nothing, unless the object is whole.
+fn copy_object(original: &Bucket, copy: &Bucket, name: &ObjectName, pieces: &[Piece]) -> Result<bool, Unavailable> {
+    whole_object(original, name, pieces)?.map_or(Ok(false), |bytes| copy.put_data(name, bytes).map(|()| true))
 }

@@ -8,7 +8,7 @@ use crate::bucket::Bucket;
 use crate::checkpoint::Checkpoint;
 use crate::follower::{Claimed, Follower};
 use crate::format::{Entry, Frame};
-use crate::garbage::KEEP_ALL;
+use crate::history::KEEP_ALL;
 use crate::members::{DRAFT, halted_advice};
 use crate::{FIRST_RETRY_MS, Limits, Progress, Setup};
 

@@ -10,7 +10,7 @@ use super::survey::Survey;
 use super::{Fenced, RESTORING, RescueUse, RestoreRequest, Restored, refused};
 use crate::backend::Position;
 use crate::bucket::BucketUsage;
-use crate::checkpoint::outline;
+use crate::cut::outline;
 use crate::follower::{Follower, STALE_BUCKET};
 use crate::manifest::Manifest;
 use crate::members::LEFT;

@@ -8,6 +8,7 @@ use oncelog_runtime::cluster::{Description, Leadership};
 
 use super::routes::{Call, Right, Route, RouteResult, get, ok, post};
 use crate::ApiError;
+use crate::query::Query;
 use crate::response::json;
 use crate::v1::{Requester, SHUTTING_DOWN};
 
@@ -44,6 +45,9 @@ pub struct MemberView {
     pub addresses: Vec<String>,
     /// How long it has last taken to reach the journal's end; 0 for the leader.
     pub lag_ms: i64,
+    /// How long a follower's shortest calls of the database have lately taken.
+    #[serde(default)]
+    pub round_trip_us: Option<i64>,
     /// The partitions that consumers have lately read from a follower, and the bytes that it has sent them since it started.
     pub read_partitions: Option<u32>,
     pub read_bytes: Option<u64>,
@@ -76,6 +80,7 @@ impl ClusterView {
                 rack: member.contact.as_ref().and_then(|contact| contact.rack.clone()),
                 addresses: listeners.map(|(_, address)| address.to_string()).collect(),
                 lag_ms: member.condition.lag_ms,
+                round_trip_us: member.condition.round_trip_us,
                 read_partitions: member.condition.served.map(|served| served.partitions),
                 read_bytes: member.condition.served.map(|served| served.bytes),
             }
@@ -111,10 +116,19 @@ async fn describe(call: Call) -> RouteResult {
     ok(&ClusterView::of(leadership(&call)?))
 }
 
+fn successor(mut query: Query<'_>) -> Result<Option<i32>, String> {
+    let named = query.take("to")?;
+    if let Some(unknown) = query.0.first() {
+        return Err(format!("{} is no parameter of a hand-over, which takes only to=NODE_ID", unknown.name));
+    }
+    named.map(|node| node.parse().map_err(|_| format!("to={node} is no node id"))).transpose()
+}
+
 async fn hand_over(call: Call) -> RouteResult {
     let leadership = leadership(&call)?;
     let requester = call.requester()?;
-    let candidates = audit(&requester, "handover", leadership.request_handover().await)?;
+    let named = successor(call.query()).map_err(ApiError::invalid)?;
+    let candidates = audit(&requester, "handover", leadership.request_handover(named).await)?;
     Ok(json(StatusCode::ACCEPTED, &Handover { from: leadership.writer.mirror().member().0, candidates }))
 }
 

@@ -12,7 +12,8 @@ use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
 
 use super::fitness::assess;
-use super::{Lead, LogFollower, Membership, Opened, Opening, Served, announce_ms, report};
+use super::succession::{First, who_claims_first};
+use super::{KnownMembers, Lead, LogFollower, Membership, Opened, Opening, Served, announce_ms, report};
 
 const BUSY_POLL_MS: u64 = 2;
 /// The pause while consumers read from this follower.
@@ -21,6 +22,8 @@ const IDLE_POLL_MS: u64 = 25;
 const RETRY_MS: u64 = 250;
 /// After an outage of the database, the leader gets this many more leases to reconnect first.
 const OUTAGE_LEASES: i64 = 2;
+/// The head start of a follower that is nearer to the database.
+const HEAD_START_MS: i64 = 250;
 const FOLLOWING: &str = "following another broker";
 
 pub struct Candidate {
@@ -33,10 +36,12 @@ pub struct Candidate {
     lease_ms: i64,
     /// When a journal that has stayed silent may be claimed.
     claim_mono_ms: i64,
+    last_frame_mono_ms: i64,
     announce_mono_ms: i64,
     renewal: Option<Renewal>,
     /// How long it last took to read what the journal had at an announcement.
     catch_up_ms: i64,
+    round_trip_us: Option<i64>,
     metrics: Arc<Metrics>,
     activity: Activity,
     /// What the last roster has shown: the advice for a halt, or that another process has this node id.
@@ -88,9 +93,11 @@ impl Candidate {
             config,
             lease_ms,
             claim_mono_ms: now.mono_ms + lease_ms,
+            last_frame_mono_ms: now.mono_ms,
             announce_mono_ms: now.mono_ms,
             renewal: None,
             catch_up_ms: 0,
+            round_trip_us: None,
             metrics,
             activity: Activity::Reading,
             obstacle: None,
@@ -182,7 +189,8 @@ impl Candidate {
     }
 
     fn note_frame(&mut self) {
-        self.claim_mono_ms = self.follower.mirror().now().mono_ms + self.lease_ms;
+        self.last_frame_mono_ms = self.follower.mirror().now().mono_ms;
+        self.claim_mono_ms = self.last_frame_mono_ms + self.lease_ms;
         let is_behind = self.lag_ms() > self.lease_ms;
         self.activity = if is_behind { Activity::Reading } else { Activity::Following };
     }
@@ -196,15 +204,30 @@ impl Candidate {
         renewal.behind_since_mono_ms.map_or(0, |since_ms| self.follower.mirror().now().mono_ms - since_ms)
     }
 
-    /// A cold follower gives a warm one a lease to take over first.
     fn is_due(&self, now: Now) -> bool {
-        let has_warm_one = || self.membership.view().followers().any(|(it, _)| it.condition.standing == Standing::Warm);
-        match (self.follower.is_vacant(), !self.membership.can_lead_at_once() && has_warm_one()) {
-            _ if self.membership.fitness().is_refused() => false,
-            (false, _) if self.membership.view().leader().is_some_and(|leader| leader.condition.is_sending) => false,
-            (true, false) => true,
-            (true, true) | (false, false) => now.mono_ms >= self.claim_mono_ms,
-            (false, true) => now.mono_ms >= self.claim_mono_ms + self.lease_ms,
+        let is_vacant = self.follower.is_vacant();
+        let first_mono_ms = if is_vacant { self.last_frame_mono_ms } else { self.claim_mono_ms };
+        if self.membership.fitness().is_refused() || !is_vacant && now.mono_ms < first_mono_ms {
+            return false;
+        }
+        let view = self.membership.view();
+        if !is_vacant && view.leader().is_some_and(|leader| leader.condition.is_sending) {
+            return false;
+        }
+        match self.deference_ms(&view) {
+            0 => true,
+            wait_ms => now.mono_ms >= first_mono_ms + wait_ms,
+        }
+    }
+
+    /// How long it lets others claim first.
+    fn deference_ms(&self, view: &KnownMembers) -> i64 {
+        let resigned = self.follower.is_vacant().then(|| self.follower.last_read().writer);
+        let standing = if self.membership.can_lead_at_once() { Standing::Warm } else { Standing::Cold };
+        match who_claims_first(view, self.follower.mirror().member(), standing, resigned) {
+            First::This => 0,
+            First::Nearer => HEAD_START_MS.min(self.lease_ms / 4),
+            First::NamedOrWarm => self.lease_ms,
         }
     }
 
@@ -240,6 +263,8 @@ impl Candidate {
             fitness: self.membership.fitness(),
             is_sending: false,
             bucket: self.membership.bucket_access(),
+            round_trip_us: self.round_trip_us,
+            successor: None,
         }
     }
 
@@ -263,7 +288,11 @@ impl Candidate {
         self.obstacle = roster.halted.as_deref().map(|why| Obstacle::Halted(halted_advice(why))).or_else(namesake);
         if self.renewal.is_none() && roster.halted.is_none() {
             let end_mono_ms = now.mono_ms + self.lease_ms.min(MEMBER_MS);
+            let began_us = self.membership.timing().mono_us();
             let last = self.follower.journal_end()?;
+            // A busy machine only adds to the time, so the estimate falls at once and rises slowly.
+            let took_us = self.membership.timing().mono_us() - began_us;
+            self.round_trip_us = Some(self.round_trip_us.map_or(took_us, |known| took_us.min(known + known / 8 + 1)));
             let behind_since_mono_ms =
                 (last > self.follower.last_read().number).then(|| self.follower.mirror().now().mono_ms);
             self.renewal = Some(Renewal { last, behind_since_mono_ms, end_mono_ms, has_row });

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use oncelog_cluster::backend::Position;
-use oncelog_cluster::{Checkpoint, Finished};
+use oncelog_cluster::{Checkpoint, Collection, Finished};
 use oncelog_engine::Now;
 use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
@@ -21,6 +21,8 @@ const URGENT_MS: i64 = 5_000;
 const IDLE_CHECKPOINTS: u32 = 3;
 const IDLE_MS: i64 = 3_600_000;
 const COLLECT_MS: i64 = 600_000;
+/// A collection runs this many steps between two looks at what else is due.
+const COLLECTION_STEPS: usize = 8;
 /// The bucket is checked once in each interval, and at least this often, also while no checkpoint is due.
 const CHECK_MS: i64 = 60_000;
 /// Deletions within this time share an upload.
@@ -49,6 +51,7 @@ pub struct Checkpointer {
     untrimmed: Option<Position>,
     failed_trims: u32,
     uncollected: Option<Finished>,
+    collecting: Option<Collection>,
     collect_mono_ms: i64,
     check_mono_ms: i64,
     save_mono_ms: i64,
@@ -69,6 +72,7 @@ impl Checkpointer {
             untrimmed: None,
             failed_trims: 0,
             uncollected: None,
+            collecting: None,
             collect_mono_ms: now.mono_ms,
             check_mono_ms: now.mono_ms,
             save_mono_ms: now.mono_ms,
@@ -133,21 +137,14 @@ impl Checkpointer {
             self.metrics.set_bucket_live_bytes(finished.live_bytes);
             self.running = None;
             self.untrimmed = Some(finished.at);
-            self.uncollected = (now.mono_ms >= self.collect_mono_ms).then_some(finished);
+            self.uncollected = (now.mono_ms >= self.collect_mono_ms && self.collecting.is_none()).then_some(finished);
             return Ok(0);
         }
-        let trimmed =
-            self.untrimmed.map_or(Ok(true), |at| writer.mirror().check_bucket().and_then(|()| writer.trim(at)));
-        let is_trimmed = trimmed == Ok(true);
-        self.failed_trims = if is_trimmed { 0 } else { self.failed_trims.saturating_add(1) };
-        let why = || trimmed.err().map_or_else(|| TABLE_IN_USE.to_owned(), |error| error.why);
-        self.leadership.set_problem(Upkeep::Trim, (self.failed_trims >= REPORTED_TRIMS).then(why));
-        self.untrimmed.take_if(|_| is_trimmed);
-        if let Some(finished) = self.uncollected.take() {
-            self.collect(&finished, now);
-        }
+        let is_trimmed = self.trim();
+        // Checkpoints may follow each other without a pause, and must not starve a collection.
+        let pause_ms = self.collect(now);
         if !self.is_due(now) {
-            return Ok(if is_trimmed { POLL_MS } else { RETRY_MS });
+            return Ok(if is_trimmed { pause_ms } else { RETRY_MS });
         }
         let writer = &self.leadership.writer;
         let (.., changes_before) = self.last_cut;
@@ -159,12 +156,45 @@ impl Checkpointer {
         Ok(0)
     }
 
-    fn collect(&mut self, finished: &Finished, now: Now) {
-        self.collect_mono_ms = now.mono_ms + COLLECT_MS.min(self.schedule.history_ms / 10);
-        match finished.collect_garbage(&self.leadership.writer) {
-            Ok(collected) => self.metrics.set_bucket_stored_bytes(collected.stored_bytes),
-            Err(error) => tracing::warn!(%error, "unused objects stay in the bucket until a later checkpoint"),
+    /// Returns whether no trim is left to do.
+    fn trim(&mut self) -> bool {
+        let writer = &self.leadership.writer;
+        let trimmed =
+            self.untrimmed.map_or(Ok(true), |at| writer.mirror().check_bucket().and_then(|()| writer.trim(at)));
+        let is_trimmed = trimmed == Ok(true);
+        self.failed_trims = if is_trimmed { 0 } else { self.failed_trims.saturating_add(1) };
+        let why = || trimmed.err().map_or_else(|| TABLE_IN_USE.to_owned(), |error| error.why);
+        self.leadership.set_problem(Upkeep::Trim, (self.failed_trims >= REPORTED_TRIMS).then(why));
+        self.untrimmed.take_if(|_| is_trimmed);
+        is_trimmed
+    }
+
+    /// Runs a few steps of garbage collection if one is due or under way, and returns the pause before the next.
+    fn collect(&mut self, now: Now) -> u64 {
+        let writer = &self.leadership.writer;
+        let warn =
+            |error: &StoreError| tracing::warn!(%error, "unused objects stay in the bucket until a later checkpoint");
+        if let Some(finished) = self.uncollected.take() {
+            self.collect_mono_ms = now.mono_ms + COLLECT_MS.min(self.schedule.history_ms / 10);
+            self.collecting = Collection::begin(writer, &finished).inspect_err(warn).into_iter().next();
         }
+        let Some(collection) = &mut self.collecting else { return POLL_MS };
+        match (0..COLLECTION_STEPS).find_map(|_| collection.step(writer).transpose()) {
+            None => return 0,
+            Some(Ok(collected)) => self.metrics.set_bucket_stored_bytes(collected.stored_bytes),
+            // A long collection must get past single failures. One that lasts is reported as often as collections begin.
+            Some(Err(error @ StoreError::Busy(_))) => {
+                if now.mono_ms >= self.collect_mono_ms {
+                    self.collect_mono_ms = now.mono_ms + COLLECT_MS;
+                    warn(&error);
+                }
+                return RETRY_MS;
+            }
+            Some(Err(error)) => warn(&error),
+        }
+        self.collect_mono_ms = self.collect_mono_ms.min(now.mono_ms + self.schedule.history_ms / 10);
+        self.collecting = None;
+        POLL_MS
     }
 
     fn is_due(&self, now: Now) -> bool {

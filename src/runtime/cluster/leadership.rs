@@ -88,6 +88,8 @@ pub struct Leadership {
     to_unregister: Mutex<SortedSet<i32>>,
     bucket_loss: Mutex<BucketLoss>,
     handover: Notify,
+    /// The node id that a hand-over has named.
+    successor: Mutex<Option<i32>>,
     /// One sentence for each kind of declaration that the take-over could not apply.
     skipped: Mutex<Vec<String>>,
 }
@@ -115,6 +117,7 @@ impl Leadership {
             to_unregister: Mutex::default(),
             bucket_loss: Mutex::default(),
             handover: Notify::new(),
+            successor: Mutex::default(),
             skipped: Mutex::default(),
         }
     }
@@ -157,10 +160,11 @@ impl Leadership {
     }
 
     /// While consumers read from followers, they must not wait for a heartbeat to see the last records. This is a heartbeat
-    /// for them. It returns the new position, and the pause before the next call.
-    pub fn show_confirmed(&self, seen: i64) -> Result<(i64, u64), StoreError> {
+    /// for them. It returns the new position, and the pause before the next call. It leaves the journal to a writer that
+    /// `is_writing`.
+    pub fn show_confirmed(&self, seen: i64, is_writing: bool) -> Result<(i64, u64), StoreError> {
         let has_readers = |member: &Description| member.condition.served.is_some_and(|served| served.partitions > 0);
-        match (self.membership.view().members.iter().any(has_readers), self.writer.has_shown_all()) {
+        match (self.membership.view().members.iter().any(has_readers), is_writing || self.writer.has_shown_all()) {
             (false, _) => Ok((seen, NO_READERS_MS)),
             (true, true) => Ok((self.writer.position(), SHOW_MS)),
             (true, false) => Ok((self.heartbeat(seen)?, SHOW_MS)),
@@ -170,10 +174,12 @@ impl Leadership {
     /// Renews this broker's row, and exports the state. An outage is left to the appends to report.
     pub fn announce(&self, metrics: &Metrics) -> Result<(), StoreError> {
         self.applied_rules.begin(&self.writer);
+        let successor = *self.successor.lock();
         let answer = self.writer.announce(Condition {
             standing: Standing::Warm,
             is_sending: self.writer.is_sending(),
             bucket: if self.lacks_bucket() { BucketAccess::Fails } else { BucketAccess::Untried },
+            successor,
             ..Condition::default()
         });
         let roster = answer.iter().next();
@@ -268,18 +274,36 @@ impl Leadership {
         self.applied_rules.are_rules_in_force(frame)
     }
 
-    /// Asks the process to resign and to start over as a follower. Returns the node ids that can take over at once.
-    pub async fn request_handover(&self) -> Result<Vec<i32>, String> {
+    /// Asks the process to resign and to start over as a follower. Returns the node ids that can take over at once, or the
+    /// one that is named to.
+    pub async fn request_handover(&self, named: Option<i32>) -> Result<Vec<i32>, String> {
         let warm = |view: &KnownMembers| -> Vec<i32> {
             let warm = view.followers().filter(|(member, _)| member.condition.standing == Standing::Warm);
-            warm.map(|(member, _)| member.node).collect()
+            warm.map(|(member, _)| member.node).filter(|node| named.is_none_or(|named| named == *node)).collect()
         };
+        let (own_node, writer) = self.writer.mirror().member();
+        if named == Some(own_node) {
+            return Err(format!("node {own_node} leads already"));
+        }
         // A follower is ready before the leader has read that.
         self.refresh_members();
         let view = tokio::time::timeout(ROSTER_WAIT, self.membership.view_when(|view| !warm(view).is_empty())).await;
         let nodes = view.as_ref().map(warm).unwrap_or_default();
         if nodes.is_empty() {
-            return Err("no follower with another node id is ready to take over".to_owned());
+            return Err(match named {
+                Some(node) => format!("node {node} is no warm follower: `oncelog cluster status` shows which are"),
+                None => "no follower with another node id is ready to take over".to_owned(),
+            });
+        }
+        // The others learn the name from this leader's row, which they read when they find the resignation.
+        *self.successor.lock() = named;
+        self.refresh_members();
+        let is_announced =
+            |view: &KnownMembers| view.members.iter().any(|it| it.writer == writer && it.condition.successor == named);
+        if named.is_some() && tokio::time::timeout(ROSTER_WAIT, self.membership.view_when(is_announced)).await.is_err()
+        {
+            *self.successor.lock() = None;
+            return Err("the database has not taken the successor's name in time: try again".to_owned());
         }
         self.handover.notify_one();
         Ok(nodes)

@@ -14,7 +14,7 @@ use oncelog_engine::log::Incarnations;
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_engine::{Now, PartitionId, SortedMap};
 use oncelog_store::StoreError;
-use oncelog_store::log::{DirOwner, Log, LogFacts, dir_owner};
+use oncelog_store::log::{DirOwner, Log, LogFacts, dir_owner, uncached_for_opening};
 use oncelog_store::meta::CatalogChange;
 
 use super::Membership;
@@ -84,6 +84,12 @@ pub struct LogFollower {
 }
 
 impl Opening {
+    /// Whether it has to download.
+    pub fn is_cold(&self) -> bool {
+        let dir = partition_dir(self.topic.name.as_str(), self.row.index);
+        uncached_for_opening(&*self.view, Path::new(&dir), self.row.point) > 0
+    }
+
     /// This blocks.
     pub fn run(self) -> Opened {
         let began = self.mirror.now();

@@ -114,6 +114,10 @@ impl Objects for Metered<Arc<dyn Objects>> {
         self.count(BucketOperation::List, 0, self.inner.list(folder))
     }
 
+    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<Listed>, Unavailable> {
+        self.count(BucketOperation::List, 0, self.inner.list_after(folder, after, most))
+    }
+
     fn folders(&self) -> Result<Vec<String>, Unavailable> {
         self.count(BucketOperation::List, 0, self.inner.folders())
     }

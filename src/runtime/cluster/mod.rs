@@ -6,6 +6,7 @@
 //! - [`Warming`] keeps a follower's cache ready for that, and [`LogFollower`] the [`FollowedLogs`] that consumers read there.
 //! - [`Membership`] is what the ports know about the cluster, and [`Leadership`] what the running broker knows about its lead.
 //! - [`Checkpointer`] takes checkpoints, trims the journal and collects garbage.
+//! - [`IdleLogs`] gives logs a recovery point when their writes have paused.
 //! - [`Signing`] shows in the bucket that a leader lives, and [`Rescuer`] saves its state there when the database is away.
 //! - [`BucketProbe`] shows a leader without the bucket that a follower has it.
 
@@ -15,12 +16,14 @@ mod candidate;
 mod checkpointer;
 mod fitness;
 mod followed;
+mod idle_logs;
 mod leadership;
 mod log_follower;
 mod membership;
 mod metered;
 mod rescuer;
 mod signing;
+mod succession;
 mod warming;
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -32,6 +35,7 @@ pub use bucket_watch::BucketProbe;
 pub use candidate::{Candidacy, Candidate};
 pub use checkpointer::{Checkpointer, Schedule};
 pub use followed::FollowedLogs;
+pub use idle_logs::IdleLogs;
 pub use leadership::{Leadership, REGISTERED_MS, Upkeep};
 pub use log_follower::{LogFollower, Opened, Opening};
 pub use membership::{HOLD_MS, KnownMembers, LINGER_MS, Lead, Membership, RESIGNING};
@@ -46,7 +50,8 @@ pub use oncelog_store::meta::ClientRules;
 
 use oncelog_clock::Clock;
 use oncelog_cluster::backend::Roster;
-use oncelog_cluster::{Mirror, Timing};
+use oncelog_cluster::{Mirror, Timing, Transfers};
+use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_metrics::{ClusterGauges, Metrics};
 
@@ -101,9 +106,18 @@ impl Timing for RealTiming {
         Now { mono_ms: self.system.mono_ms(), wall_ms: self.wall.wall_ms() }
     }
 
+    fn mono_us(&self) -> i64 {
+        i64::try_from(self.system.exact().as_micros()).unwrap_or(i64::MAX)
+    }
+
     fn pause(&self, ms: u64) {
         std::thread::sleep(Duration::from_millis(ms));
     }
+}
+
+/// What a broker may spend on requests to the bucket.
+pub fn transfers(config: &Config) -> Transfers {
+    Transfers::within(u64::try_from(config.memory.limit_bytes).into_iter().find(|bytes| *bytes > 0).unwrap_or(u64::MAX))
 }
 
 /// The pause between two announcements. Each renews a follower's lease.

@@ -466,6 +466,14 @@ impl Harness {
         self.deliver(Outgoing::Partition(part, PartitionMessage::ApplyRetention));
     }
 
+    /// Tells the partition that `choice` picks that it is idle, as a cluster's leader does after a pause.
+    pub fn tell_idle(&mut self, choice: u64) {
+        let index = choice.checked_rem(self.parts.len() as u64).and_then(|index| usize::try_from(index).ok());
+        if let Some(part) = index.and_then(|index| self.parts.keys().nth(index)).copied() {
+            self.deliver(Outgoing::Partition(part, PartitionMessage::Idle));
+        }
+    }
+
     /// Opens a partition that was not used since startup.
     pub fn load(&mut self, part: PartitionId) {
         self.deliver(Outgoing::Partition(part, PartitionMessage::Load));

@@ -44,6 +44,8 @@ pub enum PartitionMessage {
     Configure(PartitionConfig),
     /// Deletes expired segments. The owner uses its current settings, which may have changed since the retention check.
     ApplyRetention,
+    /// Nothing was appended for a while. The owner writes a recovery point if that is worth it.
+    Idle,
     /// Deletes all records below `offset`. An offset of -1 means the high watermark.
     DeleteRecords {
         offset: Offset,
@@ -99,6 +101,7 @@ impl PartitionMessage {
             | Self::Describe(_)
             | Self::Configure(_)
             | Self::ApplyRetention
+            | Self::Idle
             | Self::DeleteRecords { .. }
             | Self::Trim(_)
             | Self::LogStartStored { .. }

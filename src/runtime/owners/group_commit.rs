@@ -10,7 +10,7 @@
 //! only stands for "all that was sent so far", and writing a frame means to confirm that.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use crate::waiting::wakeup::Wakeup;
@@ -23,7 +23,7 @@ use oncelog_engine::batch::AssignedBatch;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_metrics::{Metrics, SyncedFile};
 use oncelog_store::StoreError;
-use oncelog_store::disk::{Disk, Flush};
+use oncelog_store::disk::{Disk, Flush, FlushRoute};
 use oncelog_store::journal::{Frame, Journal, Settlement};
 use oncelog_store::space::{Space, SpaceLevel};
 
@@ -68,6 +68,7 @@ pub struct GroupCommit {
     writer: Wakeup,
     settler: Condvar,
     decided_mono_ms: AtomicI64,
+    is_writing: AtomicBool,
 }
 
 struct State {
@@ -155,6 +156,7 @@ impl GroupCommit {
             writer: Wakeup::default(),
             settler: Condvar::new(),
             decided_mono_ms: AtomicI64::new(i64::MIN),
+            is_writing: AtomicBool::new(false),
         }
     }
 
@@ -288,7 +290,8 @@ impl GroupCommit {
         last_entry: &mut u64,
         outbox: &mut Vec<Outgoing>,
     ) -> Option<PendingFlush> {
-        if written.batches.take().is_none() || !written.job.send() {
+        let goes_to_bucket = |it: &PendingFlush| !it.needs_rows && matches!(it.route(), FlushRoute::Upload(_));
+        if written.batches.take().is_none() || goes_to_bucket(&written) || !written.job.send() {
             return Some(written);
         }
         *last_entry = self.state.lock().journal.add_rows(None);
@@ -377,6 +380,25 @@ impl GroupCommit {
             }
             is_overdue = self.writer.condvar().wait_for(&mut state, LAZY).timed_out();
         }
+    }
+
+    pub(crate) fn is_replicated(&self) -> bool {
+        self.storage.is_replicated
+    }
+
+    /// Sleeps until a turn has queued a waiter, or for `pause`.
+    pub(crate) fn await_turn(&self, pause: Duration) {
+        self.writer.condvar().wait_for(&mut self.state.lock(), pause);
+    }
+
+    /// Whether the writer has a frame under way, or gathers for the next. A cluster's frame that another thread formed now
+    /// would only keep that one waiting.
+    pub fn is_writing(&self) -> bool {
+        self.is_writing.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_writing(&self, is_writing: bool) {
+        self.is_writing.store(is_writing, Ordering::Relaxed);
     }
 
     /// See [`Journal::next_frame`].

@@ -40,6 +40,8 @@ const TRANSFERS: usize = 256;
 pub struct Reads {
     memory: Arc<Semaphore>,
     memory_bytes: usize,
+    /// In a cluster, the half of `memory` that readers may hold while they wait for downloads.
+    cold: Option<Arc<Semaphore>>,
     waiting: AtomicUsize,
     pub(crate) blocking: Arc<Semaphore>,
     sending: Arc<Semaphore>,
@@ -57,6 +59,16 @@ pub struct Reserved(Option<OwnedSemaphorePermit>);
 impl From<OwnedSemaphorePermit> for Reserved {
     fn from(permits: OwnedSemaphorePermit) -> Self {
         Self(Some(permits))
+    }
+}
+
+/// The right to hold memory while waiting for downloads. Consumers of cached records get the rest.
+#[derive(Debug)]
+pub struct ColdTurn(Reserved);
+
+impl ColdTurn {
+    pub fn bytes(&self) -> usize {
+        self.0.bytes()
     }
 }
 
@@ -79,6 +91,7 @@ impl Reads {
         Self {
             memory: Arc::new(Semaphore::new(memory_bytes)),
             memory_bytes,
+            cold: None,
             waiting: AtomicUsize::new(0),
             blocking: Arc::new(Semaphore::new(BLOCKING_READS)),
             sending: Arc::new(Semaphore::new(SENDING_THREADS)),
@@ -88,11 +101,38 @@ impl Reads {
         }
     }
 
+    /// Lets this many more readers wait on a thread, because a download takes much longer than a device.
+    #[must_use]
+    pub(crate) fn with_downloads(self, threads: usize) -> Self {
+        self.blocking.add_permits(threads);
+        Self { cold: Some(Arc::new(Semaphore::new(self.memory_bytes.div_ceil(2)))), ..self }
+    }
+
     /// Returns how much of `wanted` a reader should reserve. That is at most half of the free memory, so that a few large
     /// reads cannot block all others, and makes it wait only if less than the minimum is free.
     pub fn fair_share(&self, wanted: usize) -> usize {
+        self.share_of(&self.memory, wanted)
+    }
+
+    fn share_of(&self, memory: &Semaphore, wanted: usize) -> usize {
         let least = MIN_RESERVED_BYTES.min(self.memory_bytes / 8);
-        wanted.min((self.memory.available_permits() / 2).max(least))
+        wanted.min((memory.available_permits() / 2).max(least))
+    }
+
+    /// Shrinks `reserved` to what it may hold during downloads, unless the reader has to wait for its turn.
+    pub fn try_cold_turn(&self, reserved: &mut Reserved) -> Option<ColdTurn> {
+        let cold = self.cold.as_ref()?;
+        let bytes = self.share_of(cold, reserved.bytes());
+        let permits = Arc::clone(cold).try_acquire_many_owned(self.permits(bytes)).ok()?;
+        drop(reserved.split(reserved.bytes() - bytes));
+        Some(ColdTurn(Reserved::from(permits)))
+    }
+
+    /// The caller must hold no reservation, and then reserves the turn's bytes.
+    pub async fn cold_turn(&self, wanted: usize) -> ColdTurn {
+        let Some(cold) = &self.cold else { return ColdTurn(Reserved(None)) };
+        let permits = self.permits(self.share_of(cold, wanted));
+        ColdTurn(Reserved(Arc::clone(cold).acquire_many_owned(permits).await.ok()))
     }
 
     /// Like [`reserve_exact`](Self::reserve_exact), but returns `None` instead of waiting.

@@ -20,7 +20,7 @@ use oncelog_engine::catalog::Catalog;
 use oncelog_metrics::Metrics;
 
 use crate::audit::Consumers;
-use crate::cluster::{FollowedLogs, Leadership, Membership};
+use crate::cluster::{FollowedLogs, Leadership, Membership, transfers};
 use crate::messages::Command;
 use crate::policy::policy_of;
 use crate::scheduler::router::Router;
@@ -61,12 +61,17 @@ pub enum Logs {
 impl FetchReader {
     pub fn new(logs: Logs, config: &Config, clock: Clock, metrics: Arc<Metrics>) -> Self {
         let memory = &config.memory;
+        let reads = Reads::of(memory.answer_bytes);
         Self {
             logs,
             node_id: config.cluster.node_id,
             clock,
             metrics,
-            reads: Reads::of(memory.answer_bytes),
+            reads: if config.cluster.is_enabled {
+                reads.with_downloads(2 * transfers(config).download_threads)
+            } else {
+                reads
+            },
             fetches: FetchSessions::of(memory.session_bytes, config.net.max_fetch_sessions),
             codec_pool: CodecPool::of(memory.unpacking_bytes),
             policy: policy_of(&config.acl),

@@ -4,6 +4,7 @@
 //! one of the [`rounds`], and any other on the coordinator's thread or in a pool. The [`journal_writer`] releases what has
 //! waited for the disk, and [`pending_replies`] wakes the request.
 
+pub mod gathering;
 pub mod inbox;
 pub mod journal_writer;
 pub mod partitions;

@@ -21,6 +21,7 @@ use oncelog_metrics::SyncedFile;
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::{ReadAt, ReadKind};
 use oncelog_store::disk::FlushRoute;
+use oncelog_store::log::uncached_for_opening;
 use oncelog_store::space::Space;
 use oncelog_store::this_boot::ThisBoot;
 
@@ -57,6 +58,13 @@ impl Slot {
         let mut mailbox = self.mailbox.lock();
         mailbox.is_in_turn = true;
         std::mem::take(&mut mailbox.messages)
+    }
+
+    /// Whether its next turn needs the log.
+    fn would_open(&self) -> bool {
+        let messages = &self.mailbox.lock().messages;
+        !messages.iter().any(|message| matches!(message, PartitionMessage::Drop))
+            && !messages.iter().all(|message| matches!(message, PartitionMessage::Configure(_)))
     }
 
     /// Takes the first messages, as far as they are light together.
@@ -119,6 +127,8 @@ pub enum Pool {
     /// Opens partitions, deletes their files and writes the markers of wide transactions. One request can ask that of
     /// thousands, and commits must not queue behind them.
     Files,
+    /// In cluster mode, opens the partitions that have to download for that. No other partition waits behind them.
+    Cold,
 }
 
 enum Work {
@@ -174,6 +184,7 @@ pub struct Partitions {
     work: WorkQueue<Work>,
     /// See [`Pool::Files`].
     file_work: WorkQueue<Work>,
+    cold_work: WorkQueue<Work>,
     /// The flushes that wait for the bucket, in cluster mode.
     uploads: Uploads<(Arc<Slot>, Box<PendingFlush>)>,
     /// The number of partitions that are flushing, or delivering the messages that a flush released.
@@ -194,6 +205,7 @@ impl Partitions {
             clock,
             work: WorkQueue::default(),
             file_work: WorkQueue::default(),
+            cold_work: WorkQueue::default(),
             uploads: Uploads::default(),
             flushing: AtomicUsize::new(0),
             damages: Damages::default(),
@@ -467,6 +479,7 @@ impl Partitions {
         match pool {
             Pool::Turns => &self.work,
             Pool::Files => &self.file_work,
+            Pool::Cold => &self.cold_work,
         }
     }
 
@@ -507,7 +520,7 @@ impl Partitions {
 
     fn work_from(&self, pool: Pool, first: Work, router: &Router) {
         for work in std::iter::once(first).chain(std::iter::from_fn(|| self.queue(pool).take())) {
-            if let Err(error) = self.run(work, router) {
+            if let Err(error) = self.run(pool, work, router) {
                 router.broken(&error);
                 return;
             }
@@ -518,16 +531,27 @@ impl Partitions {
     #[cfg(any(test, feature = "testing"))]
     pub fn work_once(&self, pool: Pool, router: &Router) -> Result<bool, StoreError> {
         let Some(work) = self.queue(pool).try_take() else { return Ok(false) };
-        self.run(work, router).map(|()| true)
+        self.run(pool, work, router).map(|()| true)
     }
 
-    fn run(&self, work: Work, router: &Router) -> Result<(), StoreError> {
-        match work {
-            Work::Turn(slot) => self.turn_and_sync(&slot, router),
-            Work::Background(slot) if slot.claim_background() => self.turn_and_sync(&slot, router),
-            Work::Background(_) => Ok(()),
-            Work::Flush(slot, flush) => self.sync(&slot, *flush, router),
+    fn run(&self, pool: Pool, work: Work, router: &Router) -> Result<(), StoreError> {
+        let slot = match work {
+            Work::Turn(slot) => slot,
+            Work::Background(slot) if slot.claim_background() => slot,
+            Work::Background(_) => return Ok(()),
+            Work::Flush(slot, flush) => return self.sync(&slot, *flush, router),
+        };
+        let is_cold = !matches!(pool, Pool::Cold) && self.is_cold(&slot);
+        if is_cold && self.cold_work.push_if_open(Work::Turn(Arc::clone(&slot))) {
+            return Ok(());
         }
+        self.turn_and_sync(&slot, router)
+    }
+
+    fn is_cold(&self, slot: &Slot) -> bool {
+        let may_be_cold = self.commits().is_replicated() && slot.shared.is_unloaded() && slot.would_open();
+        let source = may_be_cold.then(|| self.unopened(slot)).flatten();
+        source.is_some_and(|source| uncached_for_opening(&*source.disk, &source.dir, source.row.point) > 0)
     }
 
     fn turn_and_sync(&self, slot: &Arc<Slot>, router: &Router) -> Result<(), StoreError> {
@@ -577,7 +601,7 @@ impl Partitions {
     fn sync(&self, slot: &Arc<Slot>, first: PendingFlush, router: &Router) -> Result<(), StoreError> {
         let mut next = Some(first);
         while let Some(flush) = next {
-            let (flush, is_sent) = match flush.job.route() {
+            let (flush, is_sent) = match flush.route() {
                 FlushRoute::Sync => (flush, false),
                 FlushRoute::Sent => (flush, true),
                 FlushRoute::Upload(file) => {

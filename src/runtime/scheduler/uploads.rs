@@ -13,16 +13,14 @@ use oncelog_cluster::{FileNumber, Pack, Writer};
 use oncelog_engine::SortedMap;
 use oncelog_metrics::Metrics;
 
-/// Each holds an object of up to 4 MiB in memory.
-pub const UPLOADS_AT_ONCE: usize = 8;
-/// An object that is not full starts after this time.
+/// An object that is not full starts when the offers pause, and after this time at the latest.
 const LINGER_MS: i64 = 50;
 /// An append that is not uploaded by then goes through the database.
 const PATIENCE_MS: i64 = 3_000;
 /// After that, or after a failed upload, all appends do for this long.
 const REST_MS: i64 = 10_000;
-/// Files grow without notice, so the waiting ones are measured again after this time.
-const RECHECK: Duration = Duration::from_millis(2);
+/// The batches of one request are offered with shorter pauses than this.
+const PAUSE: Duration = Duration::from_millis(2);
 const IDLE: Duration = Duration::from_secs(1);
 
 /// It holds no more than one offer for each partition.
@@ -118,14 +116,12 @@ impl<T> Uploads<T> {
         if state.waiting.is_empty() {
             self.offered.wait_for(&mut state, IDLE);
         }
-        // The waits are counted too, because a test's clock may stand still.
-        let mut waited_ms = 0;
+        let mut has_paused = false;
         while !state.waiting.is_empty() {
-            if let Some(object) = state.take(writer, if waited_ms < LINGER_MS { clock.mono_ms() } else { i64::MAX }) {
+            if let Some(object) = state.take(writer, if has_paused { i64::MAX } else { clock.mono_ms() }) {
                 return Some(object);
             }
-            let is_timed_out = self.offered.wait_for(&mut state, RECHECK).timed_out();
-            waited_ms += if is_timed_out { i64::try_from(RECHECK.as_millis()).unwrap_or(LINGER_MS) } else { 0 };
+            has_paused = self.offered.wait_for(&mut state, PAUSE).timed_out();
         }
         None
     }

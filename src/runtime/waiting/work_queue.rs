@@ -45,6 +45,15 @@ impl<T> WorkQueue<T> {
         self.state.lock().waiting.pop_front()
     }
 
+    /// Returns whether the queue has taken the item.
+    pub(crate) fn push_if_open(&self, item: T) -> bool {
+        let mut state = self.state.lock();
+        let is_open = state.open;
+        state.waiting.extend(is_open.then_some(item));
+        self.changed.notify_one();
+        is_open
+    }
+
     pub(crate) fn close(&self) {
         self.state.lock().open = false;
         self.changed.notify_all();

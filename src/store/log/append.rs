@@ -16,7 +16,7 @@ use oncelog_engine::partition::Aborted;
 use oncelog_engine::{Offset, batch};
 
 use crate::StoreError;
-use crate::disk::FlushRoute;
+use crate::disk::{Appends, FlushRoute};
 use crate::log::segment::{Handle, LogDir, Segment, path_text};
 use crate::log::window::as_u64;
 use crate::log::{FileState, Log, LogPosition, ReadMode};
@@ -311,9 +311,9 @@ impl SyncJob {
     }
 
     /// Says whether the job must be [run](Self::run), without waiting.
-    pub fn route(&self) -> FlushRoute {
+    pub fn route(&self, appends: Appends) -> FlushRoute {
         let Ok(Handle::File(file)) = self.segment.handle(ReadMode::NoWait) else { return FlushRoute::Sync };
-        file.flush_route(self.end.pos)
+        file.flush_route(self.end.pos, appends)
     }
 
     /// The offset below which the log is durable when this job is done.

@@ -50,6 +50,11 @@ enum FileTail {
 enum Written<E> {
     /// The file has not been read yet.
     Unknown,
+    /// Nor has this one, which must have so many entries with this checksum.
+    Expected {
+        count: u64,
+        sum: u32,
+    },
     Known {
         count: u64,
         last: Option<E>,
@@ -146,14 +151,39 @@ impl<E: Entry> IndexFile<E> {
     /// Makes an index whose file is unread keep checksums. `file` is its verified content.
     pub(super) fn adopt(&self, file: &Summed<E>) {
         let mut state = self.state.write();
-        if let Written::Unknown = state.written {
+        if let Written::Unknown | Written::Expected { .. } = state.written {
             state.written = Written::Known { count: file.count, last: file.last };
             state.sums = Some(file.sums.clone());
         }
     }
 
+    /// Like [`adopt`](Self::adopt), but the file is verified at its first use.
+    pub(super) fn expect(&self, count: u64, sum: u32) {
+        let mut state = self.state.write();
+        if let Written::Unknown = state.written {
+            state.written = Written::Expected { count, sum };
+        }
+    }
+
+    fn verify(&self, disk: &dyn Disk, count: u64, sum: u32) -> Result<(u64, Option<E>), StoreError> {
+        let file = self.open(disk)?;
+        let mut summed = Summed::new();
+        while summed.count < count {
+            let entries = self.entries(&*file, summed.count, CHUNK_ENTRIES.min(count - summed.count))?;
+            entries.into_iter().for_each(|entry| summed.add(entry));
+        }
+        if summed.sum() != sum {
+            return Err(StoreError::damaged(format!("{} at byte 0: the entries have changed", self.path.display())));
+        }
+        self.adopt(&summed);
+        Ok((count, summed.last))
+    }
+
     /// Returns the number of valid entries in the file, and their checksum if the index keeps one.
     pub(super) fn stored(&self, disk: &dyn Disk) -> Result<(u64, Option<u32>), StoreError> {
+        if let Written::Expected { count, sum } = self.state.read().written {
+            return Ok((count, Some(sum)));
+        }
         let (count, _) = self.written(disk)?;
         Ok((count, self.state.read().sums.as_ref().map(|sums| sums.last().copied().unwrap_or(0))))
     }
@@ -189,7 +219,7 @@ impl<E: Entry> IndexFile<E> {
         match written {
             Written::Known { last: None, .. } => return Ok(Lookup::Found((None, next))),
             Written::Known { last: Some(last), .. } if holds(&last) => return Ok(Lookup::Found((Some(last), next))),
-            Written::Known { .. } | Written::Unknown => {}
+            Written::Known { .. } | Written::Unknown | Written::Expected { .. } => {}
         }
         if mode == ReadMode::NoWait {
             return Ok(Lookup::WouldBlock);
@@ -219,7 +249,7 @@ impl<E: Entry> IndexFile<E> {
             let state = self.state.read();
             let is_past_file = match state.written {
                 Written::Known { count, last } => passed == Some(count) || last.is_none_or(|last| skips(&last)),
-                Written::Unknown => false,
+                Written::Unknown | Written::Expected { .. } => false,
             };
             if is_past_file {
                 let tail = state.tail.get(state.tail.partition_point(skips)..).unwrap_or_default();
@@ -248,7 +278,7 @@ impl<E: Entry> IndexFile<E> {
         // Both are taken before the file is opened, so that it has these entries even if a flush replaces it.
         let (count, sums) = match &*self.state.read() {
             State { written: Written::Known { count, .. }, sums, .. } => (*count, sums.clone()),
-            State { written: Written::Unknown, .. } => (count, None),
+            State { written: Written::Unknown | Written::Expected { .. }, .. } => (count, None),
         };
         if count == 0 {
             return Ok(Some(count));
@@ -350,6 +380,10 @@ impl<E: Entry> IndexFile<E> {
     /// backward, because a crash can tear only the end. The file is unchanged until the next flush.
     pub(super) fn cut(&self, disk: &dyn Disk, keeps: &mut EntryCheck<'_, E>) -> Result<(), StoreError> {
         let _writing = self.writing.lock();
+        let written = self.state.read().written;
+        if let Written::Expected { count, sum } = written {
+            self.verify(disk, count, sum)?;
+        }
         let size = self.size(disk)?;
         let mut kept = size / as_u64(E::BYTES);
         let mut last = None;
@@ -424,8 +458,11 @@ impl<E: Entry> IndexFile<E> {
     }
 
     fn written(&self, disk: &dyn Disk) -> Result<(u64, Option<E>), StoreError> {
-        if let Written::Known { count, last } = self.state.read().written {
-            return Ok((count, last));
+        let written = self.state.read().written;
+        match written {
+            Written::Known { count, last } => return Ok((count, last)),
+            Written::Expected { count, sum } => return self.verify(disk, count, sum),
+            Written::Unknown => {}
         }
         let count = self.size(disk)? / as_u64(E::BYTES);
         let last = match count.checked_sub(1) {

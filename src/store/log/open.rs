@@ -20,13 +20,14 @@ use crate::StoreError;
 use crate::disk::{Disk, Flush, TEMPORARY_SUFFIX, read_file};
 use crate::log::compaction::{PROGRESS_FILE, SwapGate, SwapRemains, read_progress};
 use crate::log::continuity::check_sealed;
+use crate::log::prefetch::prefetch_for_opening;
 use crate::log::reached::store_reached;
 use crate::log::reader::Hints;
 use crate::log::recover::{ScanOutcome, recover};
 use crate::log::recovery_point::{replace, write_epochs};
 use crate::log::replay::{Replay, replay};
 use crate::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
-use crate::log::txn_indexes::{are_complete, rebuild};
+use crate::log::txn_indexes::{are_complete_or_vouched_for, rebuild};
 use crate::log::window::{Walked, as_u64};
 use crate::log::{FileState, KeepSnapshots, Log, LogPosition, RecoveryPoint, SharedLog};
 use crate::names::PROVEN_END_SUFFIX;
@@ -146,6 +147,7 @@ impl Log {
         facts: LogFacts<'_>,
         visitor: &mut dyn Replay,
     ) -> Result<(Self, OpenReport), StoreError> {
+        prefetch_for_opening(&*disk, dir, facts.point);
         let location = LogDir { disk, dir: dir.to_path_buf() };
         let listing = DirListing::of(&location, &facts)?;
         let facts = LogFacts { proven_end: facts.proven_end.max(listing.proven_end), ..facts };
@@ -168,7 +170,7 @@ impl Log {
         let stored = load_epochs(&found)?;
         let mut epochs = stored.clone();
         epochs.cut(found.next_offset.max(1));
-        let aborted = match are_complete(&found.location, &found.segments, Offset::MAX)? {
+        let aborted = match are_complete_or_vouched_for(&found, facts.point)? {
             true => TxnIndexes::Intact,
             false => TxnIndexes::Rebuilt,
         };

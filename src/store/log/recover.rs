@@ -361,7 +361,7 @@ fn restore_indexes(
         // The largest timestamp before the last offset entry is unknown, so indexing restarts at the front.
         segment.offsets.cut(disk, &mut |_, _| Ok(false))?;
     }
-    let stats = stats_at_last_entry(segment, &mut window)?;
+    let stats = stats_at_last_entry(segment, pos)?;
     // The first batch overwrites `expected` and is not checked against it.
     let mut at = ScanCursor { pos: stats.bytes, expected, stats };
     while at.pos < pos {
@@ -385,7 +385,7 @@ pub(super) fn ends_at(window: &mut Window, pos: u64, last_offset: Offset) -> Res
     })
 }
 
-fn stats_at_last_entry(segment: &Segment, window: &mut Window) -> Result<SegmentStats, StoreError> {
+fn stats_at_last_entry(segment: &Segment, end: u64) -> Result<SegmentStats, StoreError> {
     let mut stats = SegmentStats::empty(segment.base, 0);
     let (time_entries, last_time) = segment.times.last(segment.disk())?;
     stats.time_entries = time_entries;
@@ -396,7 +396,8 @@ fn stats_at_last_entry(segment: &Segment, window: &mut Window) -> Result<Segment
     if let Some(entry) = last {
         stats.offset_entries = offset_entries;
         stats.bytes = u64::try_from(entry.position).unwrap_or(0);
-        if let Walked::Batch(header, _) = window.walk(0)? {
+        // The scan's window would read far beyond this header, which a cluster has to download.
+        if let Walked::Batch(header, _) = segment.window(end, HEADER_BYTES)?.walk(0)? {
             stats.first_timestamp = Some(header.max_timestamp).filter(|timestamp| *timestamp >= 0);
         }
     }

@@ -180,6 +180,16 @@ pub fn bytes_of(disk: &dyn Disk, dir: &Path) -> Result<u64, StoreError> {
     Ok(list_segments(disk, dir)?.iter().map(|extent| extent.bytes).sum())
 }
 
+/// Returns how many bytes of an unopened log follow its recovery point.
+pub fn unverified_bytes_of(disk: &dyn Disk, dir: &Path, point: Option<RecoveryPoint>) -> Result<u64, StoreError> {
+    let unverified = |extent: &SegmentSpan| match point {
+        Some(point) if extent.base < point.active_base => 0,
+        Some(point) if extent.base == point.active_base => extent.bytes.saturating_sub(point.synced_pos),
+        Some(_) | None => extent.bytes,
+    };
+    Ok(list_segments(disk, dir)?.iter().map(unverified).sum())
+}
+
 /// Returns the end of an unopened log if file names and sizes show that nothing follows its recovery point. `None`
 /// means that the log must be opened.
 pub fn end_of(disk: &dyn Disk, dir: &Path, point: Option<RecoveryPoint>) -> Result<Option<Offset>, StoreError> {

@@ -289,6 +289,15 @@ impl Segment {
         }
     }
 
+    /// Has a replicated disk download what [`largest`](Self::largest) will read.
+    pub(super) fn prefetch_largest(&self) {
+        if self.disk().is_replicated() && matches!(*self.largest.lock(), Largest::Unknown) {
+            let path = self.location.path(self.base, FileKind::TimeIndex);
+            let size = self.disk().size(&path).unwrap_or(0);
+            self.disk().prefetch(&path, size.saturating_sub(1)..size);
+        }
+    }
+
     /// Rebuilds the indexes of a sealed segment from its headers, at most once. Any reader may call this, so the result
     /// stays in memory until the owner's next recovery point.
     pub(super) fn rebuild_indexes(&self) -> Result<(), StoreError> {

@@ -18,6 +18,8 @@ use crate::log::window::{Peeked, Walked, as_u64};
 use crate::log::{ReadMode, ReadOutcome};
 
 const WALK_BYTES: usize = 32 * 1024;
+/// In a cluster, a search downloads the time indexes of this many segments side by side.
+const PREFETCHED_SEGMENTS: usize = 16;
 
 /// A record found by its timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,6 +68,7 @@ impl LogReader {
     ) -> Result<TimestampSearch, StoreError> {
         let segments = self.shared.segments();
         for (at, segment) in segments.iter().enumerate() {
+            prefetch_time_indexes(&segments, at);
             if is_below(&segments, at, within.start)
                 || segment.largest()?.is_none_or(|(timestamp, _)| timestamp < wanted)
             {
@@ -132,6 +135,7 @@ impl LogReader {
         let gaps_end = self.shared.progress.lock().gaps_end;
         let segments = self.shared.segments();
         for (at, segment) in segments.iter().enumerate() {
+            prefetch_time_indexes(&segments, at);
             // The files of a segment below the log start may be deleted already.
             if is_below(&segments, at, within.start) {
                 continue;
@@ -176,6 +180,12 @@ fn largest_with_record(segment: &Segment, timestamp: i64, offset: Offset) -> Res
         pos = pos.saturating_add(as_u64(size));
     }
     Ok(largest)
+}
+
+fn prefetch_time_indexes(segments: &[Arc<Segment>], at: usize) {
+    if at.is_multiple_of(PREFETCHED_SEGMENTS) {
+        segments.iter().skip(at).take(PREFETCHED_SEGMENTS).for_each(|segment| segment.prefetch_largest());
+    }
 }
 
 /// Whether segment number `at` is entirely below `offset`.

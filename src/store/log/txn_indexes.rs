@@ -20,7 +20,7 @@ use crate::log::recovery_point::replace;
 use crate::log::replay::{Replay, visit};
 use crate::log::segment::{LogDir, Segment, path_text};
 use crate::log::window::{Walked, as_u64};
-use crate::log::{FileState, Log, ReadMode};
+use crate::log::{FileState, Log, ReadMode, RecoveryPoint};
 pub use crate::names::COUNTS_FILE;
 
 /// Begins the lines with checksums. They follow the counts, and releases without checksums skip them.
@@ -97,6 +97,23 @@ fn stored_count(segment: &Segment) -> Result<u64, StoreError> {
 /// Whether every index has its counted entries unchanged, and its entries below `end` match markers in the log. Only the
 /// last counted entry and those after it are compared with the log. Later reads of a complete index are verified.
 pub(super) fn are_complete(location: &LogDir, segments: &[Arc<Segment>], end: Offset) -> Result<bool, StoreError> {
+    are_complete_from(location, segments, Offset::MIN, end)
+}
+
+/// Like [`are_complete`]. A disk with checksums loses nothing unnoticed, and there the check would download from every
+/// segment. So the indexes that the recovery point has counted whole are verified when they are first read.
+pub(super) fn are_complete_or_vouched_for(found: &LogFiles, point: Option<RecoveryPoint>) -> Result<bool, StoreError> {
+    let snapshot_at = point.filter(|_| found.location.disk.is_replicated()).map(|point| point.snapshot_at);
+    let replayed = found.segments.iter().rfind(|segment| Some(segment.base) <= snapshot_at);
+    are_complete_from(&found.location, &found.segments, replayed.map_or(Offset::MIN, |it| it.base), Offset::MAX)
+}
+
+fn are_complete_from(
+    location: &LogDir,
+    segments: &[Arc<Segment>],
+    first_read: Offset,
+    end: Offset,
+) -> Result<bool, StoreError> {
     let counts = read_counts(location)?;
     for segment in segments {
         let counted = counts.get(&segment.base).copied().unwrap_or_default();
@@ -104,7 +121,9 @@ pub(super) fn are_complete(location: &LogDir, segments: &[Arc<Segment>], end: Of
         if there < counted.entries {
             return Ok(false);
         }
-        if there > 0 {
+        if let Some(sum) = counted.sum.filter(|_| segment.base < first_read && there == counted.entries) {
+            segment.aborted.expect(there, sum);
+        } else if there > 0 {
             let was_open = segment.is_open();
             let plausible = is_plausible(segment, counted, end)?;
             close_again(segment, was_open, segments);

@@ -22,6 +22,9 @@ use super::{accept_copy, access, quotas, schema, subscriptions};
 use crate::StoreError;
 use crate::names::META;
 
+/// Fewer are not worth a rewrite.
+const LEAST_FREE_PAGES: i64 = 32;
+
 pub struct Replica {
     db: Connection,
     checksum: Checksum,
@@ -145,6 +148,17 @@ impl Replica {
         redo::execute(&db, &needed, &mut self.checksum, &mut KnownRows::default())?;
         self.checksum.store(&db)?;
         db.commit()
+    }
+
+    /// Gives the pages of deleted rows back once they are a third of the file. That rewrites it.
+    pub fn shrink_if_sparse(&self) -> Result<(), StoreError> {
+        let count = |name| self.db.pragma_query_value(None, name, |row| row.get::<_, i64>(0)).map_err(broken);
+        let free_pages = count("freelist_count")?;
+        if free_pages < LEAST_FREE_PAGES || 3 * free_pages < count("page_count")? {
+            return Ok(());
+        }
+        // The journal would hold the old pages in memory. After a failure the cache is emptied anyway.
+        self.db.execute_batch("PRAGMA journal_mode = OFF; VACUUM; PRAGMA journal_mode = MEMORY").map_err(broken)
     }
 
     /// Checks every page and row as they are in the file, so that no damage of the cache reaches the bucket or a client.

@@ -190,6 +190,36 @@ fn large_appends_pass_the_database_and_survive_a_take_over() {
 }
 
 #[test]
+fn the_batches_of_default_producers_pass_the_database_unless_they_are_in_a_transaction() {
+    let leader = leader(|config| config.cluster.database_bytes_per_second = 0);
+    let mut client = leader.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    let count = |name: &str| metric(leader.admin(), &format!("oncelog_cluster_{name}"));
+    let value = "x".repeat(16_000);
+    assert_eq!(client.produce("t", 0, None, &Batch::plain(1).values(&value, 1)).code, 0);
+    let uploaded = eventually("the count", || Some(count("bulk_bytes_total")).filter(|bytes| *bytes > 16e3));
+
+    let producer = client.owner("a");
+    assert_eq!(client.add_partitions("a", producer, &[("t", 0)]), [0]);
+    assert_eq!(client.produce("t", 0, Some("a"), &Batch::transactional(producer, 0, 1).values(&value, 1)).code, 0);
+    eventually("the count", || (count("group_bytes_sum") > 16e3).then_some(()));
+    assert!(count("bulk_bytes_total") - uploaded < 1.0);
+}
+
+#[test]
+fn a_log_whose_writes_have_paused_leaves_nothing_to_verify() {
+    let leader = leader(|_| {});
+    let mut client = leader.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    assert_eq!(client.produce("t", 0, None, &large("a")).code, 0);
+    let is_settled = || {
+        let count = |name: &str| metric(leader.admin(), name);
+        count("oncelog_log_bytes") > 2e5 && count("oncelog_checkpoint_debt_bytes") < 1.0
+    };
+    eventually("a recovery point", || is_settled().then_some(()));
+}
+
+#[test]
 fn an_upload_that_hangs_delays_no_other_partition_and_falls_back() {
     let leader = leader(|config| {
         (config.cluster.database_bytes_per_second, config.cluster.checkpoint_interval_ms) = (0, 3_600_000)

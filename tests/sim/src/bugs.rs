@@ -57,7 +57,7 @@ pub const OF_GROUPS: [(Bug, &str); 11] = [
 ];
 
 /// The bugs of cluster mode that random changes of files and rows must find.
-pub const OF_CLUSTER_FILES: [(Bug, &str); 17] = [
+pub const OF_CLUSTER_FILES: [(Bug, &str); 20] = [
     (Bug::AppendWithoutPredecessor, "append-without-predecessor"),
     (Bug::TrimWithoutPosition, "trim-without-position"),
     (Bug::TrimOfLiveTable, "trim-of-live-table"),
@@ -75,7 +75,13 @@ pub const OF_CLUSTER_FILES: [(Bug, &str); 17] = [
     (Bug::CollectedAboveFloor, "collected-above-floor"),
     (Bug::RootsCollected, "roots-collected"),
     (Bug::NameClosedBeforeStored, "name-closed-before-stored"),
+    (Bug::NamedPageCollected, "named-page-collected"),
+    (Bug::PagedPiecesCollected, "paged-pieces-collected"),
+    (Bug::RemovalLostInMerge, "removal-lost-in-merge"),
 ];
+
+/// The bugs that the loss of one object shows.
+pub const OF_CLUSTER_AGEING: [(Bug, &str); 1] = [(Bug::CopyOfPageIgnored, "copy-of-page-ignored")];
 
 /// The bugs that random seeds in cluster mode must find.
 pub const OF_CLUSTER_RUNS: [(Bug, &str); 2] =

@@ -4,8 +4,9 @@
 //! [`Cluster::step`] between their own steps. `files.rs` tests the replicated disk alone, `answers.rs` a deposed leader,
 //! `losses.rs` a database that loses confirmed groups, `schedule.rs` when claims and checkpoints are due, and `members.rs`
 //! leases, warming and formats. `strictness.rs` tests mixed settings, and `making_way.rs` a leader that lacks the bucket or
-//! sends a large entry. Beside a harness, `reading.rs` runs consumers on followers, and appends go to the bucket.
+//! sends a large entry. `ageing.rs` lets data grow old, and loses objects. Beside a harness, `reading.rs` runs consumers on followers, and appends go to the bucket.
 
+pub mod ageing;
 pub mod answers;
 pub mod buckets;
 mod copies;
@@ -27,7 +28,8 @@ use std::sync::Arc;
 
 use oncelog_cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
 use oncelog_cluster::{
-    Bucket, Checkpoint, Claimed, Finished, Follower, Limits, Pack, RestoreRequest, Restored, Writer, restore,
+    Bucket, Checkpoint, Claimed, Collected, Collection, FORMAT, Finished, Follower, Limits, Pack, RestoreRequest,
+    Restored, Transfers, Writer, restore,
 };
 use oncelog_engine::Now;
 use oncelog_runtime::cluster::Membership;
@@ -59,6 +61,8 @@ pub struct Rates {
     pub zombies: u64,
     pub fail_overs: u64,
     pub restores: u64,
+    /// Unless this is 0, the cluster begins in format 1, and is upgraded at this rate.
+    pub upgrades: u64,
 }
 
 impl Rates {
@@ -76,6 +80,7 @@ impl Rates {
             zombies: some(&[1, 3]),
             fail_overs: some(&[2, 4]),
             restores: some(&[4, 15]),
+            upgrades: dice.pick(&[0, 0, 0, 20, 100]),
         }
     }
 }
@@ -90,6 +95,7 @@ pub struct Leader {
     /// The checkpoint after which the journal is still to be trimmed, and that whose garbage is still to be collected.
     untrimmed: Option<Finished>,
     uncollected: Option<Finished>,
+    collection: Option<(Collection, Finished)>,
     claimed_at: i64,
 }
 
@@ -97,7 +103,7 @@ pub struct Leader {
 #[derive(Debug)]
 pub enum Did {
     Cut,
-    Collect(Finished),
+    Collect(Finished, Collected),
     Other,
 }
 
@@ -137,7 +143,11 @@ impl Leader {
         } else if let Some(finished) = self.untrimmed.take() {
             self.writer.trim(finished.at)?;
         } else if let Some(finished) = self.uncollected.take() {
-            return finished.collect_garbage(&self.writer).map(|_| Did::Collect(finished));
+            self.collection = Some((Collection::begin(&self.writer, &finished)?, finished));
+        } else if let Some((collection, _)) = &mut self.collection {
+            if let Some(collected) = (0..4).find_map(|_| collection.step(&self.writer).transpose()).transpose()? {
+                return Ok(Did::Collect(self.collection.take().unwrap().1, collected));
+            }
         } else if may_cut {
             self.checkpoint = Some(Checkpoint::begin(&self.writer)?);
             return Ok(Did::Cut);
@@ -168,6 +178,7 @@ impl Cluster {
                 copies_bytes: 100_000,
                 history_ms,
                 database_bytes_per_second: 0,
+                transfers: Transfers { page_bytes: 1_000, ..Transfers::within(0) },
             },
             followers: Vec::new(),
             zombies: Vec::new(),
@@ -216,7 +227,12 @@ impl Cluster {
 
     fn process(&mut self) -> Process {
         self.processes += 1;
-        Process::new(self.processes, (&self.journal, &self.objects), &self.timing, self.limits)
+        let mut process = Process::new(self.processes, (&self.journal, &self.objects), &self.timing, self.limits);
+        // The first leader sets the format.
+        if self.rates.upgrades > 0 && self.processes == 1 {
+            process.format = 1;
+        }
+        process
     }
 
     /// Runs one step beside a harness, which ends if its leader must.
@@ -233,6 +249,9 @@ impl Cluster {
             }
             if cluster.dice.once_in(uploads) {
                 cluster.step_upload();
+            }
+            if cluster.dice.once_in(8) {
+                harness.tell_idle(cluster.dice.draw());
             }
             harness.lost_power();
         }
@@ -257,6 +276,10 @@ impl Cluster {
             2 => self.step_follower().map(|()| Did::Other),
             3 => self.step_zombie().map(|()| Did::Other),
             4 if self.dice.once_in(rates.lossy_fail_overs) => self.lose_groups(),
+            4 if self.dice.once_in(rates.upgrades) => {
+                self.leader().writer.raise_format(FORMAT).expect("a claim that can be applied");
+                Ok(Did::Other)
+            }
             4 if self.dice.once_in(8) => self.leader().writer.confirm().map(|()| Did::Other),
             _ => {
                 let (evicts, mirror) = (self.dice.once_in(rates.evictions), Arc::clone(self.leader().writer.mirror()));
@@ -447,7 +470,16 @@ impl Cluster {
     fn won(&mut self, writer: Arc<Writer>, process: Process) -> Leader {
         process.leads_as(&writer);
         let claimed_at = writer.position();
-        Leader { writer, process, checkpoint: None, packs: Vec::new(), untrimmed: None, uncollected: None, claimed_at }
+        Leader {
+            writer,
+            process,
+            checkpoint: None,
+            packs: Vec::new(),
+            untrimmed: None,
+            uncollected: None,
+            collection: None,
+            claimed_at,
+        }
     }
 }
 

@@ -8,11 +8,12 @@ use tokio::time::Instant;
 use oncelog_engine::batch::Header;
 use oncelog_engine::fetch::{FetchBudget, Isolation, ReadAllowance, ReadBounds};
 use oncelog_engine::{Offset, Refusal};
-use oncelog_runtime::reading::log_reads::{Batches, Portion, ReadRange, Reserved, Selected};
+use oncelog_runtime::reading::log_reads::{Batches, ColdTurn, Portion, ReadRange, Reserved, Selected};
 use oncelog_wire::fetch_response::Payload;
 
 use super::FetchLimits;
 use super::open::{FetchTarget, OpenTarget, TargetState};
+use crate::api::allotment::Wait;
 use crate::api::ctx::{Call, FetchCtx};
 use crate::api::service::Piece;
 
@@ -95,6 +96,7 @@ pub(super) async fn read(
     };
     let mut remaining = FetchBudget::of(reserved.as_ref().map_or(0, Reserved::bytes).min(bytes_needed));
     let mut served = Vec::with_capacity(states.len());
+    let mut cold_turn = None;
     let mut since_yield = 0_usize;
     let mut awaits_download = false;
     let deadline = ctx.reader.is_in_cluster().then(|| Instant::now() + limits.max_wait.max(DOWNLOADS_TIME));
@@ -103,7 +105,8 @@ pub(super) async fn read(
         let one = match (target, state, &mut reserved) {
             (FetchTarget::Open(open), TargetState::Valid { .. }, Some(reserved)) if state.has_records() && has_time => {
                 let allowance = remaining.allowance(open.max_bytes);
-                let one = TargetReader { ctx, call, open, reserved }.serve(state, allowance).await;
+                let one =
+                    TargetReader { ctx, call, open, reserved, cold_turn: &mut cold_turn }.serve(state, allowance).await;
                 awaits_download |= matches!(one, Err(Refusal::RequestTimedOut));
                 one.unwrap_or_else(
                     |why| if why == Refusal::RequestTimedOut { empty(state) } else { FetchData::Refused(why) },
@@ -171,6 +174,7 @@ struct TargetReader<'a> {
     call: &'a Call,
     open: &'a OpenTarget,
     reserved: &'a mut Reserved,
+    cold_turn: &'a mut Option<ColdTurn>,
 }
 
 impl TargetReader<'_> {
@@ -206,12 +210,17 @@ impl TargetReader<'_> {
         allowance: ReadAllowance,
     ) -> Result<(Piece, Offset), Refusal> {
         let ReadAllowance { max_bytes, at_least_one } = allowance;
-        let mut range = ReadRange { from, limit, max_bytes, at_least_one, reserved_bytes: self.reserved.bytes() };
+        let first_range = |this: &Self| {
+            let reserved_bytes = this.reserved.bytes();
+            let max_bytes = if this.cold_turn.is_some() { max_bytes.min(reserved_bytes) } else { max_bytes };
+            ReadRange { from, limit, max_bytes, at_least_one, reserved_bytes }
+        };
+        let mut range = first_range(self);
         loop {
             let selected = if self.call.version < ZSTD_VERSION {
                 Selected::Read(self.ctx.reader.read(&self.open.readable, range).await?)
             } else {
-                self.ctx.reader.select(&self.open.readable, range, self.reserved).await?
+                self.ctx.reader.select(&self.open.readable, range, self.reserved, self.cold_turn.as_ref()).await?
             };
             let bytes = match selected {
                 Selected::File(transfer, next_offset) => return Ok((Piece::File(transfer), next_offset)),
@@ -219,6 +228,11 @@ impl TargetReader<'_> {
                     return Ok((self.reserved.bind(bytes).into(), next_offset));
                 }
                 Selected::Read(Portion::Larger(header)) => header.size().unwrap_or(0),
+                Selected::Cold => {
+                    self.take_cold_turn(at_least_one).await?;
+                    range = first_range(self);
+                    continue;
+                }
             };
             if !self.reserved.grow_to(bytes) {
                 self.reserved.release();
@@ -226,6 +240,24 @@ impl TargetReader<'_> {
             }
             range = ReadRange { max_bytes: bytes, reserved_bytes: bytes, ..range };
         }
+    }
+
+    /// A response that holds records must not wait for memory, and leaves this partition to the next request.
+    async fn take_cold_turn(&mut self, is_empty: bool) -> Result<(), Refusal> {
+        let reads = self.ctx.reader.reads();
+        *self.cold_turn = reads.try_cold_turn(self.reserved);
+        if self.cold_turn.is_some() {
+            return Ok(());
+        }
+        if !is_empty {
+            return Err(Refusal::RequestTimedOut);
+        }
+        let wanted = self.reserved.bytes();
+        self.reserved.release();
+        self.call.begin_waiting(Wait::Memory);
+        let turn = self.cold_turn.insert(reads.cold_turn(wanted).await);
+        *self.reserved = self.call.reserve_batch(self.ctx.reader, turn.bytes()).await;
+        Ok(())
     }
 }
 

@@ -25,6 +25,7 @@ use oncelog_engine::partition::Partition;
 use oncelog_engine::{Now, Offset, PartitionId};
 use oncelog_engine::{SortedSet, TransactionalId};
 use oncelog_store::StoreError;
+use oncelog_store::disk::{Appends, FlushRoute};
 use oncelog_store::error::Damage;
 use oncelog_store::log::{Log, SyncJob};
 use oncelog_store::space::Space;
@@ -36,7 +37,7 @@ use crate::owners::backup::Backups;
 use crate::owners::group_commit::GroupCommit;
 use published::{Published, SharedPartition};
 use recovery_point::UnverifiedBytes;
-pub use recovery_point::{UnverifiedTotal, recovery_point_bytes_within};
+pub use recovery_point::{IDLE_POINT_BYTES, UnverifiedTotal, recovery_point_bytes_within};
 use traffic::TrafficCounter;
 
 /// The number of unverified bytes at which a partition writes a recovery point. See `recovery_point`.
@@ -135,6 +136,11 @@ pub struct PendingFlush {
 }
 
 impl PendingFlush {
+    /// See [`SyncJob::route`].
+    pub(crate) fn route(&self) -> FlushRoute {
+        self.job.route(if self.needs_rows { Appends::Other } else { Appends::Plain })
+    }
+
     pub(crate) fn merge(self, later: Self, entry_bytes: usize) -> Self {
         let both = self.batches.zip(later.batches).map(|(mut first, second)| {
             first.extend(second);

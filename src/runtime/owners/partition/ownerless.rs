@@ -53,6 +53,7 @@ fn reply_without_owner(
         | PartitionMessage::ApplyRetention
         | PartitionMessage::Unlink
         | PartitionMessage::Compact(_)
+        | PartitionMessage::Idle
         | PartitionMessage::Load
         | PartitionMessage::Drop
         | PartitionMessage::Close => None,

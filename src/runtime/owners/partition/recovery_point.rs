@@ -25,6 +25,10 @@ const BLOCKING_FACTOR: u64 = 2;
 /// In cluster mode, the unverified bytes of one partition fill at most this share of the cache, plus one turn's appends.
 const CACHE_DIVISOR: u64 = 4;
 
+/// In cluster mode, an idle partition with this many unverified bytes writes a recovery point. Every follower would
+/// otherwise keep them in its cache, and download them at every start.
+pub const IDLE_POINT_BYTES: u64 = 64 << 10;
+
 /// Returns `recovery_point_bytes` for a broker in cluster mode. Opening a log reads its unverified bytes twice, and starts
 /// over after a slow download. It gets further each time only if the cache keeps them.
 pub fn recovery_point_bytes_within(cache_bytes: u64) -> u64 {
@@ -36,6 +40,8 @@ pub fn recovery_point_bytes_within(cache_bytes: u64) -> u64 {
 pub struct UnverifiedTotal {
     bytes: AtomicU64,
     holders: AtomicU64,
+    /// A limit below that of [`TOTAL_FACTOR`].
+    limit: Option<u64>,
 }
 
 /// The unverified bytes of one partition. Dropping it removes them from the total.
@@ -51,13 +57,18 @@ pub(super) struct Postponed {
 }
 
 impl UnverifiedTotal {
+    /// For a broker in cluster mode. A follower gives half of its cache to what opening the logs reads.
+    pub fn within(cache_bytes: u64) -> Self {
+        Self { limit: Some(cache_bytes / 2), ..Self::default() }
+    }
+
     pub fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
     }
 
     /// Returns the number of unverified bytes at which a partition writes a recovery point.
     fn threshold(&self, partition_limit: u64) -> u64 {
-        let total_limit = partition_limit.saturating_mul(TOTAL_FACTOR);
+        let total_limit = partition_limit.saturating_mul(TOTAL_FACTOR).min(self.limit.unwrap_or(u64::MAX));
         if self.bytes() < total_limit {
             return partition_limit;
         }
@@ -153,6 +164,17 @@ impl PartitionOwner {
             Some((at, snapshot)) => self.write_recovery_point(&snapshot, at, turn),
             None => Ok(()),
         }
+    }
+
+    /// The turn must have appended nothing so far.
+    pub(super) fn write_idle_point(&mut self, turn: &mut PartitionTurn) -> Result<(), StoreError> {
+        let end = self.engine.log_end();
+        let least_bytes = IDLE_POINT_BYTES.min(self.settings.recovery_point_bytes / MIN_SHARE_DIVISOR).max(1);
+        if self.log.unverified_bytes() < least_bytes || self.shared.synced_end() < end {
+            return Ok(());
+        }
+        self.check_ends()?;
+        self.write_recovery_point(&self.engine.snapshot(), end, turn)
     }
 
     /// A recovery point relies on the log's own files, not on the journal.

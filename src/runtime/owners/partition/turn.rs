@@ -159,7 +159,7 @@ impl PartitionOwner {
     }
 
     /// A recovery point must never vouch for a state that the log does not have.
-    fn check_ends(&self) -> Result<(), StoreError> {
+    pub(super) fn check_ends(&self) -> Result<(), StoreError> {
         if self.memory == MemoryState::InSync && self.engine.log_end() != self.log.next_offset() {
             let part = self.part.0;
             let memory = self.engine.log_end();
@@ -219,6 +219,7 @@ impl PartitionOwner {
             }
             PartitionMessage::Configure(config) => self.configure(config),
             PartitionMessage::ApplyRetention => self.retain(now, buffer)?,
+            PartitionMessage::Idle if buffer.batches.is_empty() => self.write_idle_point(turn)?,
             PartitionMessage::DeleteRecords { offset, to } => self.delete_records(offset, to, buffer, turn)?,
             PartitionMessage::Trim(trim) => self.trim(*trim, turn)?,
             PartitionMessage::LogStartStored { log_start, point, to } => {
@@ -228,7 +229,7 @@ impl PartitionOwner {
             PartitionMessage::Unlink => self.unlink(turn),
             PartitionMessage::Compact(request) => self.compact(*request, now, buffer)?,
             PartitionMessage::Close => self.close(buffer, turn)?,
-            PartitionMessage::Load | PartitionMessage::Drop => {}
+            PartitionMessage::Idle | PartitionMessage::Load | PartitionMessage::Drop => {}
         }
         Ok(())
     }

@@ -53,3 +53,15 @@ fn a_reservation_grows_if_memory_is_free() {
     assert!(reserved.grow_to(1));
     assert_eq!((reserved.bytes(), reads.free_bytes()), (1000, 0));
 }
+
+#[test]
+fn readers_that_wait_for_downloads_leave_half_of_the_memory_to_the_others() {
+    let reads = Reads::of(16 * MIN_RESERVED_BYTES).with_downloads(0);
+    let take = || {
+        let mut reserved = now(reads.reserve_exact(reads.fair_share(usize::MAX)))?;
+        reads.try_cold_turn(&mut reserved).map(|turn| (reserved, turn))
+    };
+    let held: Vec<_> = std::iter::from_fn(take).collect();
+    assert_eq!(Vec::from_iter(held.iter().map(|(reserved, _)| reserved.bytes() / MIN_RESERVED_BYTES)), [4, 2, 1, 1]);
+    assert_eq!(reads.free_bytes(), 8 * MIN_RESERVED_BYTES);
+}

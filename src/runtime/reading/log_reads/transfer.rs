@@ -14,7 +14,7 @@ use oncelog_engine::{Offset, Refusal};
 use oncelog_store::damage_notes::ReadAt;
 use oncelog_store::log::{Extent, LogRead, LogReader, ReadMode, ReadOutcome, Selection};
 
-use super::{Portion, ReadRange, Reserved, portion};
+use super::{ColdTurn, Portion, ReadRange, Reserved, portion};
 use crate::owners::partition::readable::Readable;
 use crate::reading::FetchReader;
 
@@ -28,6 +28,8 @@ pub enum Selected {
     Read(Portion),
     /// Whole batches, and the offset after the last of them.
     File(Transfer, Offset),
+    /// The batches may have to be downloaded, which takes a [`ColdTurn`].
+    Cold,
 }
 
 /// Whole batches in an open file, and how far they are sent.
@@ -83,6 +85,7 @@ impl FetchReader {
         readable: &Readable,
         range: ReadRange,
         reserved: &mut Reserved,
+        turn: Option<&ColdTurn>,
     ) -> Result<Selected, Refusal> {
         let Ok(permit) = Arc::clone(&self.reads.transfers).try_acquire_owned() else {
             return self.read(readable, range).await.map(Selected::Read);
@@ -92,6 +95,9 @@ impl FetchReader {
         let cached = readable.reader()?.select(&range.request(ReadMode::NoWait));
         let mut selection = self.checked(readable, at, cached).await?;
         if matches!(selection, Selection::Read(ReadOutcome::WouldBlock)) {
+            if self.reads.cold.is_some() && turn.is_none() {
+                return Ok(Selected::Cold);
+            }
             selection =
                 self.blocking(readable, at, move |reader| reader.select(&range.request(ReadMode::Block))).await?;
         }

@@ -33,6 +33,7 @@ use tokio::runtime::{Handle, Runtime};
 
 use oncelog_clock::Clock;
 
+use crate::scheduler::gathering::CommitWaiters;
 use crate::scheduler::partitions::Slot;
 use crate::scheduler::router::Router;
 use member::Member;
@@ -47,6 +48,7 @@ const STALL_MS: i64 = 50;
 /// The work that waits for the next round.
 #[derive(Default)]
 pub struct Rounds {
+    pub commit_waiters: CommitWaiters,
     queue: Mutex<Queue>,
     runtimes: OnceLock<Runtimes>,
     /// Until then, turns are left to the other threads. See [`STALL_MS`].
@@ -210,6 +212,11 @@ impl Rounds {
         let mut queue = self.queue.lock();
         queue.release_turns();
         wake(queue, Thread::Absent);
+    }
+
+    /// Whether every request that a round has read has had its turns.
+    pub(crate) fn is_idle(&self) -> bool {
+        !matches!(self.queue.lock().thread, Thread::Awake)
     }
 
     /// Keeps the thread asleep, if it is. The caller must then call [`Runner::stand_in`].

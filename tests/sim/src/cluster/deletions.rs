@@ -96,7 +96,7 @@ impl World {
     }
 
     fn finish_checkpoint(&mut self) {
-        while !matches!(self.cluster.step().unwrap(), Did::Collect(_)) {}
+        while !matches!(self.cluster.step().unwrap(), Did::Collect(..)) {}
     }
 
     fn commit(&mut self, mut rows: Rows) {

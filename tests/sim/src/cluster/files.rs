@@ -27,7 +27,7 @@ use rescues::Rescues;
 
 const STEPS: usize = 1_500;
 const DIRS: [&str; 3] = ["a-0", "b-0", "c-0"];
-const NAMES: [&str; 4] = ["0.log", "1.log", "0.index", "x.tmp"];
+const NAMES: [&str; 5] = ["0.log", "1.log", "0.index", "1.snapshot", "x.tmp"];
 
 /// What the journal's entries say.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -148,7 +148,7 @@ impl Model {
         self.cluster.objects.before_put(None);
         match did? {
             Did::Cut => drop(self.cuts.insert(self.now.wall_ms, self.state().clone())),
-            Did::Collect(finished) => {
+            Did::Collect(finished, _) => {
                 self.check_collected_rescues(&finished);
                 return Ok(self.check_checkpoints(&finished));
             }

@@ -231,6 +231,10 @@ impl Objects for Process {
         self.bucket()?.list(folder)
     }
 
+    fn list_after(&self, folder: &str, after: &str, most: usize) -> Result<Vec<Listed>, Unavailable> {
+        self.bucket()?.list_after(folder, after, most)
+    }
+
     fn folders(&self) -> Result<Vec<String>, Unavailable> {
         self.bucket()?.folders()
     }

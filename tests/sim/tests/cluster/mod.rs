@@ -2,10 +2,10 @@
 
 use oncelog_engine::known_bugs::Bug;
 use oncelog_sim::bugs::{
-    OF_CLUSTER_ANSWERS, OF_CLUSTER_BUCKETS, OF_CLUSTER_CAPACITY, OF_CLUSTER_DELETIONS, OF_CLUSTER_FILES,
-    OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS, OF_CLUSTER_RESCUES, OF_CLUSTER_RUNS, OF_CLUSTER_SIGNS,
+    OF_CLUSTER_AGEING, OF_CLUSTER_ANSWERS, OF_CLUSTER_BUCKETS, OF_CLUSTER_CAPACITY, OF_CLUSTER_DELETIONS,
+    OF_CLUSTER_FILES, OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS, OF_CLUSTER_RESCUES, OF_CLUSTER_RUNS, OF_CLUSTER_SIGNS,
 };
-use oncelog_sim::cluster::{answers, buckets, deletions, files, losses, members, reading, schedule, signs};
+use oncelog_sim::cluster::{ageing, answers, buckets, deletions, files, losses, members, reading, schedule, signs};
 use oncelog_sim::run::Mode;
 use oncelog_sim::seeds::{run_in, violation_of};
 use oncelog_sim::{compaction, points};
@@ -13,8 +13,8 @@ use oncelog_sim::{compaction, points};
 use super::{SEEN_WITHIN, fresh_skip, say};
 
 /// The bugs that few seeds show, and a seed that did. The search begins there, which only saves time.
-const RARE: &[(&str, u64)] =
-    &[("trim-without-position", 1709), ("trim-of-live-table", 1037), ("marker-sent-before-decision", 281)];
+/// `SIM_CLUSTER_BUG=NAME` searches other [`seeds`] for one bug.
+const RARE: &[(&str, u64)] = &[("trim-without-position", 940), ("trim-of-live-table", 302)];
 
 /// Returns `SIM_CLUSTER_SEEDS` seeds from `SIM_CLUSTER_FROM` on, or a few fresh ones.
 fn seeds(few: u64) -> std::ops::Range<u64> {
@@ -108,6 +108,15 @@ fn the_state_before_each_deletion_can_be_had_back() {
 }
 
 #[test]
+fn old_data_leaves_no_garbage_and_survives_the_loss_of_a_page() {
+    let seeds = seeds(6);
+    let mut lost = 0;
+    seeds.clone().for_each(|seed| check(seed, violation_of(None, || lost += ageing::run(seed))));
+    say(&format!("cluster ageing, seeds {seeds:?}: {lost} objects lost"));
+    assert!(lost > 0);
+}
+
+#[test]
 fn claims_and_checkpoints_come_in_time() {
     let (seeds, mut take_overs) = (seeds(10), 0);
     seeds.clone().for_each(|seed| check(seed, violation_of(None, || take_overs += schedule::run(seed))));
@@ -127,7 +136,7 @@ fn members_keep_their_leases_their_caches_and_their_format() {
 fn every_known_bug_of_the_cluster_is_seen() {
     type Play = fn(u64, Option<Bug>) -> Option<String>;
     type Bugs = &'static [(Bug, &'static str)];
-    let plays: [(Bugs, Play, u64); 10] = [
+    let plays: [(Bugs, Play, u64); 11] = [
         (
             &OF_CLUSTER_CAPACITY,
             |seed, bug| {
@@ -138,6 +147,7 @@ fn every_known_bug_of_the_cluster_is_seen() {
         ),
         (&OF_CLUSTER_FILES, |seed, bug| violation_of(bug, || _ = files::run(seed)), SEEN_WITHIN),
         (&OF_CLUSTER_RESCUES, |seed, bug| violation_of(bug, || _ = files::run_with_rescues(seed)), 100),
+        (&OF_CLUSTER_AGEING, |seed, bug| violation_of(bug, || _ = ageing::run(seed)), 10),
         (&OF_CLUSTER_SIGNS, |seed, bug| violation_of(bug, || signs::run(seed)), 1),
         (&OF_CLUSTER_RUNS, |seed, bug| run_in(Mode::Cluster, seed, bug, false).violation, SEEN_WITHIN),
         (&OF_CLUSTER_ANSWERS, |_, bug| violation_of(bug, answers::run), 1),
@@ -147,12 +157,12 @@ fn every_known_bug_of_the_cluster_is_seen() {
         (&OF_CLUSTER_MEMBERS, |seed, bug| violation_of(bug, || _ = members::run(seed)), 100),
     ];
     let mut unseen = Vec::new();
+    let only = std::env::var("SIM_CLUSTER_BUG").into_iter().next();
     for (bugs, play, within) in plays {
-        for (bug, name) in bugs {
+        for (bug, name) in bugs.iter().filter(|(_, name)| only.as_ref().is_none_or(|only| only == name)) {
             let first = RARE.iter().find(|(rare, _)| rare == name).map_or(1, |(_, seed)| *seed);
-            let Some((seed, violation)) =
-                (first..first + within).find_map(|seed| Some((seed, play(seed, Some(*bug))?)))
-            else {
+            let mut seeds = if only.is_some() { seeds(within) } else { first..first + within };
+            let Some((seed, violation)) = seeds.find_map(|seed| Some((seed, play(seed, Some(*bug))?))) else {
                 unseen.push(name);
                 continue;
             };

@@ -119,6 +119,7 @@ impl PartitionOwner {
             | PartitionMessage::WriteMarkers(_)
             | PartitionMessage::AdminMarker { .. }
             | PartitionMessage::Describe(_)
+            | PartitionMessage::Idle
             | PartitionMessage::Load
             | PartitionMessage::Drop
             | PartitionMessage::Close) => turn.at_once.extend(reply_unopened(self.part, message)),

@@ -1,0 +1,96 @@
+//! Which follower claims a vacant lead first. All compare the same rows, so no two wait for each other.
+
+use oncelog_cluster::members::{Description, Standing};
+
+use super::KnownMembers;
+
+/// A round trip to the database counts as shorter from this difference on. Every commit waits for one.
+const NEARER_US: i64 = 500;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum First {
+    This,
+    /// A warm follower that is nearer to the database.
+    Nearer,
+    /// The follower that a hand-over names, or a warm one while this one is cold.
+    NamedOrWarm,
+}
+
+/// `resigned` is the writer of the last leader, if that has resigned.
+pub(super) fn who_claims_first(
+    view: &KnownMembers,
+    (node, writer): (i32, i64),
+    standing: Standing,
+    resigned: Option<i64>,
+) -> First {
+    let row_of = |writer: i64| view.members.iter().find(|it| it.writer == writer);
+    let named = resigned.and_then(row_of).and_then(|leader| leader.condition.successor);
+    let mut warm = view.followers().map(|(it, _)| it).filter(|it| it.condition.standing == Standing::Warm);
+    let own_us = row_of(writer).and_then(|own| own.condition.round_trip_us);
+    let is_nearer =
+        |it: &Description| it.condition.round_trip_us.zip(own_us).is_some_and(|(us, own)| us + NEARER_US < own);
+    match named {
+        Some(named) if named == node => First::This,
+        Some(_) => First::NamedOrWarm,
+        None if standing != Standing::Warm => warm.next().map_or(First::This, |_| First::NamedOrWarm),
+        None if warm.any(is_nearer) => First::Nearer,
+        None => First::This,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use oncelog_cluster::members::Standing::{Cold, Warm};
+    use oncelog_cluster::members::{Condition, Contact};
+
+    use super::First::{NamedOrWarm, Nearer, This};
+    use super::*;
+
+    fn row(node: i32, condition: Condition) -> Description {
+        let contact = Some(Contact::default());
+        Description {
+            node,
+            writer: node.into(),
+            leads: node == 1,
+            position: 0,
+            format: 2,
+            release: String::new(),
+            contact,
+            condition,
+        }
+    }
+
+    #[test]
+    fn the_named_follower_claims_first_and_otherwise_the_nearest_warm_one() {
+        for (what, successor, resigned, followers, expected) in [
+            ("one is nearer", None, None, [(Warm, Some(2_000)), (Warm, Some(300))], [Nearer, This]),
+            ("both are about as near", None, None, [(Warm, Some(700)), (Warm, Some(300))], [This, This]),
+            ("an earlier release tells no time", None, None, [(Warm, Some(2_000)), (Warm, None)], [This, This]),
+            ("the nearer one is cold", None, None, [(Warm, Some(2_000)), (Cold, Some(300))], [This, NamedOrWarm]),
+            ("both are cold", None, None, [(Cold, Some(2_000)), (Cold, Some(300))], [This, This]),
+            (
+                "the farther one is named",
+                Some(2),
+                Some(1),
+                [(Warm, Some(2_000)), (Warm, Some(300))],
+                [This, NamedOrWarm],
+            ),
+            (
+                "the leader died before it resigned",
+                Some(2),
+                None,
+                [(Warm, Some(2_000)), (Warm, Some(300))],
+                [Nearer, This],
+            ),
+        ] {
+            let mut members = vec![row(1, Condition { standing: Warm, successor, ..Condition::default() })];
+            for (node, (standing, round_trip_us)) in (2..).zip(followers) {
+                members.push(row(node, Condition { standing, round_trip_us, ..Condition::default() }));
+            }
+            let view = KnownMembers { members: members.into(), ..KnownMembers::default() };
+            let asked =
+                |it: &Description| who_claims_first(&view, (it.node, it.writer), it.condition.standing, resigned);
+            assert_eq!([asked(&view.members[1]), asked(&view.members[2])], expected, "{what}");
+        }
+    }
+}
