@@ -236,20 +236,36 @@ def cap_database(cluster, bytes_per_s):
     run(f"tc filter add dev lo parent 1: protocol ip u32 match ip dport {port} 0xffff flowid 1:1")
 
 
-def bulk():
-    cluster = new_cluster("bulk")
-    cap_database(cluster, DATABASE_BYTES_PER_S)
+def beyond_link(name, link_bytes_per_s, partitions, start_writer):
+    """Most of what the writer sends must pass the database. Its rate depends on the machine, and is only reported."""
+    cluster = new_cluster(name)
+    cap_database(cluster, link_bytes_per_s)
     cluster.start()
     leader = cluster.leader()
-    create(leader.address, "t", 4)
-    rate = write_rate(helper("bulk-writer", "write", leader.address, "t", 1e9, 14), after_s=4)
-    same("fallbacks to the database", 0, leader.metrics().sum("cluster_bulk_fallbacks_total"))
+    create(leader.address, "t", partitions)
+    rate = write_rate(start_writer(leader.address), after_s=6)
+    metrics = leader.metrics()
+    same("fallbacks to the database", 0, metrics.sum("cluster_bulk_fallbacks_total"))
+    uploaded, journaled = metrics.sum("cluster_bulk_bytes_total"), metrics.sum("cluster_group_bytes_sum")
     cluster.kill()
     run(UNCAP)
-    link = f"the link of {DATABASE_BYTES_PER_S / MB:.0f} MB/s"
-    figures = f"{rate / MB:.1f} MB/s, {rate / DATABASE_BYTES_PER_S:.1f} times {link}"
-    check(rate >= 5 * DATABASE_BYTES_PER_S, figures)
-    return figures
+    share = f"{uploaded / (uploaded + journaled):.0%} went past the database"
+    check(uploaded > 4 * journaled, f"only {share}")
+    link = f"the link of {link_bytes_per_s / MB:.1f} MB/s"
+    return f"{rate / MB:.1f} MB/s, {rate / link_bytes_per_s:.1f} times {link}; {share}"
+
+
+def bulk():
+    return beyond_link("bulk", DATABASE_BYTES_PER_S, 4, lambda to: helper("bulk-writer", "write", to, "t", 1e9, 16))
+
+
+def defaults():
+    def start_writer(address):
+        process = Process("default-writer", java("conformance.Writer", address, "t", "20"))
+        process.start()
+        return process
+
+    return beyond_link("defaults", 4 << 20, 48, start_writer)
 
 
 def commit_times(producer, seconds):
@@ -294,6 +310,6 @@ def latency():
     return f"{figures}, in {len(alone)} and {len(beside)} commits"
 
 
-SCENARIOS = {"racks": racks, "spread": spread, "readers": readers, "bulk": bulk, "latency": latency}
+SCENARIOS = {scenario.__name__: scenario for scenario in (racks, spread, readers, bulk, defaults, latency)}
 for scenario in sys.argv[1:] or SCENARIOS:
     print(f"pass {scenario}: {SCENARIOS[scenario]()}", flush=True)

@@ -5,10 +5,14 @@ use std::time::Duration;
 use super::fixture::Cluster;
 use super::load::Load;
 use super::node::Node;
+use super::records::Bulk;
+use super::restore::assert_says;
 use super::three::ALL;
 use super::wait;
 
 const DIFFERS: &str = "the members differ in";
+const UPGRADE: &[&str] = &["cluster", "upgrade"];
+const BULK_BATCHES: u32 = 20;
 
 /// A transaction stays open during each restart. `mixed` runs after the first.
 #[track_caller]
@@ -69,12 +73,15 @@ pub(super) fn mixed_settings(cluster: &mut Cluster<'_>) {
     cluster.say(&load.finish());
 }
 
-/// From the first release with three brokers to this one, and back.
+/// From the first release with three brokers to this one, back, and on again into the newest format.
 pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
     let (earlier, present) = (cluster.options.earlier_cluster.clone().unwrap(), cluster.options.broker.clone());
     cluster.make_three(None);
+    cluster.set("CLUSTER__HISTORY_MS", "3600000");
     cluster.nodes.iter_mut().for_each(|node| node.process.set_program(&earlier));
     cluster.start_three();
+    let mut bulk = Bulk::create(cluster.run, "bulk");
+    bulk.write(BULK_BATCHES);
     let mut load = Load::start(cluster.run);
     roll(cluster, &mut load, &|node| node.process.set_program(&present), &|_| {});
     // The earlier release must start from a checkpoint of this one, with what only this one writes.
@@ -86,5 +93,49 @@ pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
     let leader = cluster.await_three();
     let metadata = crate::raw::Client::connect(cluster.nodes[leader].process.address()).metadata(Some(&["new"]), false);
     assert_eq!(metadata.topics[0].partitions.len(), 1);
-    cluster.say(&format!("rolled back: {}", load.finish()));
+    cluster.say("rolled back");
+    let in_format_1 = Moment::take(cluster);
+
+    roll(cluster, &mut load, &|node| node.process.set_program(&present), &|cluster| {
+        assert_says(&cluster.nodes[0].output(UPGRADE, 1), "format");
+        assert_says(&cluster.nodes[0].output(&["cluster", "handover", "--to", "1"], 1), "would ignore --to");
+    });
+    let open = cluster.pairs.begin();
+    load.burst(Duration::from_millis(300));
+    assert_says(&cluster.nodes[0].output(UPGRADE, 0), "now writes format 2");
+    cluster.pairs.commit(&open);
+    let in_format_2 = Moment::take(cluster);
+    // Each broker starts from the bucket alone.
+    roll(cluster, &mut load, &Node::destroy, &|_| {});
+    bulk.check();
+    cluster.say(&format!("upgraded again, to format 2: {}", load.finish()));
+    for moment in [in_format_2, in_format_1] {
+        moment.restore(cluster);
+        bulk.check();
+    }
+}
+
+/// The time of a checkpoint, and the scenario's own transactions in it.
+struct Moment {
+    time: jiff::Timestamp,
+    committed: Vec<u32>,
+}
+
+impl Moment {
+    fn take(cluster: &mut Cluster<'_>) -> Self {
+        let leader = cluster.await_three();
+        cluster.checkpoint(leader);
+        let seconds = cluster.nodes[leader].metric("checkpoint_timestamp_seconds");
+        #[expect(clippy::cast_possible_truncation, reason = "it is a whole number of milliseconds")]
+        let time = jiff::Timestamp::from_millisecond((seconds * 1_000.0).round() as i64).unwrap();
+        Self { time, committed: cluster.pairs.committed.clone() }
+    }
+
+    fn restore(self, cluster: &mut Cluster<'_>) {
+        cluster.nodes.iter_mut().for_each(Node::destroy);
+        cluster.nodes[0].output(&["cluster", "restore", "--force", "--at", &self.time.to_string()], 0);
+        cluster.lead(0);
+        assert!(self.committed.len() < cluster.pairs.committed.len());
+        assert_eq!(cluster.pairs.shown(), self.committed);
+    }
 }
