@@ -1,6 +1,11 @@
 //! Measures cluster mode on PostgreSQL with a synchronous standby and on SeaweedFS, all on this machine.
 
+mod age;
 mod bulk;
+mod commits;
+mod distant_bucket;
+mod relay;
+mod stand_ins;
 
 use std::cell::Cell;
 use std::path::Path;
@@ -26,6 +31,8 @@ const PATIENCE: Duration = Duration::from_secs(600);
 
 pub(crate) struct Plan<'a> {
     pub(crate) program: &'a Path,
+    /// The speed is compared with a cluster of this build, if any, and otherwise with a single node.
+    pub(crate) before: Option<&'a Path>,
     pub(crate) rounds: u32,
     pub(crate) time: Duration,
     pub(crate) gigabytes: f64,
@@ -48,6 +55,10 @@ pub(crate) fn run(plan: &Plan<'_>, only: Option<&str>) {
     is_chosen("volume").then(|| bench.volume());
     is_chosen("garbage").then(|| bench.garbage());
     is_chosen("journal").then(|| bench.journal());
+    is_chosen("commits").then(|| bench.commits());
+    is_chosen("age").then(|| bench.age());
+    is_chosen("warming").then(|| bench.warming());
+    is_chosen("cold").then(|| bench.cold());
 }
 
 fn median(mut numbers: Vec<f64>) -> f64 {
@@ -64,6 +75,18 @@ fn compare(what: &str, rounds: &[(f64, f64)]) {
 
 fn metric(server: &Server, name: &str) -> f64 {
     server.metrics().expect("the broker's metrics")[name]
+}
+
+fn requests(server: &Server) -> f64 {
+    let all = server.metrics().expect("the broker's metrics");
+    all.iter()
+        .filter(|(name, _)| name.starts_with("oncelog_cluster_bucket_requests_total"))
+        .map(|(_, count)| count)
+        .sum()
+}
+
+fn await_warm(follower: &Server) {
+    wait_until("a warm follower", || metric(follower, "oncelog_cluster_warm") == 1.0);
 }
 
 fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
@@ -105,23 +128,44 @@ impl Bench<'_> {
         format!("bench_{}", self.clusters.get())
     }
 
+    fn url(&self, hosts: &str) -> String {
+        format!("postgres://oncelog:{}@{hosts}/{}", Postgres::PASSWORD, self.database())
+    }
+
+    fn create_database(&self) {
+        self.clusters.set(self.clusters.get() + 1);
+        self.servers.database.primary.sql(&format!("CREATE DATABASE {} OWNER oncelog", self.database()));
+    }
+
     /// Starts the broker of a new cluster.
     fn cluster(&self, settings: &[&str]) -> Server {
-        self.clusters.set(self.clusters.get() + 1);
+        self.create_database();
+        self.member(self.plan.program, settings)
+    }
+
+    /// Starts a broker of the newest cluster.
+    fn member(&self, program: &Path, settings: &[&str]) -> Server {
         let (name, Servers { database, bucket, .. }) = (self.database(), &self.servers);
-        database.primary.sql(&format!("CREATE DATABASE {name} OWNER oncelog"));
-        let url = format!("postgres://oncelog:{}@{}/{name}", Postgres::PASSWORD, database.hosts());
+        let url = self.url(&database.hosts());
         let own = [format!("cluster.database={url}"), format!("cluster.bucket={}/{name}", bucket.url())];
         let mut environment = bucket.environment();
         let is_folder = settings.iter().any(|setting| setting.starts_with("cluster.bucket=file:"));
         environment.retain(|_| !is_folder);
         let variables: Vec<(&str, &str)> = environment.iter().map(|(name, value)| (*name, value.as_str())).collect();
-        Server::among(self.plan.program, &[&[own[0].as_str(), own[1].as_str()], settings].concat(), &variables)
+        Server::among(program, &[&[own[0].as_str(), own[1].as_str()], settings].concat(), &variables)
     }
 
     fn speed(&self) {
-        heading("cluster mode against a single node, in turns");
-        let (&Plan { program, rounds, time, .. }, bulk) = (self.plan, Bulk::new());
+        let other = |settings: &[&str]| match self.plan.before {
+            Some(before) => {
+                self.create_database();
+                self.member(before, settings)
+            }
+            None => Server::of(self.plan.program, &[]),
+        };
+        let name = self.plan.before.map_or("a single node".into(), Path::to_string_lossy);
+        heading(&format!("cluster mode against {name}, in turns"));
+        let (&Plan { rounds, time, .. }, bulk) = (self.plan, Bulk::new());
         for producers in [1, 16, 64] {
             let load = Load { durability: "strict", producers, partitions: 6, pace: Pace::Unthrottled, bulk: None };
             let rate = |server: Server| {
@@ -130,12 +174,12 @@ impl Bench<'_> {
             };
             let round = |_| {
                 self.servers.database.recycle_log();
-                (rate(self.cluster(&[])), rate(Server::of(program, &[])))
+                (rate(self.cluster(&[])), rate(other(&[])))
             };
             let rates: Vec<_> = (0..rounds).map(round).collect();
             compare(&format!("transactions a second, {producers} producers"), &rates);
         }
-        let (pair, batches) = ([self.cluster(&[OFTEN, LONG_LEASE]), Server::of(program, &[])], 0..128);
+        let (pair, batches) = ([self.cluster(&[OFTEN, LONG_LEASE]), other(&[OFTEN, LONG_LEASE])], 0..128);
         let rate = |took: Duration| f64::from(PARTITIONS) * 128.0 * BATCH_BYTES as f64 / 1e6 / took.as_secs_f64();
         let written = pair.each_ref().map(|server| rate(bulk.create(server, "bulk", &[]).write(batches.clone())));
         compare("MB produced a second", &[written.into()]);

@@ -44,6 +44,11 @@ pub(crate) fn peak_kib(pid: u32) -> u64 {
     status_kib(pid, "VmHWM:")
 }
 
+/// The resident memory without the program's own pages, which the kernel can drop.
+pub(crate) fn anonymous_kib(pid: u32) -> u64 {
+    status_kib(pid, "RssAnon:")
+}
+
 fn status_kib(pid: u32, field: &str) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
     let line = status.lines().find(|line| line.starts_with(field)).unwrap();

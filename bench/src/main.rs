@@ -19,6 +19,9 @@
 //!        bench scrub [--gigabytes N] [--seconds LIMIT] [PROGRAM]    scrubs a topic beside transactions
 //!        bench cluster [--only speed,volume,garbage,journal] [--gigabytes N] [--minutes N] [--rounds N] [PROGRAM]
 //!                                        cluster mode beside a single node, with much data, and over time
+//!        bench cluster --only commits,age,warming,cold [--seconds S] [PROGRAM]
+//!                                        with a distant database, with terabytes, and with a distant bucket
+//!        bench cluster --only speed --before OLD_PROGRAM [PROGRAM]   beside a cluster of another build
 //!        bench --fill DATA_DIR PROGRAM   writes batches of every kind into a directory, and measures nothing
 //! ```
 //!
@@ -91,7 +94,7 @@ fn main() {
         Some(Mode::Costs) => return costs::run(&costs::Plan { program: &program, rounds, time }, only.as_deref()),
         Some(Mode::Cluster) => {
             return cluster::run(
-                &cluster::Plan { program: &program, rounds, time, gigabytes, minutes },
+                &cluster::Plan { program: &program, before: before.as_deref(), rounds, time, gigabytes, minutes },
                 only.as_deref(),
             );
         }
