@@ -6,6 +6,7 @@ use kafka_protocol::messages::OffsetCommitRequest;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use tempfile::TempDir;
 
+use super::distant_bucket::batch_of;
 use super::stand_ins::{self, PARTITIONS};
 use super::{Bench, CACHE, LONG_LEASE, await_checkpoint, await_warm, metric, requests, wait_until};
 use crate::child::Server;
@@ -70,12 +71,15 @@ impl Bench<'_> {
                 "cluster.checkpoint_interval_ms=1000",
                 "cluster.history_ms=60000",
                 "memory.limit_bytes=256000000",
+                // Its default of 3/8 has room for about 78,000 transactional ids.
+                "memory.state_bytes=160000000",
                 "storage.scrub_interval_ms=0",
             ];
             let mut first = self.cluster(&settings);
             let mut client = first.connect();
             assert_eq!(client.create_topic_with(TOPIC, PARTITIONS, &[("retention.ms", "-1")]), 0, "CreateTopics");
-            (0..PARTITIONS).for_each(|part| assert_eq!(client.produce(TOPIC, part, None, &Batch::plain(1)).code, 0));
+            let batch = batch_of(stand_ins::PIECE_BYTES as usize);
+            (0..PARTITIONS).for_each(|part| assert_eq!(client.produce(TOPIC, part, None, &batch).code, 0));
             assert!(first.terminate().success());
             stand_ins::build(self.url(&self.servers.database.hosts()), folder.path(), pieces);
             for rows in [0..0, 0..10_000, 10_000..100_000] {

@@ -16,7 +16,7 @@ const CONSUMERS: i32 = 32;
 const UNOPENED: i32 = 5;
 const COLD_BATCHES: i64 = 300;
 
-fn batch_of(bytes: usize) -> Batch {
+pub(super) fn batch_of(bytes: usize) -> Batch {
     Batch { records: vec![(None, Some(vec![b'x'; bytes]))], ..Batch::plain(1) }
 }
 

@@ -106,7 +106,7 @@ fn paths(offset: i64, kind: FileKind) -> Vec<String> {
     (0..PARTITIONS).map(|part| format!("{}/{}", partition_dir(TOPIC, part), file_name(offset, kind))).collect()
 }
 
-/// The topic's logs must have one small batch each, and no broker may run.
+/// The topic's logs must have one batch each, and no broker may run.
 pub(super) fn build(url: String, folder: &Path, pieces: i64) {
     let cache = TempDir::new().unwrap();
     let writer = lead(url, folder, cache.path());

@@ -215,7 +215,7 @@ impl Server {
         eventually("a line that says where the admin port is", || {
             let log = self.log();
             let (_, behind) = log[self.earlier_log_bytes..].rsplit_once(" admin=")?;
-            let (address, _) = behind.split_once(' ')?;
+            let (address, _) = behind.split_once(char::is_whitespace)?;
             Some(address.to_owned())
         })
     }
