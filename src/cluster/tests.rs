@@ -131,6 +131,8 @@ fn a_history_that_is_rebuilt_from_an_older_manifest_keeps_a_root() {
         [(vec![old, root, later], vec![root, later, last]), (vec![old], vec![old, checkpoint(LEAP + 3, true)])]
     {
         let bucket = Bucket::new(Arc::new(MemObjects::default()), "id");
+        // A manifest that does not list itself is damaged.
+        bucket.put_manifest(last.at, &manifest(), &[]).unwrap();
         let at = listed_before.last().unwrap().at;
         bucket.put_manifest(at, &Manifest { checkpoints: listed_before, ..manifest() }, &[]).unwrap();
         assert_eq!(read_history(&bucket, last, &[at]).unwrap(), expected);
