@@ -22,7 +22,7 @@ export type Broker = Guarded & {
   counts: { topics: number, partitions: number, groups: number, transactional_ids: number, open_transactions: number, long_held_partitions: number, state_bytes?: number, state_limit_bytes?: number },
 };
 export type ClusterMember = { node_id: number, role: 'leader' | 'follower', state: 'warm' | 'cold' | 'isolated' | 'joining' | 'refused', release: string, format: number, rack: string | null, addresses: string[], lag_ms: number, read_partitions: number | null, read_bytes: number | null };
-export type BackEnds = { format: number, members: ClusterMember[], differences: string[], problems: string[], journal_bytes: number, journal_limit_bytes: number, database_bytes: number, bulk_bytes: number, bulk_fallbacks: number, cache_bytes: number, cache_limit_bytes: number, cache_misses: number, lost_pieces: number, checkpoint_unix_ms: number | null, sign_unix_ms: number | null, rescue_unix_ms: number | null };
+export type BackEnds = { format: number, members: ClusterMember[], differences: string[], problems: string[], journal_bytes: number, journal_limit_bytes: number, database_bytes: number, bulk_bytes: number, bulk_fallbacks: number, cache_bytes: number, cache_limit_bytes: number, cache_misses: number, waiting_downloads: number, page_bytes: number, lost_pieces: number, checkpoint_unix_ms: number | null, sign_unix_ms: number | null, rescue_unix_ms: number | null };
 export type Listener = { name: string, bind: string, advertised: string, connections: number, wrong_door_connections: number };
 
 export type Setting = { name: string, value: string, source: string, description?: string };

@@ -86,6 +86,14 @@ impl State {
 }
 
 impl Downloads {
+    pub(super) fn waiting(&self) -> u64 {
+        self.state.lock().queue.waiting() as u64
+    }
+
+    pub(super) fn page_bytes(&self) -> u64 {
+        self.pages.lock().bytes()
+    }
+
     fn wait_for(&self, wanted: Wanted, priority: Priority) -> Result<Loaded, StoreError> {
         let piece = wanted.piece();
         let mut state = self.state.lock();
@@ -114,7 +122,7 @@ impl Downloads {
 
     /// A bucket that is away is asked by few downloads at a time.
     fn ask_again(&self, state: &mut State, wanted: Wanted) {
-        if !state.queue.has_waiting() {
+        if state.queue.waiting() == 0 {
             state.queue.add(wanted.piece(), wanted, Priority::Urgent);
             self.queued.notify_one();
         }

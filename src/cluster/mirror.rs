@@ -87,6 +87,9 @@ pub struct Counts {
     pub cache_bytes: u64,
     /// Reads that needed a download.
     pub misses: u64,
+    pub waiting_downloads: u64,
+    /// The size of the pages of pieces that are in memory.
+    pub page_bytes: u64,
     /// Downloads that found their object missing or wrong.
     pub lost_pieces: u64,
     /// Confirmed frames that the database had lost, and that were appended again.
@@ -313,6 +316,8 @@ impl Mirror {
         Counts {
             cache_bytes: self.cache.bytes(),
             misses,
+            waiting_downloads: self.downloads.waiting(),
+            page_bytes: self.downloads.page_bytes(),
             lost_pieces,
             resent_frames,
             last_checkpoint,

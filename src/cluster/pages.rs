@@ -162,6 +162,10 @@ struct CachedPage {
 }
 
 impl PageCache {
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
     pub(super) fn get(&mut self, page: &Page) -> Option<Arc<Spans<Piece>>> {
         let cached = self.pages.get_mut(&(page.piece.object, page.piece.offset))?;
         self.uses += 1;

@@ -45,6 +45,8 @@ pub(super) struct Cluster {
     rescue: Gauge,
     cache_bytes: IntGauge,
     cache_misses: IntCounter,
+    waiting_downloads: IntGauge,
+    page_bytes: IntGauge,
     lost_pieces: IntCounter,
     bucket_requests: Counters<(BucketOperation, CallResult)>,
     uploaded: IntCounter,
@@ -61,6 +63,8 @@ pub struct ClusterGauges {
     pub served_bytes: u64,
     pub cache_bytes: u64,
     pub cache_misses: u64,
+    pub waiting_downloads: u64,
+    pub page_bytes: u64,
     pub lost_pieces: u64,
     pub resent_frames: u64,
     pub checkpoint_wall_ms: Option<i64>,
@@ -116,6 +120,8 @@ impl Cluster {
             rescue: registrar.gauge("cluster_rescue_timestamp_seconds", rescue)?,
             cache_bytes: gauge("cache_bytes", "Size of the cache on the local disk")?,
             cache_misses: counter("cache_misses", "Reads that needed a download from the bucket")?,
+            waiting_downloads: gauge("waiting_downloads", "Downloads that wait their turn")?,
+            page_bytes: gauge("page_bytes", "Memory that locates old records")?,
             lost_pieces: counter("lost_pieces", "Downloads that found their object missing or wrong")?,
             bucket_requests: registrar.pairs("cluster_bucket_requests_total", "Calls to the bucket", ["operation", "result"])?,
             uploaded: counter("uploaded_bytes", "Bytes uploaded to the bucket")?,
@@ -186,6 +192,8 @@ impl Metrics {
         cluster.rescue.set(gauges.rescue_wall_ms.map_or(0.0, seconds));
         cluster.followed_partitions.set(gauges.followed_partitions.into());
         raise(&cluster.served_bytes, gauges.served_bytes);
+        cluster.waiting_downloads.set(count(gauges.waiting_downloads));
+        cluster.page_bytes.set(count(gauges.page_bytes));
         raise(&cluster.cache_misses, gauges.cache_misses);
         raise(&cluster.lost_pieces, gauges.lost_pieces);
         raise(&cluster.resent_frames, gauges.resent_frames);

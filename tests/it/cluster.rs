@@ -350,7 +350,21 @@ fn the_console_shows_the_journal_the_cache_and_the_checkpoint() {
     assert!((500_000..figure("cache_limit_bytes")).contains(&figure("cache_bytes")), "{shown}");
     assert!((1..figure("journal_limit_bytes")).contains(&figure("journal_bytes")), "{shown}");
     assert!(figure("checkpoint_unix_ms") > 0, "{shown}");
+    assert_eq!([figure("waiting_downloads"), figure("page_bytes")], [0, 0]);
     eventually("a sign of life", || broker.get("broker")["storage"]["cluster"]["sign_unix_ms"].as_u64());
+}
+
+#[test]
+fn many_large_appends_are_read_back_through_their_pages() {
+    const BATCHES: usize = 140;
+    let (mut broker, mut client) = leader(|config| config.cluster.database_bytes_per_second = 0);
+    let batch = Batch::plain(1).values(&"x".repeat(70_000), 1);
+    (0..BATCHES).for_each(|_| assert_eq!(client.produce("t", 0, None, &batch).code, 0));
+    await_checkpoint(&broker);
+    broker.crash();
+    broker.start_again(|_| {});
+    assert_eq!(counts(&mut broker.connect()), [BATCHES, 0]);
+    assert!(broker.get("broker")["storage"]["cluster"]["page_bytes"].as_u64().unwrap() > 0);
 }
 
 #[test]

@@ -51,7 +51,8 @@ const backEnds = (/** @type {T.BackEnds} */ cluster, /** @type {boolean} */ refu
   ['Last checkpoint', cluster.checkpoint_unix_ms === null ? 'none yet' : `${lasting(now() - cluster.checkpoint_unix_ms)} ago`, 'the bucket has everything up to then'],
   ['Last sign of life', cluster.sign_unix_ms === null ? 'none yet' : `${lasting(now() - cluster.sign_unix_ms)} ago`, 'in the bucket, where it keeps a restore from taking this cluster'],
   cluster.rescue_unix_ms !== null && ['Last rescue', `${lasting(now() - cluster.rescue_unix_ms)} ago`, 'the database was away, so this leader saved its state to the bucket'],
-  ["Leader's cache", `${size(cluster.cache_bytes)} of ${size(cluster.cache_limit_bytes)}`, `${counted(cluster.cache_misses, 'read')} needed a download`],
+  ['Pages in memory', size(cluster.page_bytes), 'they say where old records are in the bucket'],
+  ["Leader's cache", `${size(cluster.cache_bytes)} of ${size(cluster.cache_limit_bytes)}`, `${counted(cluster.cache_misses, 'read')} needed a download; ${counted(cluster.waiting_downloads, 'download')} waiting`],
   cluster.lost_pieces > 0 && ['Lost objects', html`<span class="bad-text">${counted(cluster.lost_pieces, 'download')} failed</span>`, 'an object in the bucket is missing or wrong'],
 ];
 

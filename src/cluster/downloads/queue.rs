@@ -83,8 +83,8 @@ impl<W: Clone, O: Clone> Queue<W, O> {
         self.downloads.get(&location(piece)).is_some_and(|download| download.turn.is_some())
     }
 
-    pub(super) fn has_waiting(&self) -> bool {
-        !self.turns.is_empty()
+    pub(super) fn waiting(&self) -> usize {
+        self.turns.len()
     }
 
     pub(super) fn is_long(&self) -> bool {

@@ -44,6 +44,8 @@ fn back_ends(leadership: &Leadership, metrics: &Metrics) -> Value {
         "cache_bytes": counts.cache_bytes,
         "cache_limit_bytes": limits.cache_bytes,
         "cache_misses": counts.misses,
+        "waiting_downloads": counts.waiting_downloads,
+        "page_bytes": counts.page_bytes,
         "lost_pieces": counts.lost_pieces,
         "checkpoint_unix_ms": counts.last_checkpoint.map(|checkpoint| checkpoint.wall_ms),
         "sign_unix_ms": counts.sign_wall_ms,

@@ -136,6 +136,8 @@ fn report(mirror: &Mirror, roster: Option<&Roster>, membership: &Membership, met
         served_bytes: served.bytes,
         cache_bytes: counts.cache_bytes,
         cache_misses: counts.misses,
+        waiting_downloads: counts.waiting_downloads,
+        page_bytes: counts.page_bytes,
         lost_pieces: counts.lost_pieces,
         resent_frames: counts.resent_frames,
         checkpoint_wall_ms: counts.last_checkpoint.map(|checkpoint| checkpoint.wall_ms),

@@ -768,8 +768,11 @@ BACK_ENDS = [
     ),
     series(
         "Cache",
-        "The cache on each broker's local disk. A restart empties it.",
-        [("max by (instance) (oncelog_cluster_cache_bytes{@})", "{{instance}}")],
+        "The cache on each broker's disk, and the pages in memory that locate old records. A restart empties both.",
+        [
+            ("max by (instance) (oncelog_cluster_cache_bytes{@})", "{{instance}}"),
+            ("max by (instance) (oncelog_cluster_page_bytes{@})", "{{instance}}, pages"),
+        ],
         unit="bytes",
         width=8,
     ),
@@ -794,7 +797,14 @@ BACK_ENDS = [
             cluster_rate("cache_misses_total", "cache misses"),
         ],
         unit="ops",
-        width=12,
+        width=8,
+    ),
+    series(
+        "Waiting downloads",
+        "Downloads that wait their turn, mostly to read ahead. If they stay many, the bucket limits the consumers.",
+        [("max by (instance) (oncelog_cluster_waiting_downloads{@})", "{{instance}}")],
+        unit="short",
+        width=8,
     ),
     series(
         "Bucket size",
@@ -802,7 +812,7 @@ BACK_ENDS = [
         "A leader measures the first at each checkpoint, and the second every ten minutes.",
         [("sum by (state) (once(oncelog_cluster_bucket_bytes{@}) > 0)", "{{state}}")],
         unit="bytes",
-        width=12,
+        width=8,
     ),
 ]
 
