@@ -142,7 +142,7 @@ fn a_history_that_is_rebuilt_from_an_older_manifest_keeps_a_root() {
 #[test]
 fn long_runs_of_pieces_and_parts_of_pages_become_pages() {
     let sizes = super::Sizes { active_page_pieces: 3, sealed_page_pieces: 2, ..super::Sizes::REAL };
-    // Each letter is ten bytes: a piece, a whole page, or a part of one.
+    // Each character is ten bytes: a piece, a whole page, or a part of one.
     for (layout, is_sealed, expected) in [
         ("pp", false, "[]"),
         ("pp", true, "[0..20]"),
@@ -152,8 +152,8 @@ fn long_runs_of_pieces_and_parts_of_pages_become_pages() {
         ("WWW", true, "[0..30]"),
     ] {
         let mut spans = Spans::default();
-        for (start, letter) in (0..).step_by(10).zip(layout.chars()) {
-            let place = match letter {
+        for (start, character) in (0..).step_by(10).zip(layout.chars()) {
+            let place = match character {
                 'p' => Place::Piece(piece(1, start..start + 10, 10)),
                 'W' => Place::Page(piece_page(4, start..start + 10)),
                 _ => Place::Page(piece_page(4, 0..100)),
