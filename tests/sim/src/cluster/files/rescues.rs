@@ -86,12 +86,18 @@ impl Model {
         Ok(())
     }
 
+    /// This holds when a collection begins. A late rescue may arrive during its steps.
+    pub(super) fn check_no_needless_rescue(&self, finished: &Finished) {
+        if self.rescues.is_some() {
+            let kept = self.bucket().rescues().unwrap();
+            assert!(kept.iter().all(|at| at.number > finished.at.number), "a needless rescue is kept: {kept:?}");
+        }
+    }
+
     pub(super) fn check_collected_rescues(&mut self, finished: &Finished) {
         if self.rescues.is_none() {
             return;
         }
-        let kept = self.bucket().rescues().unwrap();
-        assert!(kept.iter().all(|at| at.number > finished.at.number), "a needless rescue is kept: {kept:?}");
         if self.rescues().saved > Some(finished.at.number) || self.dice.once_in(5) {
             self.check_bucket_alone();
         }
