@@ -103,8 +103,6 @@ pub struct Leader {
 #[derive(Debug)]
 pub enum Did {
     Cut,
-    /// It has deleted the needless manifests and rescues.
-    BeginCollection(Finished),
     Collect(Finished, Collected),
     Other,
 }
@@ -145,8 +143,7 @@ impl Leader {
         } else if let Some(finished) = self.untrimmed.take() {
             self.writer.trim(finished.at)?;
         } else if let Some(finished) = self.uncollected.take() {
-            self.collection = Some((Collection::begin(&self.writer, &finished)?, finished.clone()));
-            return Ok(Did::BeginCollection(finished));
+            self.collection = Some((Collection::begin(&self.writer, &finished)?, finished));
         } else if let Some((collection, _)) = &mut self.collection {
             if let Some(collected) = (0..4).find_map(|_| collection.step(&self.writer).transpose()).transpose()? {
                 return Ok(Did::Collect(self.collection.take().unwrap().1, collected));

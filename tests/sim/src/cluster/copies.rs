@@ -19,7 +19,7 @@ impl Cluster {
         for _ in 0..STEPS_MAX {
             match self.leader().upkeep(true) {
                 Ok(Did::Cut) => is_cut = true,
-                Ok(Did::BeginCollection(_) | Did::Collect(..) | Did::Other) => {}
+                Ok(Did::Collect(..) | Did::Other) => {}
                 Err(StoreError::Busy(_)) => return None,
                 Err(error) => {
                     harness.fail(&error.to_string());

@@ -148,7 +148,6 @@ impl Model {
         self.cluster.objects.before_put(None);
         match did? {
             Did::Cut => drop(self.cuts.insert(self.now.wall_ms, self.state().clone())),
-            Did::BeginCollection(finished) => self.check_no_needless_rescue(&finished),
             Did::Collect(finished, _) => {
                 self.check_collected_rescues(&finished);
                 return Ok(self.check_checkpoints(&finished));

@@ -20,6 +20,8 @@ pub(super) struct Rescues {
     states: BTreeMap<i64, State>,
     /// The highest of those numbers that a leader has reported as saved.
     saved: Option<i64>,
+    /// Those that were under way during a collection, which may have listed the rescues before.
+    late: Vec<i64>,
     pub(super) restored: usize,
 }
 
@@ -45,6 +47,9 @@ impl Model {
             self.begin_rescue()?;
         }
         let Some((mut rescue, writer)) = self.rescues().running.take() else { return Ok(()) };
+        if self.cluster.leader.as_ref().is_some_and(|leader| leader.collection.is_some()) {
+            self.rescues().late.push(rescue.at().number);
+        }
         for _ in 0..self.dice.pick(&[3, 1_000]) {
             if self.dice.once_in(20) {
                 self.cluster.objects.inject(self.dice.pick(&[BucketFault::Refused, BucketFault::AnswerLost]));
@@ -86,18 +91,14 @@ impl Model {
         Ok(())
     }
 
-    /// This holds when a collection begins. A late rescue may arrive during its steps.
-    pub(super) fn check_no_needless_rescue(&self, finished: &Finished) {
-        if self.rescues.is_some() {
-            let kept = self.bucket().rescues().unwrap();
-            assert!(kept.iter().all(|at| at.number > finished.at.number), "a needless rescue is kept: {kept:?}");
-        }
-    }
-
     pub(super) fn check_collected_rescues(&mut self, finished: &Finished) {
         if self.rescues.is_none() {
             return;
         }
+        let mut kept = self.bucket().rescues().unwrap();
+        let late = std::mem::take(&mut self.rescues().late);
+        kept.retain(|at| !late.contains(&at.number));
+        assert!(kept.iter().all(|at| at.number > finished.at.number), "a needless rescue is kept: {kept:?}");
         if self.rescues().saved > Some(finished.at.number) || self.dice.once_in(5) {
             self.check_bucket_alone();
         }
