@@ -34,7 +34,7 @@ TABLE = ("<!-- metrics: written by conformance/observe/check --write -->", "<!--
 OWN = {"up": exposition.Family("up", "gauge", "", {})}
 SECTIONS = ("Meaning", "Impact", "Diagnosis", "Mitigation")
 # Labels and metrics whose label values are unbounded or too many to list.
-OPEN_LABELS = {"topic", "group", "api"}
+OPEN_LABELS = {"topic", "group", "api", "client_id"}
 OPEN_FAMILIES = {
     "oncelog_build_info",
     "oncelog_certificate_expiry_timestamp_seconds",

@@ -138,7 +138,7 @@ at_rest:
     panel: Failed marker writes
     reason: it shows a failure that the load does not cause
   - dashboard: transactions
-    panel: Aborted or fenced by operators
+    panel: Actions of operators
     reason: the load does not use the admin port
   - dashboard: transactions
     panel: Producer epochs near exhaustion

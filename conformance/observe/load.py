@@ -1,10 +1,12 @@
 """A workload that gives every metric a series: commits, aborts, fencing and groups."""
 
 import contextlib
+import json
 import logging
 import uuid
 from typing import Any
 
+from broker import Broker, get, until
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewTopic
@@ -45,6 +47,20 @@ def write(made: Producer, topic: str, records: int = 10) -> None:
     for number in range(records):
         made.produce(topic, f"record {number}", str(number))
     made.flush(20)
+
+
+def lose_commit(broker: Broker, topic: str, transactional_id: str) -> None:
+    """Writes ten records in a transaction, and commits when its timeout has aborted it."""
+    late = producer(broker.address, transactional_id, 5000)
+    late.begin_transaction()
+    write(late, topic)
+    url = f"http://{broker.admin_address}/v1/transactions/{transactional_id}"
+    until("the timeout aborts the transaction", lambda: json.loads(get(url))["state"] == "CompleteAbort", 60)
+    try:
+        late.commit_transaction(60)
+    except KafkaException:
+        return
+    raise AssertionError("a commit after the timeout has succeeded")
 
 
 def consumer(bootstrap: str, group: str) -> Consumer:

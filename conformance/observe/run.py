@@ -17,10 +17,12 @@ import time
 
 import alarms
 import boards
+import load
 import scale
 import takeover
 import yaml
 from broker import Broker, Prometheus, until
+from confluent_kafka import Producer
 from launch import Process
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -32,6 +34,7 @@ RATE, STEP = "20s", 2
 SHOWN_S = 150
 # Deadlines, from the start of the load, for panels to show a non-zero value and for queries to have data.
 MOVED_S = 30
+LONG_MS = 3_600_000
 
 
 def numbers(prometheus, target, span):
@@ -104,21 +107,32 @@ def refused_annotations(prometheus):
                 yield f"{name}: annotation {each['name']}: {error}"
 
 
+def outlast_timeouts(broker: Broker) -> Producer:
+    """Does what the demo does not: loses a commit, and returns a producer that is in a long transaction."""
+    load.make_topic(broker.address, "slow")
+    load.lose_commit(broker, "slow", "late")
+    patient = load.producer(broker.address, "patient", LONG_MS)
+    patient.begin_transaction()
+    load.write(patient, "slow")
+    return patient
+
+
 def dashboards(given, folder):
     """Data for every query under the demonstration's load, and pictures of it."""
     wrong = 0
     with (
-        Broker([given.broker], folder / "broker") as broker,
+        Broker([given.broker], folder / "broker", [f"transactions.max_timeout_ms_by_prefix=patient:{LONG_MS}"]) as broker,
         takeover.three_brokers(given.broker, folder) as members,
     ):
         targets = [each.admin_address for each in (broker, *members)]
         with Prometheus(folder / "prometheus", targets) as prometheus:
             until("build information", lambda: prometheus.ask("query", query="oncelog_build_info")["result"], 20)
-            load = [given.broker, "demo", "--seconds", str(SHOWN_S + MOVED_S), "--bootstrap"]
+            _patient = outlast_timeouts(broker)
+            command = [given.broker, "demo", "--seconds", str(SHOWN_S + MOVED_S), "--bootstrap"]
             began = time.monotonic()
             with (
-                Process([*load, broker.address], folder / "demo.log") as demo,
-                Process([*load, members[1].address], folder / "cluster-demo.log"),
+                Process([*command, broker.address], folder / "demo.log") as demo,
+                Process([*command, members[1].address], folder / "cluster-demo.log"),
             ):
                 left = ["asked nothing yet"]
                 while left and time.monotonic() - began < MOVED_S:

@@ -201,6 +201,20 @@ READING = [
         unit="ops",
         width=8,
     ),
+    series(
+        "Aborted records read",
+        "Records of aborted transactions per second that were sent to read_uncommitted consumers, which take them for "
+        "real ones. Set isolation.level=read_committed in the consumer, or as a config of the topic, where it holds for "
+        "all consumers. The top ten clients.",
+        [
+            (
+                'topk(10, sum by (topic, client_id) (rate(oncelog_aborted_records_read_total{@,topic=~"$topic"}[~])))',
+                "{{client_id}} from {{topic}}",
+            )
+        ],
+        unit="ops",
+        width=24,
+    ),
 ]
 
 DASHBOARD = dashboard(

@@ -20,6 +20,7 @@ ENDED = "oncelog_transactions_completed_total"
 DURATION = "oncelog_transaction_duration_seconds"
 PHASE = "oncelog_transaction_commit_phase_seconds"
 VERIFYING = "oncelog_transaction_verification_seconds"
+NEWEST_LOST = "max(oncelog_lost_commit_newest_timestamp_seconds{@})"
 TRANSACTION_APIS = "InitProducerId|AddPartitionsToTxn|AddOffsetsToTxn|TxnOffsetCommit|EndTxn"
 
 
@@ -32,8 +33,8 @@ HEALTHY = [
     ),
     stat(
         "Oldest open transaction",
-        "Its age, as a share of the longest timeout allowed (transactions.max_timeout_ms). At 100 % at the latest, "
-        "the broker aborts it.",
+        "Its age, as a share of transactions.max_timeout_ms. At 100 % at the latest the broker aborts it, unless "
+        "transactions.max_timeout_ms_by_prefix allows its id more.",
         "max(oncelog_transaction_open_age_seconds_max{@} / oncelog_transaction_max_timeout_seconds{@})",
         unit="percentunit",
         at=steps((0.5, YELLOW), (0.8, RED)),
@@ -265,6 +266,48 @@ OUTCOMES = [
     ),
 ]
 
+LOST = [
+    stat(
+        "Lost commits",
+        "Commits that arrived after a timeout had aborted their transaction, and are neither replayed nor dismissed. "
+        "`oncelog txn lost` lists them. Replay only for an application that, like Flink, does not repeat the work.",
+        "sum(once(oncelog_lost_commits{@}))",
+        at=steps((1, RED)),
+        width=8,
+    ),
+    stat(
+        "Age of the newest lost commit",
+        "How long ago it arrived; 0 when none is lost. The alert OncelogCommitLost ends after a day.",
+        f"(time() - {NEWEST_LOST}) * ({NEWEST_LOST} > bool 0)",
+        unit="s",
+        spark=False,
+        width=8,
+    ),
+    stat(
+        "Memory for timed-out transactions",
+        "The broker remembers where their records are, so that a late commit can be replayed. At a sixteenth of "
+        "memory.state_bytes it forgets the oldest ones whose commit has not arrived.",
+        "sum(once(oncelog_timed_out_transactions_bytes{@}))",
+        unit="bytes",
+        width=8,
+    ),
+    series(
+        "Late commits",
+        "Commits per second that arrived after a timeout had aborted their transaction. The log names their ids.",
+        [("sum(rate(oncelog_late_commits_total{@}[~]))", "commits")],
+        unit="ops",
+    ),
+    series(
+        "Share of a long timeout used",
+        "The largest share of its timeout that an open transaction has used, of those that "
+        "transactions.max_timeout_ms_by_prefix allows more than the general maximum. At 100 % the broker aborts it.",
+        [("max(oncelog_transaction_long_timeout_used_ratio{@})", "used")],
+        unit="percentunit",
+        most=1,
+        at=steps((0.5, YELLOW), (0.8, RED)),
+    ),
+]
+
 ZOMBIES = [
     series(
         "Producers fenced by reason",
@@ -390,8 +433,8 @@ COORDINATOR = [
         width=6,
     ),
     stat(
-        "Aborted or fenced by operators",
-        "Transactions aborted and producers fenced through the admin port, in the range shown.",
+        "Actions of operators",
+        "Transactions aborted, producers fenced, and lost commits replayed or dismissed, in the range shown.",
         "sum(increase(oncelog_operator_actions_total{@}[$__range]))",
         spark=False,
         decimals=0,
@@ -444,6 +487,7 @@ DASHBOARD = dashboard(
         ("Blocked read_committed consumers", HOLDING),
         ("Commit latency and markers", COMMITTING),
         ("Commits and aborts", OUTCOMES),
+        ("Timeouts and lost commits", LOST),
         ("Fencing and duplicates", ZOMBIES),
         ("Consumers", CONSUMERS),
         ("Transaction coordinator", COORDINATOR),
