@@ -14,6 +14,8 @@ from service import Service
 HOST = pathlib.Path(__file__).resolve().parent / "host"
 # Matches a placeholder variable and the comment that says where to find its value.
 VARIABLE = re.compile(r"^([A-Z][A-Z_]*)=(\S+)[ \t]+# (.+)$", re.MULTILINE)
+# Matches a shell function on one line.
+FUNCTION = re.compile(r"^\w+\(\) \{.*\}$", re.MULTILINE)
 # Numbers, times and addresses vary between runs.
 NUMBER = re.compile(r"(?:[\d][\d.,:]*(?: (?:h|min|s|ms|MiB|GiB|KiB|B)\b ?)?)+")
 METRIC = re.compile(r"\b(instance:oncelog_[\w:]+|oncelog_\w+|process_\w+|up)\b(?!\s*\()(\{)?")
@@ -36,6 +38,7 @@ class Reader:
         self.labels: dict[str, str] = {}
         """The labels of the first series in the last non-empty query result."""
         self.variables: dict[str, str] = {}
+        self.functions: list[str] = []
         self.overlooks_errors = False
 
     def follow(
@@ -126,9 +129,10 @@ class Reader:
         return example
 
     def run(self, commands: str, shown: bool) -> str:
-        """Runs a block as it stands, in a shell that has the README's commands and all earlier variables."""
+        """Runs a block as it stands, in a shell that has the README's commands and all earlier definitions."""
         before = [page.setup("On a host"), *(f"{name}='{value}'" for name, value in self.variables.items())]
-        script = "\n".join([*before, commands])
+        script = "\n".join([*before, *self.functions, commands])
+        self.functions += FUNCTION.findall(commands)
         # The test broker uses a different directory and port than the page.
         script = script.replace("/var/lib/oncelog", str(self.service.data)).replace(":9092", f":{self.service.port}")
         script = script.replace("/etc/oncelog", str(self.service.folder))

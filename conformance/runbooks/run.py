@@ -36,6 +36,8 @@ SHORT = (
     "OncelogMarkersStuck",
     "OncelogFencingStorm",
     "OncelogTimeoutAborts",
+    "OncelogLongTransactionExpiring",
+    "OncelogCommitLost",
     "OncelogNotReady",
     "OncelogDown",
     "OncelogPartitionOffline",

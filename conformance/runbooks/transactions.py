@@ -5,7 +5,7 @@ import os
 import shutil
 import threading
 
-from confluent_kafka import KafkaException, Producer
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 import load
 from broker import until
@@ -16,6 +16,11 @@ from stage import Stage, Work
 TOPIC = "payments"
 WRITER = "payments-writer-1"
 LONGEST_MS = 900_000
+# The examples in the runbooks about Flink.
+ORDERS = "orders"
+SINK = "flink-orders-"
+REPLAY = ("The application does not repeat the work", "In every case")
+DISMISS = ("The application repeats the work", "In every case")
 
 
 def hang(service: Service, timeout_ms: int, transactional_id: str = WRITER) -> Producer:
@@ -30,6 +35,28 @@ def hang(service: Service, timeout_ms: int, transactional_id: str = WRITER) -> P
 def plain(service: Service) -> Producer:
     """A producer without transactions."""
     return Producer({"bootstrap.servers": service.address, "linger.ms": 0, **load.QUIET})
+
+
+def committed(service: Service, topic: str, partitions: int = 1) -> list[str]:
+    """Returns the values that a read_committed consumer gets, sorted."""
+    settings = {"group.id": "check", "isolation.level": "read_committed", "enable.partition.eof": True}
+    reader = Consumer({"bootstrap.servers": service.address, "enable.auto.commit": False, **settings, **load.QUIET})
+    values: list[str] = []
+    ended: set[int | None] = set()
+
+    def read() -> bool:
+        for message in reader.consume(10_000, 0.2):
+            error = message.error()
+            if error is None:
+                values.append((message.value() or b"").decode())
+            elif error.code() == KafkaError._PARTITION_EOF:
+                ended.add(message.partition())
+        return len(ended) == partitions
+
+    with contextlib.closing(reader):
+        reader.assign([TopicPartition(topic, partition, 0) for partition in range(partitions)])
+        until(f"the end of {topic}", read, 120)
+    return sorted(values)
 
 
 def open_too_long(stage: Stage) -> None:
@@ -209,6 +236,59 @@ def timeouts(stage: Stage) -> None:
     stage.clears()
 
 
+def long_expiring(stage: Stage) -> None:
+    """A sink that may take an hour does not get to its commit."""
+    long_ms = int(stage.faster(3_600_000, 120_000))
+    service = stage.broker(
+        [f"transactions.max_timeout_ms={long_ms // 4}", f"transactions.max_timeout_ms_by_prefix=flink-:{long_ms}"]
+    )
+    load.make_topic(service.address, ORDERS, 1)
+    sink = load.producer(service.address, f"{SINK}0-12", long_ms)
+    sink.begin_transaction()
+    load.write(sink, ORDERS)
+    # The cause does not survive a restart, which begins the timeout again.
+    stage.fires()
+
+    def come_back() -> None:
+        sink.commit_transaction(60)
+
+    stage.follow({"Start the application again": come_back})
+    stage.clears()
+
+
+def commit_lost(stage: Stage) -> None:
+    """Two subtasks of a sink commit too late, and are replayed. Then an application does that repeats its work."""
+    service = stage.broker()
+    records = [f"record {number}" for number in range(10)]
+
+    def holds(topic: str, wanted: list[str]) -> None:
+        if (found := committed(service, topic)) != sorted(wanted):
+            raise AssertionError(f"{topic} has {found}, and not {wanted}")
+
+    load.make_topic(service.address, ORDERS, 1)
+    for subtask in range(2):
+        load.lose_commit(service, ORDERS, f"{SINK}{subtask}-12")
+    stage.begins()
+    stage.fires(survives=True)
+    holds(ORDERS, [])
+    stage.follow(cases=REPLAY)
+    stage.clears()
+    holds(ORDERS, 2 * records)
+
+    load.make_topic(service.address, TOPIC, 1)
+    load.lose_commit(service, TOPIC, WRITER)
+    stage.begins()
+    again = load.producer(service.address, WRITER, 60_000)
+    again.begin_transaction()
+    load.write(again, TOPIC)
+    again.commit_transaction(60)
+    stage.fires()
+    # The page's list of lost commits shows a sink.
+    stage.follow(cases=DISMISS, finds={"PREFIX": WRITER}, without="orders-…")
+    stage.clears()
+    holds(TOPIC, records)
+
+
 def invariant(stage: Stage) -> None:
     """`meta.db` is overwritten with a copy that is older than a producer with an open transaction."""
     # With a journal the start would restore the missing rows, or refuse the older copy.
@@ -272,6 +352,8 @@ SCENES = {
     "OncelogFencingPersistent": persistent,
     "OncelogAbortRatioHigh": aborts,
     "OncelogTimeoutAborts": timeouts,
+    "OncelogLongTransactionExpiring": long_expiring,
+    "OncelogCommitLost": commit_lost,
     "OncelogInvariantViolated": invariant,
     "OncelogProducerIdsExploding": producer_ids,
 }

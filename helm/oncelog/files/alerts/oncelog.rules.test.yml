@@ -36,7 +36,7 @@ tests:
             exp_annotations:
               summary: A transaction has been open for unusually long
               description: >-
-                a: the oldest transaction has been open for 13m 0s, more than 80 % of the longest timeout allowed.
+                a: the oldest transaction has been open for 13m 0s, more than 80 % of transactions.max_timeout_ms.
                 Until it ends, read_committed consumers get no newer records from its partitions.
               dashboard: /d/oncelog-transactions
               runbook_url: docs/runbooks/OncelogTransactionOpenTooLong.md
@@ -409,6 +409,93 @@ tests:
       - alertname: OncelogTimeoutAborts
         eval_time: 20m
         exp_alerts: []
+
+  - name: "OncelogLongTransactionExpiring: a passes half of an hour's timeout, and then commits; b commits in time"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_transaction_long_timeout_used_ratio{job="oncelog",instance="a"}'
+        values: '0.46 0.48 0.5 0.52 0.54 0.56 0 0'
+      - series: 'oncelog_transaction_long_timeout_used_ratio{job="oncelog",instance="b"}'
+        values: '0.44 0.46 0.48 0 0.02 0.04 0.06 0.08'
+    alert_rule_test:
+      - alertname: OncelogLongTransactionExpiring
+        eval_time: 3m
+        exp_alerts: []
+      - alertname: OncelogLongTransactionExpiring
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              instance: a
+            exp_annotations:
+              summary: A long transaction has used half of its timeout
+              description: >-
+                a: a transaction with a long timeout has used 54% of it. Bring its application back before the broker
+                aborts it, because one like Flink does not write those records again. "oncelog txn blocked" shows the
+                time left.
+              dashboard: /d/oncelog-transactions
+              runbook_url: docs/runbooks/OncelogLongTransactionExpiring.md
+      - alertname: OncelogLongTransactionExpiring
+        eval_time: 6m
+        exp_alerts: []
+
+  - name: "OncelogCommitLost: a loses two, restarts for two minutes, and has them replayed; b loses none"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_lost_commits{job="oncelog",instance="a"}'
+        values: '0 2 2 stale _ 2 0 0'
+      - series: 'oncelog_lost_commit_newest_timestamp_seconds{job="oncelog",instance="a"}'
+        values: '0 50 50 stale _ 50 0 0'
+      - series: 'oncelog_lost_commits{job="oncelog",instance="b"}'
+        values: '0x7'
+      - series: 'oncelog_lost_commit_newest_timestamp_seconds{job="oncelog",instance="b"}'
+        values: '0x7'
+    promql_expr_test:
+      - expr: sum by (instance) (count_over_time(ALERTS{alertstate="firing", alertname="OncelogCommitLost"}[10m]))
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{instance="a"}', value: 5}
+    alert_rule_test:
+      - alertname: OncelogCommitLost
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: oncelog
+              instance: a
+            exp_annotations:
+              summary: A commit arrived after its transaction had timed out
+              description: >-
+                a: records that an application wanted to commit are aborted. Lost commits: 2. "oncelog txn lost" lists
+                them. Replay them only for an application that, like Flink, does not repeat the work. Most others do,
+                and a replay would double their records, so dismiss theirs. A replay also changes the order of records.
+              dashboard: /d/oncelog-transactions
+              runbook_url: docs/runbooks/OncelogCommitLost.md
+      - alertname: OncelogCommitLost
+        eval_time: 6m
+        exp_alerts: []
+
+  - name: "OncelogCommitLost: ends a day after the commit arrived in a; b loses another one meanwhile"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_lost_commits{job="oncelog",instance="a"}'
+        values: '1x10'
+      - series: 'oncelog_lost_commit_newest_timestamp_seconds{job="oncelog",instance="a"}'
+        values: '-86100x10'
+      - series: 'oncelog_lost_commits{job="oncelog",instance="b"}'
+        values: '1x6 2x3'
+      - series: 'oncelog_lost_commit_newest_timestamp_seconds{job="oncelog",instance="b"}'
+        values: '-90000x6 400x3'
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertstate="firing", alertname="OncelogCommitLost"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{instance="a"}', value: 1}
+      - expr: count by (instance) (ALERTS{alertstate="firing", alertname="OncelogCommitLost"})
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{instance="b"}', value: 1}
 
   - name: "OncelogNotReady: a is up and not ready"
     interval: 1m
@@ -2200,6 +2287,18 @@ tests:
         values: '70x95 stale'
       - series: 'oncelog_transaction_marker_oldest_pending_seconds{job="oncelog",instance="b",pod="b",namespace="shop"}'
         values: '_x97 70x13'
+      - series: 'oncelog_transaction_long_timeout_used_ratio{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '0.6x95 stale'
+      - series: 'oncelog_transaction_long_timeout_used_ratio{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '_x97 0.6x13'
+      - series: 'oncelog_lost_commits{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '1x95 stale'
+      - series: 'oncelog_lost_commits{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '_x97 1x13'
+      - series: 'oncelog_lost_commit_newest_timestamp_seconds{job="oncelog",instance="a",pod="a",namespace="shop"}'
+        values: '60x95 stale'
+      - series: 'oncelog_lost_commit_newest_timestamp_seconds{job="oncelog",instance="b",pod="b",namespace="shop"}'
+        values: '_x97 60x13'
       - series: 'oncelog_producer_ids{job="oncelog",instance="a",pod="a",namespace="shop"}'
         values: '100x55 2000+100x39 stale'
       - series: 'oncelog_producer_ids{job="oncelog",instance="b",pod="b",namespace="shop"}'
@@ -2302,6 +2401,8 @@ tests:
           - {labels: '{alertname="OncelogFencingPersistent",namespace="shop"}', value: 1}
           - {labels: '{alertname="OncelogAbortRatioHigh",namespace="shop"}', value: 1}
           - {labels: '{alertname="OncelogTimeoutAborts",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogLongTransactionExpiring",namespace="shop"}', value: 1}
+          - {labels: '{alertname="OncelogCommitLost",namespace="shop"}', value: 1}
           - {labels: '{alertname="OncelogProducerIdsExploding",namespace="shop"}', value: 1}
           - {labels: '{alertname="OncelogGroupFallingBehind",namespace="shop"}', value: 1}
           - {labels: '{alertname="OncelogPartitionOffline",namespace="shop"}', value: 1}

@@ -81,6 +81,24 @@ groups:
           or max without (instance, pod) (
             oncelog_transaction_marker_oldest_pending_seconds and on (job, instance) oncelog_cluster_leader == 1
           )
+      - record: deployment:oncelog_transaction_long_timeout_used_ratio:current
+        expr: |-
+          oncelog_transaction_long_timeout_used_ratio unless on (job, instance) oncelog_cluster_leader
+          or max without (instance, pod) (
+            oncelog_transaction_long_timeout_used_ratio and on (job, instance) oncelog_cluster_leader == 1
+          )
+      - record: deployment:oncelog_lost_commits:current
+        expr: |-
+          oncelog_lost_commits unless on (job, instance) oncelog_cluster_leader
+          or max without (instance, pod) (
+            oncelog_lost_commits and on (job, instance) oncelog_cluster_leader == 1
+          )
+      - record: deployment:oncelog_lost_commit_newest_timestamp_seconds:current
+        expr: |-
+          oncelog_lost_commit_newest_timestamp_seconds unless on (job, instance) oncelog_cluster_leader
+          or max without (instance, pod) (
+            oncelog_lost_commit_newest_timestamp_seconds and on (job, instance) oncelog_cluster_leader == 1
+          )
       - record: deployment:oncelog_producer_ids:current
         expr: |-
           oncelog_producer_ids unless on (job, instance) oncelog_cluster_leader
@@ -139,7 +157,7 @@ groups:
           summary: A transaction has been open for unusually long
           description: >-
             {{ or $labels.instance "The cluster" }}: the oldest transaction has been open for
-            {{ $value | humanizeDuration }}, more than 80 % of the longest timeout allowed. Until it ends,
+            {{ $value | humanizeDuration }}, more than 80 % of transactions.max_timeout_ms. Until it ends,
             read_committed consumers get no newer records from its partitions.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogTransactionOpenTooLong.md
@@ -271,6 +289,38 @@ groups:
             last ten minutes because their producers did not end them within transaction.timeout.ms.
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogTimeoutAborts.md
+
+      - alert: OncelogLongTransactionExpiring
+        expr: last_over_time(deployment:oncelog_transaction_long_timeout_used_ratio:current[3m]) > 0.5
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A long transaction has used half of its timeout
+          description: >-
+            {{ or $labels.instance "The cluster" }}: a transaction with a long timeout has used
+            {{ $value | humanizePercentage }} of it. Bring its application back before the broker aborts it, because
+            one like Flink does not write those records again. "oncelog txn blocked" shows the time left.
+          dashboard: /d/oncelog-transactions
+          runbook_url: docs/runbooks/OncelogLongTransactionExpiring.md
+
+      # Lost commits are stored, so the alert lasts through restarts. Most applications repeat the work and need no
+      # operator, so it ends by itself after a day.
+      - alert: OncelogCommitLost
+        expr: |-
+          last_over_time(deployment:oncelog_lost_commits:current[3m]) > 0
+          and time() - last_over_time(deployment:oncelog_lost_commit_newest_timestamp_seconds:current[3m]) < 86400
+        labels:
+          severity: critical
+        annotations:
+          summary: A commit arrived after its transaction had timed out
+          description: >-
+            {{ or $labels.instance "The cluster" }}: records that an application wanted to commit are aborted. Lost
+            commits: {{ $value }}. "oncelog txn lost" lists them. Replay them only for an application that, like Flink,
+            does not repeat the work. Most others do, and a replay would double their records, so dismiss theirs. A
+            replay also changes the order of records.
+          dashboard: /d/oncelog-transactions
+          runbook_url: docs/runbooks/OncelogCommitLost.md
 
       # Followers, and a cluster without a leader, have alerts of their own.
       - alert: OncelogNotReady
