@@ -90,6 +90,24 @@ at_rest:
     panel: Refused tunnels
     reason: it shows a failure that the load does not cause
   - dashboard: broker
+    panel: Checkpoint missing
+    reason: it shows a failure that the load does not cause
+  - dashboard: broker
+    panel: Differences
+    reason: it shows a failure that the load does not cause
+  - dashboard: broker
+    panel: Fallbacks of large appends
+    reason: it shows a failure that the load does not cause
+  - dashboard: broker
+    panel: Rescue age
+    reason: it shows a failure that the load does not cause
+  - dashboard: broker
+    panel: Partitions read from followers
+    reason: the load reads from the leader
+  - dashboard: broker
+    panel: Waiting downloads
+    reason: the load reads only what the cache holds
+  - dashboard: broker
     panel: Compaction delay
     reason: the load has no compacted topic
   - dashboard: broker

@@ -724,8 +724,8 @@ BACK_ENDS = [
     ),
     stat(
         "Rescue age",
-        "A leader without its database has saved all that was acknowledged until that long ago. Empty if none had to.",
-        "min(time() - (oncelog_cluster_rescue_timestamp_seconds{@} > 0))",
+        "A leader without its database has saved all that was acknowledged until that long ago. 0 if none had to.",
+        "min(time() - (oncelog_cluster_rescue_timestamp_seconds{@} > 0)) or vector(0)",
         unit="s",
         spark=False,
         width=8,
