@@ -1,0 +1,50 @@
+"""What is expected of each client. As a program, it checks the names that it is given and prints them, or all."""
+
+import sys
+from dataclasses import dataclass
+from enum import Enum
+
+
+class Commits(Enum):
+    """The offset that a client commits when it has read everything."""
+
+    POSITION = "its lag goes to zero"
+    LAST_RECORD = "its lag counts the offsets after its last record"
+    NOTHING = "the lag of its share group goes to zero"
+
+
+@dataclass(frozen=True)
+class Client:
+    name: str
+    commits: Commits
+    # A pattern for its default client id, if it is sent aborted records of an ordinary topic.
+    uncommitted_as: str = ""
+    can_name_rack: bool = True
+    shows_markers: bool = False
+
+
+CLIENTS = [
+    Client("java-3", Commits.POSITION, "consumer-.*-java-3-1"),
+    Client("java-4", Commits.POSITION, "consumer-.*-java-4-1"),
+    Client("spring", Commits.LAST_RECORD, "consumer-.*-spring-1"),
+    Client("console", Commits.POSITION, "console-consumer"),
+    Client("console-share", Commits.NOTHING, "console-share-consumer", can_name_rack=False),
+    Client("librdkafka", Commits.POSITION),
+    # The only reader that departs from its defaults, with which librdkafka would hide aborted records by itself.
+    Client("librdkafka-uncommitted", Commits.POSITION, "rdkafka"),
+    Client("kcat", Commits.POSITION),
+    Client("quix", Commits.LAST_RECORD),
+    Client("aiokafka", Commits.POSITION, "aiokafka-.*"),
+    Client("faust", Commits.LAST_RECORD, "faust-.*", can_name_rack=False),
+    Client("kafkajs", Commits.LAST_RECORD),
+    Client("confluent-js", Commits.LAST_RECORD),
+    Client("franz-go", Commits.LAST_RECORD, "kgo"),
+    Client("sarama", Commits.LAST_RECORD, "sarama"),
+    Client("kafka-go", Commits.POSITION, ".*kafka-go.*", can_name_rack=False, shows_markers=True),
+]
+
+if __name__ == "__main__":
+    names = [client.name for client in CLIENTS]
+    if unknown := set(sys.argv[1:]) - set(names):
+        sys.exit(f"neither a scenario nor a client: {', '.join(sorted(unknown))}")
+    print(*(name for name in names if name in sys.argv[1:] or not sys.argv[1:]))

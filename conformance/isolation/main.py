@@ -1,0 +1,371 @@
+"""The scenarios. Each writes one topic, which all clients read."""
+
+import os
+import re
+import subprocess
+import sys
+import time
+import urllib.request
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from pathlib import Path
+
+from checks import CheckFailed
+from clients import CLIENTS, Client, Commits
+from confluent_kafka.admin import ResourceType
+from frameworks.process import Process
+from frameworks.scenarios import CACHE, WAIT_S, WORK, check, each_once, same, until
+from launch import Broker
+from members import Cluster, Metrics
+from topic import STRETCH_BYTES, Topic, Transaction, keys, stored_batches
+
+READERS = Path(__file__).with_name("readers")
+CHOSEN = [client for client in CLIENTS if client.name in os.environ["CLIENTS"].split()]
+HIDING = {"isolation.level": "read_committed"}
+COMPACT_NOW = {"cleanup.policy": "compact", "max.compaction.lag.ms": "1", "min.cleanable.dirty.ratio": "0"}
+DAY_MS = "86400000"
+COMPACT_NO_MORE = dict.fromkeys(("segment.ms", "min.compaction.lag.ms", "max.compaction.lag.ms"), DAY_MS)
+# The value of a marker is its version, which is zero, and the coordinator's epoch.
+MARKER = re.compile(r"\\x00\\x00.+")
+QUIET_S = 2
+
+
+def reader_command(name: str, broker: str, topic: str, group: str, rack: str) -> list[str | Path]:
+    words = [broker, topic, group, rack]
+    java = [*os.environ["JVM"].split(), "-cp", f"{CACHE}/isolation/{name}:{WORK}/{name}-lib/*"]
+    console = ["--bootstrap-server", broker, "--topic", topic, "--group", group]
+    console += ["--formatter-property", "print.offset=true", "--command-property", f"client.rack={rack}"]
+    match name:
+        case "java-3" | "java-4" | "spring":
+            return [*java, "conformance.Reader", *words]
+        case "console":
+            return [*java, "org.apache.kafka.tools.consumer.ConsoleConsumer", *console, "--from-beginning"]
+        case "console-share":
+            return [*java, "org.apache.kafka.tools.consumer.ConsoleShareConsumer", *console]
+        case "kcat":
+            settings = ["-X", "auto.offset.reset=earliest", "-X", f"client.rack={rack}"]
+            return ["kcat", "-b", broker, *settings, "-u", "-q", "-f", r"Offset:%o\t%s\n", "-G", group, topic]
+        case "kafkajs" | "confluent-js":
+            return ["env", f"NODE_PATH={CACHE}/{name}/app/node_modules", "node", READERS / "read.js", name, *words]
+        case "franz-go" | "sarama" | "kafka-go":
+            return [CACHE / "isolation/go", name, *words]
+    stack = {"quix": "last-tombstone", "faust": "last-tombstone", "aiokafka": "aiokafka"}.get(name, "librdkafka")
+    return [CACHE / stack / "venv/bin/python", READERS / "read.py", name, *words]
+
+
+class Reader:
+    """A running client in a new group."""
+
+    def __init__(self, client: Client, topic: Topic, purpose: str, rack: str = "") -> None:
+        self.client, self.topic = client, topic
+        self.group = f"{topic.name}-{purpose}-{client.name}"
+        if client.name == "console-share":
+            topic.configure(ResourceType.GROUP, self.group, {"share.auto.offset.reset": "earliest"})
+        rack = rack if client.can_name_rack else ""
+        self.process = Process(self.group, reader_command(client.name, topic.address, topic.name, self.group, rack))
+        self.process.start()
+
+    def version(self) -> str:
+        if self.client.name == "kcat":
+            said = subprocess.check_output(["kcat", "-V"], text=True)
+            return "kcat {} librdkafka {}".format(*re.findall(r"Version (\S+) .*librdkafka (\S+)", said)[0])
+        if (jars := WORK / f"{self.client.name}-lib").exists():
+            found = (jar for name in ("spring-kafka", "kafka-clients") for jar in jars.glob(f"{name}-[0-9]*.jar"))
+            return " ".join(" ".join(jar.stem.rsplit("-", 1)) for jar in found)
+        return str(re.findall(r"^version (.*)$", self.process.output(), re.MULTILINE)[0].strip())
+
+    def records(self) -> list[tuple[int, str]]:
+        self.process.check_alive()
+        lines = re.findall(r"^Offset:(\d+)\t(.*)\n", self.process.output(), re.MULTILINE)
+        return [(int(offset), value) for offset, value in lines]
+
+    def markers(self) -> list[int]:
+        return [offset for offset, value in self.records() if MARKER.fullmatch(value)]
+
+    def has_reached(self, offset: int) -> bool:
+        return any(seen >= offset for seen, _ in self.records())
+
+    def verify(self, expected: Mapping[int, str]) -> None:
+        """Compares all that it has shown."""
+        shown = self.records()
+        if self.client.shows_markers:
+            check(set(self.markers()) <= set(self.topic.markers), "it shows a marker that was not written")
+            same("the markers, each once", sorted(set(self.markers())), self.markers())
+            shown = [(offset, value) for offset, value in shown if not MARKER.fullmatch(value)]
+        each_once("the records", sorted(expected.items()), shown)
+
+
+class Verdicts:
+    """The clients of one scenario. One that fails is left out of the further steps, and the others go on."""
+
+    def __init__(self) -> None:
+        self.failures: dict[Client, str] = {}
+        self.notes: dict[Client, list[str]] = {client: [] for client in CHOSEN}
+
+    def each(self, readers: Iterable[Reader], step: Callable[[Reader], object]) -> None:
+        for reader in readers:
+            try:
+                if reader.client not in self.failures:
+                    step(reader)
+            except CheckFailed as failure:
+                self.failures[reader.client] = " ".join(str(failure).split())[:500]
+
+    def eventually(self, readers: list[Reader], what: str, holds: Callable[[Reader], bool]) -> None:
+        """All readers share one time limit."""
+        end = time.monotonic() + WAIT_S
+
+        def wait(reader: Reader) -> None:
+            while not holds(reader):
+                if time.monotonic() > end:
+                    last = [offset for offset, _ in reader.records()[-1:]]
+                    state = f"it has read up to {last} and committed {reader.topic.offset_of(reader.group)}"
+                    raise CheckFailed(f"not within {WAIT_S} s: {what}; {state}")
+                time.sleep(0.2)
+
+        self.each(readers, wait)
+
+    def expect(self, readers: list[Reader], expected: Callable[[Client], Mapping[int, str]]) -> None:
+        self.eventually(readers, "the last record is read", lambda it: it.has_reached(max(expected(it.client))))
+        self.each(readers, lambda it: it.verify(expected(it.client)))
+
+    def note(self, reader: Reader, text: str) -> None:
+        self.notes[reader.client].append(text)
+
+    def report(self, scenario: str) -> None:
+        for client, notes in self.notes.items():
+            failure = self.failures.get(client)
+            print("FAIL" if failure else "pass", f"{scenario} {client.name}:", failure or "; ".join(notes), flush=True)
+
+
+def metrics(broker: Broker) -> str:
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with opener.open(f"http://{broker.admin_address}/metrics", timeout=WAIT_S) as response:
+        return str(response.read().decode())
+
+
+def aborted_reads(broker: Broker, topic: Topic) -> dict[str, int]:
+    """The aborted records that the broker has counted, by client id."""
+    series = re.findall(r"^oncelog_aborted_records_read_total\{(.*)\} (\S+)$", metrics(broker), re.MULTILINE)
+    counts = [(dict(re.findall(r'(\w+)="([^"]*)"', labels)), round(float(count))) for labels, count in series]
+    return {labels["client_id"]: count for labels, count in counts if labels["topic"] == topic.name}
+
+
+def fetched_bytes(brokers: Sequence[Broker]) -> int:
+    return sum(Metrics(metrics(broker)).sum("fetched_bytes_total") for broker in brokers)
+
+
+def served(member: Broker) -> int:
+    return Metrics(metrics(member)).sum("cluster_follower_read_bytes_total")
+
+
+def lag(broker: Broker, group: str) -> int | None:
+    line = rf'^oncelog_group_lag_records\{{group="{group}",to="watermark"\}} (\S+)$'
+    found = re.search(line, metrics(broker), re.MULTILINE)
+    return round(float(found[1])) if found else None
+
+
+def read_alone(verdicts: Verdicts, client: Client, topic: Topic, rack: str = "") -> Reader:
+    reader = Reader(client, topic, "alone", rack)
+    verdicts.expect([reader], lambda _: topic.committed)
+    reader.process.end()
+    return reader
+
+
+def await_commits(verdicts: Verdicts, readers: list[Reader], stable_end: int) -> None:
+    def has_committed(reader: Reader) -> bool:
+        expected = stable_end if reader.client.commits is Commits.POSITION else max(reader.topic.committed) + 1
+        return reader.client.commits is Commits.NOTHING or reader.topic.offset_of(reader.group) == expected
+
+    verdicts.eventually(readers, f"the group commits its offset, with the stable end at {stable_end}", has_committed)
+
+
+def read_together(verdicts: Verdicts, brokers: Sequence[Broker], still_open: Transaction, rack: str = "") -> None:
+    """All clients wait before the open transaction, which is then aborted. A record after it shows that none stalls.
+
+    The first broker is the leader.
+    """
+    topic, leader = still_open.topic, brokers[0]
+    readers = [Reader(client, topic, "together", rack) for client in CHOSEN]
+    verdicts.expect(readers, lambda _: topic.committed)
+    await_commits(verdicts, readers, still_open.offsets[0])
+
+    still_open.abort()
+    topic.begin("late").write(["late"]).commit()
+    topic.begin("aborted-late").write(keys("late", 5)).abort()
+    verdicts.expect(readers, lambda _: topic.committed)
+    await_commits(verdicts, readers, topic.end)
+
+    def has_its_lag(reader: Reader) -> bool:
+        is_behind = reader.client.commits is Commits.LAST_RECORD
+        return lag(leader, reader.group) == (topic.end - max(topic.committed) - 1 if is_behind else 0)
+
+    def conclude(reader: Reader) -> None:
+        reader.verify(topic.committed)
+        same("the markers that it shows", topic.markers if reader.client.shows_markers else [], reader.markers())
+        markers = f" and {len(reader.markers())} markers" if reader.markers() else ""
+        summary = [reader.version(), f"{len(topic.committed)} records{markers}", reader.client.commits.value]
+        verdicts.notes[reader.client][:0] = summary
+
+    verdicts.eventually(readers, "the broker reports the group's lag", has_its_lag)
+    before = fetched_bytes(brokers)
+    check(before > 0, "the brokers have counted no fetched bytes")
+    time.sleep(QUIET_S)
+    same("the bytes that were fetched again at the end", 0, fetched_bytes(brokers) - before)
+    verdicts.each(readers, conclude)
+    for reader in readers:
+        reader.process.end()
+    for broker in brokers:
+        same("the aborted records that were counted as read", {}, aborted_reads(broker, topic))
+
+
+def new_broker(name: str) -> Broker:
+    settings = ["topics.compaction_check_interval_ms=200", "topics.compaction_busy_percent=100"]
+    return Broker([os.environ["BROKER_BIN"]], WORK / name, WORK / f"{name}.log", settings)
+
+
+def open_last(topic: Topic) -> Transaction:
+    return topic.begin("open").write(keys("e", 20))
+
+
+def start_until_end(topic: Topic, level: str) -> Process:
+    """Starts a kcat that exits at the end of the partition, and waits for its last committed record."""
+    command = ["kcat", "-C", "-b", topic.address, "-t", topic.name, "-e", "-u", "-q", "-X", f"isolation.level={level}"]
+    kcat = Process(f"until-end-{level}", command)
+    kcat.start()
+    until("kcat reads the committed records", lambda: kcat.output().split() == list(topic.committed.values()))
+    return kcat
+
+
+def exit_code(process: Process) -> int | None:
+    return process.child.poll() if process.child else None
+
+
+def aborts(verdicts: Verdicts) -> None:
+    with new_broker("aborts") as broker:
+        topic = Topic(broker.address, "aborts", HIDING)
+        topic.fill(STRETCH_BYTES)
+        still_open = open_last(topic)
+        for client in CHOSEN:
+            read_alone(verdicts, client, topic)
+            # The broker remembers the stretch, and only the first client after a start has to wait for its scan.
+            same("the broker's exit code", 0, broker.stop())
+            broker.start()
+        if not any(client.name == "kcat" for client in CHOSEN):
+            read_together(verdicts, [broker], still_open)
+            return
+        # With read_uncommitted, librdkafka takes the high watermark for the end, and so waits for an open transaction.
+        waits, ends = (start_until_end(topic, level) for level in ("read_uncommitted", "read_committed"))
+        until("kcat finds the end with read_committed", lambda: exit_code(ends) == 0)
+        time.sleep(QUIET_S)
+        same("the exit code of kcat with read_uncommitted, before the open transaction", None, exit_code(waits))
+        read_together(verdicts, [broker], still_open)
+        until("kcat finds the end with read_uncommitted", lambda: exit_code(waits) == 0)
+
+
+def after_compaction(verdicts: Verdicts, name: str, expires_markers: bool) -> None:
+    with new_broker(name) as broker:
+        topic = Topic(broker.address, name, HIDING, reuses_producer=expires_markers)
+        topic.fill(STRETCH_BYTES)
+        # The open transaction gets a segment of its own, so that everything before it can be compacted.
+        topic.configure(ResourceType.TOPIC, name, {"segment.ms": "1"})
+        still_open = open_last(topic)
+        topic.forget_replaced()
+        expiry = {"delete.retention.ms": "0"} if expires_markers else {}
+        topic.configure(ResourceType.TOPIC, name, COMPACT_NOW | expiry)
+        # The markers of the first two transactions and of the stretch have no batch left.
+        gone = {topic.markers[index] for index in (0, 1, 4)} if expires_markers else set()
+        topic.markers = [offset for offset in topic.markers if offset not in gone]
+
+        def is_compacted() -> bool:
+            batches = stored_batches(broker.data / f"{name}-0")
+            records = sum(it.records for it in batches if not it.is_marker)
+            return (
+                Metrics(metrics(broker)).sum("compaction_removed_bytes_total") >= STRETCH_BYTES
+                and records == len(topic.committed) + len(still_open.offsets)
+                and [it.offset for it in batches if it.is_marker and it.records] == topic.markers
+                and any(it.records == 0 for it in batches)
+            )
+
+        until("compaction has left the last committed records, their markers and an empty batch", is_compacted)
+        topic.configure(ResourceType.TOPIC, name, COMPACT_NO_MORE)
+        read_together(verdicts, [broker], still_open)
+
+
+def follower(verdicts: Verdicts) -> None:
+    cluster = Cluster(os.environ["BROKER_BIN"], WORK / "follower")
+    for member in cluster.members:
+        member.settings.append(f"cluster.rack=r{member.node}")
+    cluster.start()
+    leader, near = cluster.leader(), cluster.followers()[0]
+    topic = Topic(leader.address, "follower", HIDING)
+    topic.fill(STRETCH_BYTES)
+    still_open = open_last(topic)
+    cluster.await_whole()
+
+    def check_source(client: Client) -> None:
+        from_leader, from_follower = fetched_bytes([leader]), served(near)
+        reader = read_alone(verdicts, client, topic, f"r{near.node}")
+        from_leader = fetched_bytes([leader]) - from_leader
+        values = sum(map(len, topic.committed.values()))
+        if client.can_name_rack:
+            # The follower publishes its count only from time to time.
+            verdicts.eventually([reader], "the follower has sent it", lambda _: served(near) - from_follower > values)
+            verdicts.each([reader], lambda _: same("the bytes from the leader", 0, from_leader))
+            verdicts.note(reader, f"{served(near) - from_follower} bytes from the follower and none from the leader")
+        else:
+            verdicts.each([reader], lambda _: check(from_leader > values, f"only {from_leader} bytes from the leader"))
+            verdicts.note(reader, "it reads from the leader only")
+
+    for client in CHOSEN:
+        check_source(client)
+    read_together(verdicts, [leader, near], still_open, f"r{near.node}")
+    cluster.kill()
+
+
+def ordinary(verdicts: Verdicts) -> None:
+    with new_broker("ordinary") as broker:
+        topic = Topic(broker.address, "ordinary", {})
+        topic.fill(STRETCH_BYTES // 100)
+        topic.begin("late").write(["late"]).commit()
+        readers = [Reader(client, topic, "together") for client in CHOSEN]
+        verdicts.expect(readers, lambda client: topic.written if client.uncommitted_as else topic.committed)
+
+        def is_counted(reader: Reader) -> bool:
+            pattern = reader.client.uncommitted_as
+            counts = [count for name, count in aborted_reads(broker, topic).items() if re.fullmatch(pattern, name)]
+            return counts == [len(topic.aborted)]
+
+        careless = [reader for reader in readers if reader.client.uncommitted_as]
+        verdicts.eventually(careless, f"the metric counts {len(topic.aborted)} records", is_counted)
+        for reader in readers:
+            count = f"{len(topic.aborted)} aborted records, all counted" if reader in careless else "no aborted record"
+            verdicts.note(reader, count)
+            reader.process.end()
+        patterns = "|".join(reader.client.uncommitted_as for reader in careless)
+        others = [name for name in aborted_reads(broker, topic) if not re.fullmatch(patterns, name)]
+        same("other clients in the metric", [], others)
+
+
+SCENARIOS: dict[str, Callable[[Verdicts], None]] = {
+    "aborts": aborts,
+    "compacted": lambda verdicts: after_compaction(verdicts, "compacted", expires_markers=False),
+    "expired": lambda verdicts: after_compaction(verdicts, "expired", expires_markers=True),
+    "follower": follower,
+    "ordinary": ordinary,
+}
+
+
+def main() -> int:
+    has_failed = False
+    for name in sys.argv[1:]:
+        verdicts = Verdicts()
+        try:
+            SCENARIOS[name](verdicts)
+        except CheckFailed as failure:
+            verdicts.failures = dict.fromkeys(CHOSEN, str(failure)) | verdicts.failures
+        verdicts.report(name)
+        has_failed |= bool(verdicts.failures)
+    return int(has_failed)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
