@@ -163,10 +163,15 @@ impl Model {
         if !self.dice.once_in(3) {
             return 0;
         }
-        for wall_ms in [self.retained[0], self.dice.pick(&self.retained)] {
+        // A later checkpoint may have dropped some of them while their garbage was being collected.
+        let history = self.history();
+        let chosen = [self.retained[0], self.dice.pick(&self.retained)];
+        let is_dropped = |wall_ms: &i64| history.last() > self.retained.last() && !history.contains(wall_ms);
+        let kept: Vec<i64> = chosen.into_iter().filter(|wall_ms| !is_dropped(wall_ms)).collect();
+        for &wall_ms in &kept {
             assert_eq!(Some(&self.state_at(wall_ms)), self.cuts.get(&wall_ms), "the checkpoint of {wall_ms}");
         }
-        2
+        kept.len()
     }
 
     fn state_at(&self, wall_ms: i64) -> State {
@@ -217,10 +222,15 @@ impl Model {
         self.sent = vec![found];
     }
 
-    fn restorable(&mut self) -> Option<i64> {
+    /// Returns the times of the checkpoints that the newest manifest retains.
+    fn history(&self) -> Vec<i64> {
         let bucket = oncelog_cluster::Bucket::new(Arc::new(self.cluster.objects.fork()), super::ID);
-        let checkpoints = bucket.usage().unwrap().checkpoints;
-        (!checkpoints.is_empty()).then(|| self.dice.pick(&checkpoints).wall_ms)
+        bucket.usage().unwrap().checkpoints.iter().map(|checkpoint| checkpoint.wall_ms).collect()
+    }
+
+    fn restorable(&mut self) -> Option<i64> {
+        let history = self.history();
+        (!history.is_empty()).then(|| self.dice.pick(&history))
     }
 
     fn change(&mut self) -> Result<(), StoreError> {
