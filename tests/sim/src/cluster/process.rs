@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
@@ -23,23 +24,33 @@ use crate::sizes::small_disk;
 
 /// Why a leader ends that the simulator has killed.
 pub const KILLED: &str = "the process is killed";
+
+/// Far more retries than any injected outage needs.
+const MAX_PAUSES: u64 = 100_000;
 pub(super) const LEASE_MS: i64 = 2_000;
 
 #[derive(Default)]
-pub(super) struct SimTiming(Mutex<Now>);
+pub(super) struct SimTiming {
+    now: Mutex<Now>,
+    /// How often a process has paused since the time was last set.
+    pauses: AtomicU64,
+}
 
 impl SimTiming {
     pub(super) fn set(&self, now: Now) {
-        *self.0.lock() = now;
+        *self.now.lock() = now;
+        self.pauses.store(0, Ordering::Relaxed);
     }
 }
 
 impl Timing for SimTiming {
     fn now(&self) -> Now {
-        *self.0.lock()
+        *self.now.lock()
     }
 
-    fn pause(&self, _ms: u64) {}
+    fn pause(&self, _ms: u64) {
+        assert!(self.pauses.fetch_add(1, Ordering::Relaxed) < MAX_PAUSES, "P8: a process retries for ever");
+    }
 }
 
 #[derive(Clone)]
