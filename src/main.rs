@@ -96,7 +96,7 @@ fn run() -> Result<(), Failure> {
         }
         Command::Txn(args) => {
             let (admin, operator) = admin(args.admin.as_ref(), &args.credentials, &flags)?;
-            let is_change = matches!(args.subcommand, Some(txn::TxnCommand::Abort(_) | txn::TxnCommand::Fence(_)));
+            let is_change = args.subcommand.as_ref().is_some_and(txn::TxnCommand::is_change);
             // The variable may name another broker than the one that answers here.
             if is_change || cli::bootstrap_variable().is_some() {
                 announce(args.admin.as_ref(), &admin);

@@ -15,6 +15,7 @@ use oncelog_config::{ConfigError, Flags};
 
 use super::broker::{BrokerArgs, Offsets, block_on, explain, offset_in_each, select_partitions};
 use super::names::TopicName;
+use super::table::warn;
 use super::values;
 use output::{Form, Output, Registered};
 use printer::Printer;
@@ -112,6 +113,12 @@ fn isolation() -> impl TypedValueParser<Value = Isolation> {
         .map(|level| if level == "read_committed" { Isolation::ReadCommitted } else { Isolation::ReadUncommitted })
 }
 
+pub(super) fn hidden_records(topic: &str) -> String {
+    format!(
+        "topic {topic:?} has isolation.level=read_committed, so its aborted and open records are hidden; the console shows them"
+    )
+}
+
 /// The offsets of the selected partitions when the command began.
 struct Bounds {
     /// Where `--from` points.
@@ -150,10 +157,17 @@ impl Consume {
     }
 
     async fn bounds(&self, cluster: &mut Cluster, parts: &[PartitionName]) -> Result<Bounds, String> {
+        let mut end_isolation = self.fetched_isolation();
+        if end_isolation == Isolation::ReadUncommitted
+            && cluster.shows_only_committed(&self.topic).await.map_err(|failure| self.explain(&failure))?
+        {
+            warn(&hidden_records(&self.topic));
+            end_isolation = Isolation::ReadCommitted;
+        }
         let mut look_up = async |isolation, at| {
             cluster.readable_offsets(parts, isolation, at).await.map_err(|failure| self.explain(&failure))
         };
-        let ends = look_up(self.fetched_isolation(), OffsetSpec::End).await?;
+        let ends = look_up(end_isolation, OffsetSpec::End).await?;
         let firsts = look_up(Isolation::ReadUncommitted, OffsetSpec::Start).await?;
         let mut starts: Offsets = match self.from {
             // A partition without a record at or after the time starts at its end.

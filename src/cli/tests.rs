@@ -37,6 +37,9 @@ fn txn_summary(args: Txn) -> String {
         Some(TxnCommand::Show(args)) => format!("show {:?}", args.id.unwrap_or_else(|| format!("{:?}", args.record))),
         Some(TxnCommand::Abort(args)) => format!("abort {:?}", args.id),
         Some(TxnCommand::Fence(args)) => format!("fence {:?}", args.id),
+        Some(TxnCommand::Lost) => "lost".to_owned(),
+        Some(TxnCommand::Replay(args)) => format!("replay yes={}", args.chosen.yes),
+        Some(TxnCommand::Dismiss(args)) => format!("dismiss yes={}", args.yes),
     };
     let mut text = format!("txn {subcommand}");
     args.admin.iter().for_each(|admin| write!(text, " admin={admin}").unwrap());
@@ -248,6 +251,9 @@ const VALID: &[(&[&str], &str)] = &[
     (&["txn", "show", "--", "-x"], "txn show \"-x\""),
     (&["txn", "--admin", "h:1", "abort", "an id"], "txn abort \"an id\" admin=h:1"),
     (&["txn", "abort", "--admin", "h:1", "an id"], "txn abort \"an id\" admin=h:1"),
+    (&["txn", "lost"], "txn lost"),
+    (&["txn", "replay", "id", "--number=3", "--force"], "txn replay yes=false"),
+    (&["txn", "dismiss", "id", "--yes"], "txn dismiss yes=true"),
     (&["txn", "fence", "an id", "--admin=h:1"], "txn fence \"an id\" admin=h:1"),
     (&["txn", "--admin", "h:1", "list", "--admin", "h:2"], "txn list admin=h:2"),
     (&["txn", "--state", "Ongoing", "--state=Empty"], "txn list state=Ongoing state=Empty"),

@@ -1,5 +1,6 @@
-//! `oncelog txn`: inspects, aborts and fences transactions through the admin port.
+//! `oncelog txn`: inspects, aborts, fences and replays transactions through the admin port.
 
+mod lost;
 mod whole;
 
 use std::time::Duration;
@@ -54,6 +55,22 @@ pub(crate) enum TxnCommand {
     Abort(Id),
     /// Fence the current producer of a transactional id
     Fence(Id),
+    /// List the commits that arrived after a timeout had aborted their transaction
+    Lost,
+    /// Write the records of an id's lost commits again, for an application such as Flink that does not do that itself
+    Replay(lost::Replay),
+    /// Forget an id's lost commits, because their application has written the records again
+    Dismiss(lost::Chosen),
+}
+
+impl TxnCommand {
+    pub(crate) fn is_change(&self) -> bool {
+        match self {
+            Self::Abort(_) | Self::Fence(_) => true,
+            Self::Replay(lost::Replay { chosen, .. }) | Self::Dismiss(chosen) => chosen.yes,
+            Self::List | Self::Blocked | Self::Show(_) | Self::Lost => false,
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -105,41 +122,43 @@ const LONG_OPEN: &str = "/v1/transactions?state=Ongoing&open_longer_than_ms=1000
 /// Slightly longer than the broker waits for an abort's markers.
 const ACTION_TIMEOUT: Duration = Duration::from_secs(25);
 
-/// Runs the command and returns its output. An abort or fence names `operator` as the requester.
+/// Runs the command and returns its output. A change names `operator` as the requester.
 pub(crate) fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &Flags) -> Result<String, String> {
-    let id = |id: &str| utf8_percent_encode(id, NON_ALPHANUMERIC).to_string();
-    let subcommand = txn.subcommand.as_ref().unwrap_or(&TxnCommand::List);
-    let (path, action) = match subcommand {
-        TxnCommand::List => (format!("/v1/transactions?{}", query(txn)), None),
-        TxnCommand::Blocked => ("/v1/partitions/blocked".to_owned(), None),
-        TxnCommand::Show(Show { record: Some(record), .. }) => (record.path(), None),
-        TxnCommand::Show(arg) => (format!("/v1/transactions/{}", id(arg.id.as_deref().unwrap_or_default())), None),
-        TxnCommand::Abort(arg) => (format!("/v1/transactions/{}/abort", id(&arg.id)), Some(Action::Abort)),
-        TxnCommand::Fence(arg) => (format!("/v1/transactions/{}/fence", id(&arg.id)), Some(Action::Fence)),
-    };
-    let request = AdminRequest {
-        method: if action.is_some() { "POST" } else { "GET" },
-        path: &path,
-        operator: action.map(|_| operator),
-    };
-    let body = response_body(admin, &request, if action.is_some() { ACTION_TIMEOUT } else { RESPONSE_TIMEOUT })?;
-    match subcommand {
-        TxnCommand::Show(show) if !show.bootstrap.is_empty() => {
-            whole::print_records(txn, show, &parse_body(&body)?, flags).map(|()| String::new())
-        }
-        _ if txn.json => Ok(body),
-        TxnCommand::Show(Show { record: Some(_), .. }) => Ok(whole::describe(&parse_body(&body)?)),
-        TxnCommand::List => Ok(list(&parse_body(&body)?)),
-        TxnCommand::Blocked => {
-            let long = AdminRequest { method: "GET", path: LONG_OPEN, operator: None };
-            let open = response_body(admin, &long, RESPONSE_TIMEOUT)?;
-            Ok(blocked(&parse_body(&body)?) + &waiting_groups(&parse_body(&open)?))
-        }
-        TxnCommand::Show(_) => Ok(describe(&parse_body(&body)?)),
-        TxnCommand::Abort(_) | TxnCommand::Fence(_) => {
-            let acted: ActionReport = parse_body(&body)?;
+    let path_of = |id: &str| format!("/v1/transactions/{}", utf8_percent_encode(id, NON_ALPHANUMERIC));
+    let get =
+        |path: &str| response_body(admin, &AdminRequest { method: "GET", path, operator: None }, RESPONSE_TIMEOUT);
+    let show =
+        |body: String, text: &dyn Fn(&str) -> Result<String, String>| if txn.json { Ok(body) } else { text(&body) };
+    let act = |id: &str, action: Action| {
+        let path = format!("{}/{}", path_of(id), action.name());
+        let request = AdminRequest { method: "POST", path: &path, operator: Some(operator) };
+        show(response_body(admin, &request, ACTION_TIMEOUT)?, &|body| {
+            let acted: ActionReport = parse_body(body)?;
             Ok(format!("{}\n{}", done(&acted), describe(&acted.transaction)))
+        })
+    };
+    let lost = lost::LostCommits { admin, operator, json: txn.json };
+    match txn.subcommand.as_ref().unwrap_or(&TxnCommand::List) {
+        TxnCommand::List => {
+            show(get(&format!("/v1/transactions?{}", query(txn)))?, &|body| Ok(list(&parse_body(body)?)))
         }
+        TxnCommand::Blocked => show(get("/v1/partitions/blocked")?, &|body| {
+            Ok(blocked(&parse_body(body)?) + &waiting_groups(&parse_body(&get(LONG_OPEN)?)?))
+        }),
+        TxnCommand::Show(args @ Show { record: Some(record), bootstrap, .. }) if !bootstrap.is_empty() => {
+            whole::print_records(txn, args, &parse_body(&get(&record.path())?)?, flags).map(|()| String::new())
+        }
+        TxnCommand::Show(Show { record: Some(record), .. }) => {
+            show(get(&record.path())?, &|body| Ok(whole::describe(&parse_body(body)?)))
+        }
+        TxnCommand::Show(Show { id, .. }) => {
+            show(get(&path_of(id.as_deref().unwrap_or_default()))?, &|body| Ok(describe(&parse_body(body)?)))
+        }
+        TxnCommand::Abort(Id { id }) => act(id, Action::Abort),
+        TxnCommand::Fence(Id { id }) => act(id, Action::Fence),
+        TxnCommand::Lost => lost.list(),
+        TxnCommand::Replay(args) => lost.replay(args),
+        TxnCommand::Dismiss(args) => lost.dismiss(args),
     }
 }
 

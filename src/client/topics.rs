@@ -13,6 +13,7 @@ use kafka_protocol::messages::{
 use tokio::time::{Instant, sleep};
 
 use oncelog_engine::TopicId;
+use oncelog_engine::catalog::ISOLATION_CONFIG;
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::{SortedMap, sort_by, sort_by_key};
 
@@ -57,6 +58,7 @@ pub enum SettingOrigin {
     Default,
 }
 
+const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 const KAFKA_STORAGE_ERROR: i16 = 56;
 const BROKER_RESOURCE: i8 = 4;
 
@@ -116,6 +118,17 @@ impl Cluster {
     }
 
     /// The same for a group, whose own settings have the origin [`SettingOrigin::Topic`].
+    /// Whether the topic's `isolation.level` hides aborted and open records from every consumer. Without the right to
+    /// describe its configs, that is not known.
+    pub async fn shows_only_committed(&mut self, topic: &str) -> Result<bool, ClientError> {
+        let hides =
+            |setting: &Setting| setting.name == ISOLATION_CONFIG && setting.value.as_deref() == Some("read_committed");
+        match self.settings(topic).await {
+            Err(failure) if failure.code() == Some(TOPIC_AUTHORIZATION_FAILED) => Ok(false),
+            settings => Ok(settings?.iter().any(hides)),
+        }
+    }
+
     pub async fn group_settings(&mut self, group: &str) -> Result<Vec<Setting>, ClientError> {
         self.settings_of(Configured::Group, group).await
     }

@@ -79,10 +79,18 @@ impl Strictness {
 }
 
 impl Settings {
+    /// The key of the default for topics. It has a value only if that is `read_committed`.
+    pub const ISOLATION: &str = "topics.isolation_level";
+
     /// Whether both give every principal the same rights.
     pub fn authorizes_as(&self, other: &Self) -> bool {
         let is_authorization = |(key, _): &(&String, &String)| key.starts_with(AUTHORIZATION);
         self.values.iter().filter(is_authorization).eq(other.values.iter().filter(is_authorization))
+    }
+
+    /// Whether both hide the aborted records of the same topics.
+    pub fn isolates_as(&self, other: &Self) -> bool {
+        self.values.get(Self::ISOLATION) == other.values.get(Self::ISOLATION)
     }
 
     /// Whether `leader` would log in every client that this broker logs in with `credential` on `port`. A listener that

@@ -7,7 +7,7 @@ use oncelog_engine::catalog::BrokerLevels;
 
 use super::accepts::plain;
 use super::settings::SETTINGS;
-use super::{Config, budgets};
+use super::{Config, IsolationLevel, budgets};
 
 /// Returns the properties that equal a setting, each with its key, sorted by property.
 pub(super) fn properties() -> SortedMap<&'static str, &'static str> {
@@ -152,7 +152,11 @@ impl Config {
     /// copy those.
     pub fn broker_levels(&self) -> BrokerLevels {
         let set = self.properties().into_iter().filter(|property| property.set || property.name == "log.dirs");
-        let configured = set.map(|property| (property.name.to_owned(), property.value)).collect();
+        let mut configured: SortedMap<_, _> = set.map(|property| (property.name.to_owned(), property.value)).collect();
+        // Kafka has no such property, so no variable sets it, and it is reported only if it has an effect.
+        if self.topics.isolation_level == IsolationLevel::ReadCommitted {
+            configured.insert("log.isolation.level".to_owned(), self.topics.isolation_level.as_str().to_owned());
+        }
         BrokerLevels { configured, ..BrokerLevels::default() }
     }
 }

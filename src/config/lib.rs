@@ -63,14 +63,13 @@ mod sources;
 mod syntax;
 mod table;
 mod traces;
+mod transactions;
 pub mod units;
 mod users;
 mod values;
 mod volumes;
 
 use std::sync::LazyLock;
-
-use oncelog_engine::partition::TxnProtocol;
 
 pub use acls::DeclaredAcl;
 pub use address::{Advertised, HostPort};
@@ -89,6 +88,7 @@ pub use settings::*;
 pub use sources::{Environment, Origin};
 pub use syntax::certificate_host;
 pub use traces::{Endpoint, Ratio};
+pub use transactions::PrefixTimeout;
 pub use users::DeclaredUser;
 
 /// A configuration error, as one sentence that includes the fix.
@@ -114,13 +114,6 @@ pub struct EffectiveSetting {
     pub value: String,
     pub origin: Origin,
     pub description: &'static str,
-}
-
-impl Transactions {
-    /// The newest protocol that clients are offered.
-    pub fn protocol(&self) -> TxnProtocol {
-        if self.version >= 2 { TxnProtocol::EpochPerTransaction } else { TxnProtocol::Classic }
-    }
 }
 
 impl Config {

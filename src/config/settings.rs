@@ -13,8 +13,8 @@ use super::security::TLS_VERSIONS;
 use super::syntax::Syntax;
 use super::table::{choices, settings};
 use super::{
-    ConsoleBind, DeclaredAcl, DeclaredTopic, DeclaredUser, Endpoint, HostPort, Listeners, OAuth, Ratio, SchemaRegistry,
-    Secret, ServiceVariables, Tls,
+    ConsoleBind, DeclaredAcl, DeclaredTopic, DeclaredUser, Endpoint, HostPort, Listeners, OAuth, PrefixTimeout, Ratio,
+    SchemaRegistry, Secret, ServiceVariables, Tls,
 };
 
 /// Kafka's clients carry durations and sizes as 32-bit numbers.
@@ -227,6 +227,8 @@ settings! {
             "level for recompressing with gzip; -1 for its default";
         compression_zstd_level: i32, count("", -131_072, 22), kafka "compression.zstd.level",
             "level for recompressing with zstd";
+        isolation_level: IsolationLevel = "read_uncommitted", Choice(IsolationLevel::WORDS),
+            "read_committed hides aborted and open records from all consumers";
         segment_bytes: i64, bytes(MIB, INT), kafka "log.segment.bytes", "size at which a log segment is rolled";
         segment_ms: i64, ms(1, i64::MAX), kafka "log.roll.ms", "age at which a log segment is rolled";
         segment_jitter_ms: i64, ms(0, i64::MAX), kafka "log.roll.jitter.ms",
@@ -269,6 +271,8 @@ settings! {
         version: i16 = 1, count("", 1, 2), "2 also offers the transaction protocol of KIP-890";
         max_timeout_ms: i64, ms(1, INT), kafka "transaction.max.timeout.ms",
             "maximum transaction.timeout.ms that a producer may request";
+        max_timeout_ms_by_prefix: Vec<PrefixTimeout> = "", Parsed(Syntax::PrefixTimeouts),
+            "that maximum for transactional ids with a prefix; the longest prefix applies";
         // An unused transactional id expires after this time (T-612).
         id_expiration_ms: i64, ms(1, YEARS), kafka "transactional.id.expiration.ms",
             "idle time after which a transactional id expires";
@@ -522,6 +526,11 @@ choices! {
         S3 = "s3",
         Kms = "kms",
         Dsse = "dsse",
+    }
+
+    IsolationLevel {
+        ReadUncommitted = "read_uncommitted",
+        ReadCommitted = "read_committed",
     }
 
     /// Which clients are offered the versions of requests that have topic ids.

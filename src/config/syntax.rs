@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use figment::value::Value;
 
 use super::secret::HIDDEN;
+use super::transactions::prefix_timeouts;
 use super::{DeclaredAcl, Jwks, Mechanism, Protocol, Secret, Source, acls, users};
 
 #[derive(Debug, Clone, Copy)]
@@ -29,6 +30,7 @@ pub(super) enum Syntax {
     Names,
     CertificateHosts,
     AddressLimits,
+    PrefixTimeouts,
     Principals,
     Users,
     Acls,
@@ -72,6 +74,7 @@ impl Syntax {
             Self::Names => list(value, ',')?.join(","),
             Self::CertificateHosts => certificate_hosts(value)?.join(","),
             Self::AddressLimits => address_limits(value).and(list(value, ','))?.join(","),
+            Self::PrefixTimeouts => prefix_timeouts(value).and(list(value, ','))?.join(","),
             Self::Principals => principals(value)?.join(";"),
             Self::Users => users::show(value)?,
             Self::Acls => rules(value)?.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "),
@@ -94,6 +97,7 @@ impl Syntax {
             Self::Names => "names with commas between them",
             Self::CertificateHosts => "host names or IP addresses, such as kafka,10.0.0.7",
             Self::AddressLimits => "addresses or host names with their limits, such as 10.0.0.7:500,[::1]:50,etl:9",
+            Self::PrefixTimeouts => "prefixes with their milliseconds, such as flink-:3600000,etl:1800000",
             Self::Principals => "principals with semicolons between them, such as User:admin;User:CN=ops",
             Self::Users => "NAME:PASSWORD for each user, as a list or with commas between them",
             Self::Acls => {

@@ -1,8 +1,10 @@
 //! The rules of Fetch: which offsets a consumer may read, and how the partitions share a response's byte limit.
 
+pub mod committed;
 pub mod replicas;
 pub mod session;
 pub mod sessions;
+pub mod uncounted;
 
 use crate::{Offset, Refusal};
 
@@ -21,6 +23,24 @@ impl Isolation {
             0 => Ok(Self::ReadUncommitted),
             1 => Ok(Self::ReadCommitted),
             _ => Err(Refusal::InvalidRequest),
+        }
+    }
+
+    /// Parses the value of a config.
+    pub fn named(name: &str) -> Option<Self> {
+        match name {
+            "read_uncommitted" => Some(Self::ReadUncommitted),
+            "read_committed" => Some(Self::ReadCommitted),
+            _ => None,
+        }
+    }
+
+    /// Returns the level of a consumer that asks for this one on a topic with that `isolation.level` (T-519).
+    #[must_use]
+    pub fn on_topic(self, topic: Self) -> Self {
+        match topic {
+            Self::ReadUncommitted => self,
+            Self::ReadCommitted => Self::ReadCommitted,
         }
     }
 }

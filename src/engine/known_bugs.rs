@@ -81,6 +81,18 @@ pub enum Bug {
     AssignmentNotStored,
     /// Compaction removes an expired tombstone that is the log's last record.
     LastRecordRemoved,
+    /// A topic that shows only what is committed leaves out all batches of a producer that has aborted nearby.
+    AbortHidesLaterBatches,
+    /// Such a topic forgets a transaction that began before the requested offset.
+    EarlierAbortOverlooked,
+    /// A scan through aborted batches is resumed behind a batch that it has not read.
+    ScanResumedTooFar,
+    /// That a lost commit was replayed is not stored with the replay's decision.
+    ReplayNotStored,
+    /// A replay commits the records that it has found, although others are gone.
+    ReplayOfRemains,
+    /// A late commit is refused before it is stored as lost.
+    LostCommitNotStored,
     /// The database appends a frame although its predecessor is not in the journal.
     AppendWithoutPredecessor,
     /// The database trims for a caller whose position it does not contain.

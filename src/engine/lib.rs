@@ -9,6 +9,7 @@
 //! | May this transaction commit? | `txn/end.rs` |
 //! | Why is this Produce refused (INVALID_TXN_STATE, epoch, sequence)? | `partition/produce.rs` |
 //! | Which producer does InitProducerId fence? | `txn/init.rs` |
+//! | What becomes of a commit that arrives after the timeout? | `txn/lost.rs` |
 //! | What does a transaction store, and when? | `coordinator/transactions.rs` |
 //! | What do a grant, a seal and a marker do to a partition? | `partition/markers.rs` |
 //! | Which offsets may a consumer read? | `fetch.rs` |

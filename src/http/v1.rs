@@ -86,6 +86,46 @@ pub struct SentOffset {
     pub offset: i64,
 }
 
+/// A transaction that the broker has aborted without its producer.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct LostCommit {
+    pub number: u64,
+    pub transactional_id: String,
+    pub state: LostState,
+    pub started_unix_ms: i64,
+    pub aborted_unix_ms: i64,
+    /// When the late commit arrived.
+    pub commit_unix_ms: Option<i64>,
+    pub replayed_unix_ms: Option<i64>,
+    /// Whether it carried a group's offsets, in which case its application reads its input again.
+    pub has_offsets: bool,
+    /// Those that still exist, as far as the caller may describe them.
+    pub partitions: Vec<LostPartition>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LostState {
+    /// A restore has aborted it.
+    Restored,
+    /// No commit has arrived since its timeout.
+    TimedOut,
+    Lost,
+    Replayed,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct LostPartition {
+    #[serde(flatten)]
+    pub location: TopicPartition,
+    /// These two are `null` if the partition was damaged at the abort.
+    pub first_offset: Option<i64>,
+    pub last_offset: Option<i64>,
+    /// These two are `null` in a list, which reads no records.
+    pub records: Option<u64>,
+    pub bytes: Option<u64>,
+}
+
 /// The client that last used a transactional id.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Client {

@@ -264,6 +264,8 @@ labels! {
     OperatorAction {
         Abort = "abort",
         Fence = "fence",
+        Replay = "replay",
+        Dismiss = "dismiss",
     }
 
     /// An injected fault.

@@ -24,7 +24,8 @@
 //! # Label cardinality
 //!
 //! Transactional ids, producer ids, client ids, principals and hosts are never labels. They appear in the log and at
-//! `/v1/transactions`. Up to 200 topics and 200 groups get their own series, and the rest share `(other)`.
+//! `/v1/transactions`. Up to 200 topics and 200 groups get their own series, and the rest share `(other)`. The one exception
+//! is the consumers that read aborted records, whose number their caller bounds.
 
 mod cluster;
 mod compaction;
@@ -45,7 +46,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use prometheus::proto::MetricType;
-use prometheus::{Encoder, Error, Gauge, IntCounter, IntGauge, Registry, TextEncoder};
+use prometheus::{Encoder, Error, Gauge, IntCounter, IntCounterVec, IntGauge, Registry, TextEncoder};
 
 pub use cluster::ClusterGauges;
 pub use groups::{GroupGauges, GroupLag};
@@ -59,7 +60,7 @@ pub use security::CertificateExpiry;
 pub use storage::{DiskGauges, LogSizes};
 pub use topics::StableLag;
 pub use traffic::TopicTraffic;
-pub use transactions::{HeldBack, OpenTransactions};
+pub use transactions::{HeldBack, LostCommits, OpenTransactions};
 
 use cluster::Cluster;
 use compaction::Compaction;
@@ -71,11 +72,11 @@ use rounds::Rounds;
 use security::Security;
 use series::{Counters, Gauges, Registrar};
 use storage::Storage;
-use topics::ByTopic;
+use topics::{ByTopic, OTHER};
 use traffic::Traffic;
 use transactions::{Producers, Transactions};
 
-use oncelog_engine::SortedSet;
+use oncelog_engine::{SortedSet, TopicName};
 
 /// The content type of [`Metrics::render`].
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -141,6 +142,7 @@ struct Fetches {
     counted_evictions: Mutex<u64>,
     held: IntCounter,
     aborted_ranges: IntCounter,
+    aborted_records: IntCounterVec,
 }
 
 impl Metrics {
@@ -235,6 +237,19 @@ impl Metrics {
         self.fetches.aborted_ranges.inc_by(ranges);
     }
 
+    /// Counts aborted records that a consumer was sent, by its topic and client id, or among the others.
+    pub fn aborted_records_read(&self, reader: Option<(&TopicName, &str)>, records: u64) {
+        let labels = reader.map_or([OTHER; 2], |(topic, client_id)| [topic.as_str(), client_id]);
+        if let Ok(series) = self.fetches.aborted_records.get_metric_with_label_values(&labels) {
+            series.inc_by(records);
+        }
+    }
+
+    pub fn forget_aborted_reader(&self, topic: &TopicName, client_id: &str) {
+        // An error means that it has no series.
+        drop(self.fetches.aborted_records.remove_label_values(&[topic.as_str(), client_id]));
+    }
+
     pub fn connection_opened(&self, listener: &ListenerName) {
         self.connections.add(listener, 1);
     }
@@ -273,7 +288,14 @@ impl Metrics {
 impl Fetches {
     fn new(registrar: &Registrar) -> Result<Self, Error> {
         let held = "Partitions for which a read_committed fetch returned nothing because of an open transaction";
+        let aborted_records = registrar.open_counters(
+            "aborted_records_read_total",
+            "Aborted records sent to consumers; isolation.level=read_committed in the consumer or the topic ends that",
+            &["topic", "client_id"],
+        )?;
+        aborted_records.get_metric_with_label_values(&[OTHER; 2])?;
         Ok(Self {
+            aborted_records,
             sessions: registrar.int_gauge("fetch_sessions", "Open fetch sessions")?,
             evicted: registrar
                 .counter("fetch_sessions_evicted_total", "Fetch sessions evicted from the full session cache")?,

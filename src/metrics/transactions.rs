@@ -17,6 +17,11 @@ use super::{
 pub(super) struct Transactions {
     open_since: Gauge,
     open_age: Gauge,
+    long_timeout_used: Gauge,
+    commits_lost: IntCounter,
+    lost_commits: IntGauge,
+    newest_lost: Gauge,
+    unfinished_bytes: IntGauge,
     late: IntGauge,
     held_back: IntGauge,
     states: Gauges<TransactionState>,
@@ -65,6 +70,15 @@ pub struct OpenTransactions {
     pub ids: u64,
     /// The number of ids that have few producer epochs left.
     pub exhausted_soon: u64,
+}
+
+/// The lost commits that are neither replayed nor dismissed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct LostCommits {
+    pub count: u64,
+    pub newest_wall_ms: Option<i64>,
+    /// The memory of them, and of the other transactions that are kept after a timeout.
+    pub kept_bytes: u64,
 }
 
 /// The gauge values read from the partitions.
@@ -168,6 +182,21 @@ impl Metrics {
         self.producers.exhausted_soon.set(count(open.exhausted_soon));
     }
 
+    /// Counts a commit that has arrived after a timeout aborted its transaction.
+    pub fn commit_lost(&self) {
+        self.transactions.commits_lost.inc();
+    }
+
+    pub fn set_lost_commits(&self, lost: &LostCommits) {
+        self.transactions.lost_commits.set(count(lost.count));
+        self.transactions.newest_lost.set(lost.newest_wall_ms.map_or(0.0, seconds));
+        self.transactions.unfinished_bytes.set(count(lost.kept_bytes));
+    }
+
+    pub fn set_long_timeout_used(&self, share: f64) {
+        self.transactions.long_timeout_used.set(share);
+    }
+
     pub fn set_held_back(&self, held: &HeldBack) {
         self.transactions.held_back.set(count(held.partitions));
         self.transactions.late.set(count(held.late));
@@ -193,6 +222,21 @@ impl Transactions {
         Ok(Self {
             open_since: registrar.gauge("transaction_oldest_open_start_timestamp_seconds", since)?,
             open_age: registrar.gauge("transaction_open_age_seconds_max", age)?,
+            long_timeout_used: registrar.gauge(
+                "transaction_long_timeout_used_ratio",
+                "Largest share of its timeout that an open transaction has used, of those with a timeout above the general maximum",
+            )?,
+            commits_lost: registrar
+                .counter("late_commits_total", "Commits that arrived after a timeout had aborted their transaction")?,
+            lost_commits: registrar.int_gauge("lost_commits", "Late commits that are neither replayed nor dismissed")?,
+            newest_lost: registrar.gauge(
+                "lost_commit_newest_timestamp_seconds",
+                "When the newest lost commit arrived, as a Unix timestamp; 0 if there is none",
+            )?,
+            unfinished_bytes: registrar.int_gauge(
+                "timed_out_transactions_bytes",
+                "Memory for the places of timed-out transactions' records, at most a sixteenth of memory.state_bytes",
+            )?,
             late: registrar.int_gauge("partitions_with_late_transactions", late)?,
             held_back: registrar.int_gauge(
                 "partitions_held_back",
@@ -228,7 +272,7 @@ impl Transactions {
             faults: registrar.counters("faults_total", "Injected faults that took effect, in tests", "fault")?,
             operator: registrar.counters(
                 "operator_actions_total",
-                "Transactions aborted and producers fenced by operators through the admin port",
+                "Operators' actions on transactions and lost commits, through the admin port or the console",
                 "action",
             )?,
         })

@@ -13,7 +13,7 @@
 //! | [`cluster`] | When the steps of a follower and a leader are due |
 //! | [`reading`] | Fetch, on a leader and on a follower |
 //! | [`broker`] | The entry point of all requests |
-//! | [`dead_letters`] | Writing the dead letters of share groups |
+//! | [`dead_letters`], [`replay`] | Writing the dead letters of share groups, and the records of a lost commit |
 
 pub mod audit;
 pub mod background;
@@ -35,5 +35,6 @@ pub mod owners;
 pub mod policy;
 pub mod reading;
 pub mod recovery;
+pub mod replay;
 pub mod scheduler;
 pub mod waiting;

@@ -4,7 +4,7 @@
 use ring::digest::{SHA256, digest};
 
 use oncelog_cluster::settings::{Login, Settings, Strictness};
-use oncelog_config::{ClientAuth, Config, Jwks, Listener, Mechanism, OAuth, Tls};
+use oncelog_config::{ClientAuth, Config, IsolationLevel, Jwks, Listener, Mechanism, OAuth, Tls};
 use oncelog_engine::{SortedMap, SortedSet};
 
 pub(super) fn of(config: &Config) -> Settings {
@@ -55,7 +55,13 @@ fn general_values(config: &Config) -> SortedMap<String, String> {
         ("cluster.relax_acls", config.cluster.relax_acls.to_string()),
         ("cluster.reads", format!("{:?}", config.cluster.reads).to_lowercase()),
     ];
-    values.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
+    // Earlier releases lack these, and do not differ from a broker that has the defaults.
+    let is_hiding = topics.isolation_level == IsolationLevel::ReadCommitted;
+    let isolation = is_hiding.then(|| (Settings::ISOLATION, topics.isolation_level.as_str().to_owned()));
+    let prefixes = &transactions.max_timeout_ms_by_prefix;
+    let limits = prefixes.iter().map(|limit| format!("{}:{}", limit.prefix, limit.max_ms));
+    let timeouts = (!prefixes.is_empty()).then(|| ("transactions.max_timeout_ms_by_prefix", summary(limits)));
+    values.into_iter().chain(isolation).chain(timeouts).map(|(key, value)| (key.to_owned(), value)).collect()
 }
 
 fn logins_of(port: &str, listener: &Listener, config: &Config) -> Vec<Login> {

@@ -19,6 +19,8 @@ pub struct Sizes {
     pub idle_commits: u64,
     /// With at least this many files, one flush of the whole file system is cheaper than one for each.
     pub sync_all_files: usize,
+    /// How much one read passes over in search of a batch that its topic does not hide.
+    pub hidden_scan_bytes: usize,
     /// How many threads may wait for the disk side by side. With one, the order of operations is the same in every run.
     pub threads: usize,
 }
@@ -32,6 +34,7 @@ impl Sizes {
         slot_bytes: 980,
         idle_commits: 64,
         sync_all_files: 32,
+        hidden_scan_bytes: 16 << 20,
         threads: 8,
     };
 }

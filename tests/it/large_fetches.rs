@@ -11,6 +11,7 @@ use oncelog_broker::api::{Ctx, Handlers};
 use oncelog_broker::net::{NetLimits, Network, NoopObserver, Security};
 use oncelog_clock::Clock;
 use oncelog_config::ListenerName;
+use oncelog_runtime::reading::log_reads::{Delivery, Selector};
 use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 
 use crate::broker::TestBroker;
@@ -22,6 +23,8 @@ use crate::raw::{Client, Sent};
 use crate::retention::{START_MS, by_hand};
 use crate::sign_in::SignIn;
 
+const FROM_FILE: Selector =
+    Selector { delivery: Delivery::FromFile, topic: oncelog_engine::fetch::Isolation::ReadUncommitted };
 const STORAGE_ERROR: i16 = 56;
 /// The memory charged for one partition's records when they are sent from a file.
 const CHARGE: usize = 128 << 10;
@@ -363,7 +366,7 @@ fn beyond_256_transfers_records_are_copied() {
         let select = async || {
             broker
                 .reader()
-                .select(&readable, span, &mut broker.reader().reads().reserve_exact(size).await, None)
+                .select(&readable, span, FROM_FILE, &mut broker.reader().reads().reserve_exact(size).await, None)
                 .await
                 .unwrap()
         };

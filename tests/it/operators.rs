@@ -31,7 +31,7 @@ pub(crate) fn series(broker: &TestBroker, name: &str) -> f64 {
 }
 
 /// Runs `oncelog txn …`. Returns whether it succeeded, and its output.
-fn txn(admin: SocketAddr, words: &[&str]) -> (bool, String) {
+pub(crate) fn txn(admin: SocketAddr, words: &[&str]) -> (bool, String) {
     let dir = tempfile::tempdir().unwrap();
     let mut command: Command = oncelog(dir.path());
     let said = command.arg("txn").args(["--admin", &admin.to_string()]).args(words).output().unwrap();

@@ -16,13 +16,13 @@ use serde_json::json;
 use uuid::Uuid;
 
 use crate::broker::TestBroker;
-use crate::cluster;
 use crate::process::child::eventually;
 use crate::process::serve_among;
 use crate::raw::batch::Batch;
 use crate::raw::{Client, Sent, http, text};
 use crate::scrub::{flip_last_byte, remove};
 use crate::sign_in::SignIn;
+use crate::{cluster, hidden_aborts};
 
 const ACCEPT: i8 = 1;
 const RELEASE: i8 = 2;
@@ -424,4 +424,31 @@ fn the_brokers_defaults_and_bounds_apply_to_a_group_without_configs() {
     assert_eq!(client.call(1, &second).error_code, 81, "GROUP_MAX_SIZE_REACHED");
     let mut limit = |value| client.alter_keys((GROUP_RESOURCE, "g"), &[("share.delivery.count.limit", 0, Some(value))]);
     assert_eq!([limit("9"), limit("10")], [0, 40]);
+}
+
+/// T-519.
+#[test]
+fn a_topic_that_hides_aborted_records_neither_offers_nor_sends_them() {
+    let (broker, _clock) = with_manual_clock();
+    let mut client = prepare(broker.connect(), &[]);
+    assert_eq!(client.set_topic("t", &[hidden_aborts::HIDING]), 0);
+    hidden_aborts::write(&mut client, "a", &["first"], Some(true));
+    hidden_aborts::fill(&mut client);
+    let mut worker = Worker::join(client, "a");
+    let sent = worker.send(&[], 100, LONG_WAIT);
+    let partition = worker.response(sent).responses.remove(0).partitions.remove(0);
+    let acquired = partition.acquired_records.iter().flat_map(|run| run.first_offset..=run.last_offset);
+    assert_eq!(acquired.collect::<Vec<_>>(), [0, 5]);
+    let batches = crate::raw::batch::read(partition.records.unwrap());
+    let values = batches.into_iter().filter(|batch| batch.marker.is_none()).flat_map(|batch| batch.records);
+    assert_eq!(values.map(|(_, value)| value).collect::<Vec<_>>(), ["first", "kept"]);
+}
+
+#[test]
+fn aborted_records_that_a_share_group_gets_are_counted() {
+    let (broker, _clock) = with_manual_clock();
+    let mut client = prepare(broker.connect().named(Some("worker")), &[]);
+    hidden_aborts::fill(&mut client);
+    assert_eq!(Worker::join(client, "a").fetch(100).len(), 4);
+    eventually("the count", || (broker.get("topics/t")["aborted_readers"][0]["records"] == 3).then_some(()));
 }

@@ -1,10 +1,12 @@
 //! Fetch (key 1, versions 4 to 18), in a session or without one (KIP-227).
 
+mod aborted_reads;
 mod open;
 mod read;
 mod replicas;
 
 use std::pin::{Pin, pin};
+use std::sync::Arc;
 use std::time::Duration;
 
 use kafka_protocol::messages::FetchRequest;
@@ -201,6 +203,8 @@ async fn fetch(
     }
     let mut deadline = pin!(deadline(ctx, limits.max_wait));
     let mut timed_out = limits.max_wait.is_zero();
+    let mut catalog = ctx.reader.catalog();
+    open::configure(ctx, &catalog, requested, &mut targets);
     loop {
         let mut states = open::snapshot(ctx, &mut targets, isolation);
         if !nodes.is_empty() {
@@ -213,7 +217,9 @@ async fn fetch(
             if awaits_download && served.iter().all(|served| served.bytes() == 0) {
                 sleep(limits.max_wait.min(DOWNLOAD_PAUSE)).await;
             }
-            let catalog = ctx.reader.catalog();
+            if isolation == Isolation::ReadUncommitted {
+                aborted_reads::count(ctx, call, &catalog, &targets, &served);
+            }
             requested
                 .iter()
                 .zip(&served)
@@ -229,6 +235,11 @@ async fn fetch(
                 .collect();
         }
         timed_out = !call.may_wait(limits.max_wait) || !changed(&mut targets, deadline.as_mut()).await;
+        // Records that are written after a change of `isolation.level` must be read under it.
+        let before = std::mem::replace(&mut catalog, ctx.reader.catalog());
+        if !Arc::ptr_eq(&before, &catalog) {
+            open::configure(ctx, &catalog, requested, &mut targets);
+        }
     }
 }
 
@@ -239,7 +250,7 @@ fn record_metrics(
     served: &FetchData,
     isolation: Isolation,
 ) {
-    let FetchData::Records { bounds, aborted, records } = served else { return };
+    let FetchData::Records { bounds, aborted, records, .. } = served else { return };
     let metrics = ctx.reader.metrics();
     if records.size() > 0 {
         if let Some(topic) = Named::from(&requested.topic).lookup(catalog) {
@@ -332,7 +343,7 @@ fn partition(call: &Call, index: i32, served: FetchData, codes: &mut Codes<'_>) 
             (bounds, Some((epoch, end)), aborted, bytes::Bytes::new().into())
         }
         FetchData::Elsewhere { bounds, aborted, .. } => (bounds, None, aborted, bytes::Bytes::new().into()),
-        FetchData::Records { bounds, aborted, records } => (bounds, None, aborted, records),
+        FetchData::Records { bounds, aborted, records, .. } => (bounds, None, aborted, records),
     };
     Partition {
         index,

@@ -71,6 +71,7 @@ pub struct ConnectionState {
     /// Set once the client has fetched on this connection, or has committed on it as a consumer.
     pub consumer: OnceLock<ConsumerGuard>,
     pub sent_away: Mutex<oncelog_engine::fetch::replicas::SentAway>,
+    pub uncounted: Mutex<oncelog_engine::fetch::uncounted::Uncounted>,
     /// The SASL mechanism of its login, or the word for a certificate. An anonymous client has none.
     pub credential: OnceLock<&'static str>,
     /// Set once this broker has refused a Produce as a follower.

@@ -60,8 +60,13 @@ impl Trial {
         report.ok(format!("the same again, aborted {}", watch.lap()));
 
         self.expect(&mut cluster, Isolation::ReadCommitted, &["committed"], report).await?;
-        self.expect(&mut cluster, Isolation::ReadUncommitted, &["committed", "aborted"], report).await?;
-        report.ok(format!("read_committed has what was committed, read_uncommitted all {}", watch.lap()));
+        if cluster.shows_only_committed(&self.name).await? {
+            self.expect(&mut cluster, Isolation::ReadUncommitted, &["committed"], report).await?;
+            report.ok(format!("both levels have what was committed, as the broker's default says {}", watch.lap()));
+        } else {
+            self.expect(&mut cluster, Isolation::ReadUncommitted, &["committed", "aborted"], report).await?;
+            report.ok(format!("read_committed has what was committed, read_uncommitted all {}", watch.lap()));
+        }
         let [first, _] = &self.parts;
         match cluster.committed(&self.name, first).await? {
             Some(1) => report.ok(format!("the group's offset is the committed one {}", watch.lap())),

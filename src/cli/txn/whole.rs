@@ -13,6 +13,7 @@ use oncelog_payload::json_line::{State, Transaction};
 
 use super::{Show, Txn, partition_name, producer};
 use crate::cli::broker::{BrokerArgs, Offsets, block_on};
+use crate::cli::consume::hidden_records;
 use crate::cli::consume::output::{Form, Output, Piece, Registered, Stop};
 use crate::cli::table::{escape, table, warn, with_header};
 
@@ -105,6 +106,10 @@ async fn print(cluster: &mut Cluster, mut output: Output, heading: &str, txn: &W
         [State::Committed, State::Aborted].into_iter().find(|state| state.name() == txn.state).unwrap_or(State::Open);
     for written in &txn.partitions {
         let part = PartitionName::new(&written.topic, written.partition);
+        if state != State::Committed && cluster.shows_only_committed(&part.topic).await? {
+            warn(&hidden_records(&part.topic));
+            continue;
+        }
         let mut left = written.first_offset..written.last_offset + 1;
         let transaction =
             Transaction { producer_id: txn.producer_id, first_offset: Some(left.start), marker_offset: None, state };

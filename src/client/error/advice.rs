@@ -36,7 +36,11 @@ const ADVICE: &[(i16, &str, &str)] = &[
     (45, "the broker has lost this producer's earlier records", "check the topic before you write again"),
     (47, "the producer is fenced", "`oncelog txn show` says by what"),
     (49, "the broker no longer knows this producer", "run the command again"),
-    (50, "the transaction's timeout is above the broker's transactions.max_timeout_ms", "choose a shorter one"),
+    (
+        50,
+        "the transaction's timeout is above the broker's transactions.max_timeout_ms",
+        "choose a shorter one, or set transactions.max_timeout_ms_by_prefix",
+    ),
     (51, "an earlier transaction of this id is still ending", "try again"),
     (
         53,

@@ -27,6 +27,8 @@ pub mod thin;
 pub use assigned::{AssignedBatch, Pieces};
 pub use decompress::{CodecBudget, RecordsError, decompress_whole};
 
+use std::ops::Range;
+
 use crate::{Offset, Producer};
 
 /// Bytes of a v2 batch before its records.
@@ -149,6 +151,28 @@ impl Header {
     pub fn last_sequence(&self) -> i32 {
         if self.base_sequence < 0 { -1 } else { add_sequence(self.base_sequence, self.last_offset_delta) }
     }
+}
+
+/// Walks whole batches, each with its position.
+pub fn walk(bytes: &[u8]) -> impl Iterator<Item = (Header, Range<usize>)> {
+    let mut at = 0_usize;
+    std::iter::from_fn(move || {
+        let header = Header::read(bytes.get(at..)?)?;
+        let end = at.checked_add(header.size()?).filter(|end| *end <= bytes.len())?;
+        Some((header, std::mem::replace(&mut at, end)..end))
+    })
+}
+
+/// Returns a copy of a stored batch as another producer would send it. The records and their times stay as they are.
+pub fn sent_by(batch: &[u8], producer: Producer, sequence: i32) -> Vec<u8> {
+    let mut copy = batch.to_vec();
+    patch(&mut copy, 0, -1);
+    put(&mut copy, 43, &producer.id.to_be_bytes());
+    put(&mut copy, 51, &producer.epoch.to_be_bytes());
+    put(&mut copy, 53, &sequence.to_be_bytes());
+    let crc = checksum(&copy);
+    put(&mut copy, 17, &crc.to_be_bytes());
+    copy
 }
 
 /// Adds to a sequence number, which wraps from `i32::MAX` to 0 (T-351).

@@ -204,7 +204,10 @@ impl TopicSettings {
     /// Returns the topic's effective configs, sorted by key. The CreateTopics response uses them too (M-226).
     pub fn describe(&self, keys: Option<&[String]>, defaults: &Defaults) -> Vec<ConfigEntry> {
         let wanted = KeyFilter(keys);
-        let known = self.visible_keys().filter(|key| wanted.has(key.name)).map(|key| self.describe_key(key, defaults));
+        let known = self
+            .visible_keys(&defaults.levels)
+            .filter(|key| wanted.has(key.name))
+            .map(|key| self.describe_key(key, defaults));
         let unknown = self.unknown().filter(|name| wanted.has(name)).map(describe_unknown);
         let mut entries: Vec<_> = known.chain(unknown).collect();
         sort_by(&mut entries, |a, b| a.name.cmp(&b.name));
@@ -259,7 +262,10 @@ fn describe_broker(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<ConfigEntr
         entries.extend(describe_broker_key(key, defaults));
     }
     for (key, fallback) in all_fallbacks().filter(|(_, fallback)| wanted.has(fallback.name)) {
-        entries.push(describe_fallback(key, fallback, defaults));
+        let entry = describe_fallback(key, fallback, defaults);
+        if key.default.is_some() || !entry.synonyms.is_empty() {
+            entries.push(entry);
+        }
     }
     sort_by(&mut entries, |a, b| a.name.cmp(&b.name));
     entries

@@ -240,6 +240,8 @@ pub(super) static KEYS: &[ConfigKey] = keys! {
         "The number of log bytes between two entries of the offset index.";
     "internal.segment.bytes" Check::Int(14, i32::MAX), None, []
         "Overrides segment.bytes and allows smaller values; for tests.";
+    "isolation.level" Check::OneOf(&["read_uncommitted", "read_committed"]), None, ["log.isolation.level"]
+        "With 'read_committed', no consumer gets aborted or open records, whatever it asks for.";
     "leader.replication.throttled.replicas" Check::ThrottledReplicas, Some(""), []
         "No effect: a single broker has no followers.";
     "local.retention.bytes" Check::Long(-2, MAX), Some("-2"), ["log.local.retention.bytes"]

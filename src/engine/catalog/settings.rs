@@ -8,10 +8,14 @@ use crate::batch::recompress::CompressionType;
 use crate::catalog::describe::ConfigSource;
 use crate::catalog::keys::{ConfigKey, KEYS, Parsed, list_items, topic_key};
 use crate::catalog::{BrokerLevels, CatalogError};
+use crate::fetch::Isolation;
 use crate::{Refusal, SortedMap};
 
 #[cfg(test)]
 mod tests;
+
+/// The topic config that hides aborted and open records from all consumers. Kafka does not have it.
+pub const ISOLATION_CONFIG: &str = "isolation.level";
 
 /// Longest value a setting may have, in characters.
 const MAX_VALUE_CHARS: usize = 32_767;
@@ -188,6 +192,11 @@ impl TopicSettings {
         }
     }
 
+    /// The effective `isolation.level`, which every Fetch looks up. `default` is the broker's.
+    pub fn isolation(&self, default: Isolation) -> Isolation {
+        self.get(ISOLATION_CONFIG).and_then(|name| Isolation::named(name.trim())).unwrap_or(default)
+    }
+
     /// Every level at which the key has a valid value, the one in effect first.
     pub(super) fn levels<'a>(&'a self, key: &'static ConfigKey, levels: &'a BrokerLevels) -> Vec<Level<'a>> {
         let mut found = Vec::new();
@@ -262,8 +271,8 @@ impl TopicSettings {
     }
 
     /// Returns the known keys that have a value.
-    pub(super) fn visible_keys(&self) -> impl Iterator<Item = &'static ConfigKey> {
-        KEYS.iter().filter(|key| key.default.is_some() || self.given.contains_key(key.name))
+    pub(super) fn visible_keys(&self, levels: &BrokerLevels) -> impl Iterator<Item = &'static ConfigKey> {
+        KEYS.iter().filter(|key| key.default.is_some() || !self.levels(key, levels).is_empty())
     }
 }
 

@@ -20,6 +20,9 @@ impl CoordinatorState {
 
     /// Continues the sweep, if there is one, and returns the transactional ids that it has removed.
     pub fn sweep(&mut self, id_expiration_ms: i64, offset_retention_ms: i64, now: Now) -> Vec<TransactionalId> {
+        if matches!(&self.sweep, Sweep::Ids(from) if from.is_empty()) {
+            self.expire_unfinished(id_expiration_ms, now);
+        }
         let ids = match self.sweep {
             Sweep::Finished => return Vec::new(),
             Sweep::Ids(_) => self.expire_ids(id_expiration_ms, now),

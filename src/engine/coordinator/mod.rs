@@ -28,6 +28,7 @@ mod subscriptions;
 mod timers;
 pub mod topics;
 pub mod transactions;
+pub mod unfinished;
 
 use std::sync::Arc;
 
@@ -65,6 +66,7 @@ pub(crate) const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | Job | Module |
 /// |---|---|
 /// | A transaction from InitProducerId to its last marker | [`transactions`] |
+/// | Timeouts whose commit may still come, and lost commits | [`unfinished`] |
 /// | Group membership | [`groups`], `consumer_groups` |
 /// | Share groups | [`share_groups`], [`share_fetches`], [`dead_letters`], `share_ranges`, `share_wakeups` |
 /// | Configs of groups | `group_configs` |
@@ -92,6 +94,7 @@ pub struct CoordinatorState {
     pub pending_markers: Layered<u64, PendingMarkers>,
     /// The decision id (the key of `pending_markers`) of each transactional id that waits for its markers.
     completing: Layered<TransactionalId, u64>,
+    unfinished: unfinished::Unfinished,
     offsets: Layered<OffsetKey, StoredOffset>,
     /// For each offset, the number of transactions that have staged or decided a value that is not visible yet (T-821).
     pending: Layered<OffsetKey, u32>,
@@ -182,6 +185,8 @@ pub enum ReachedLimit {
     Count(LimitKind),
     Bytes(StateKind),
     ClassicGroupBytes,
+    /// A transaction that timed out is forgotten. Nothing is refused.
+    Unfinished,
 }
 
 impl CoordinatorState {
@@ -238,6 +243,7 @@ impl CoordinatorState {
         self.owners.commit();
         self.clients.commit();
         self.completing.commit();
+        self.unfinished.commit();
         self.pending.commit();
         self.masks.commit();
         self.parts.commit();
@@ -323,6 +329,7 @@ impl CoordinatorState {
         self.owners.discard();
         self.clients.discard();
         self.completing.discard();
+        self.unfinished.discard();
         self.offsets.discard();
         self.pending.discard();
         self.masks.discard();

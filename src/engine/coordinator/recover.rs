@@ -6,6 +6,7 @@ use super::CoordinatorState;
 use super::clients::LastClient;
 use super::offsets::{OffsetKey, StoredOffset};
 use super::rows::{IdCounters, PartitionRow, RowKey};
+use super::unfinished::Numbered;
 use crate::access::{Access, Acl, SaltSecret, ScramCredential, ScramMechanism};
 use crate::catalog::{Catalog, Topic};
 use crate::client_metrics::Subscription;
@@ -14,6 +15,7 @@ use crate::group::share::WindowRow;
 use crate::group::{GroupConfig, GroupOverrides, GroupRow};
 use crate::quota::{Entity, Rates};
 use crate::txn::end::{MarkerState, PendingMarkers};
+use crate::txn::lost::replayed_by;
 use crate::txn::{Ongoing, StagedOffset, Txn, TxnState};
 use crate::{Epoch, GroupId, Now, PartitionId, Producer, TransactionalId};
 
@@ -34,6 +36,7 @@ pub struct LoadedRows {
     /// Staged offsets.
     pub pending: Vec<(TransactionalId, OffsetKey, StagedOffset)>,
     pub pending_markers: Vec<(u64, PendingMarkers)>,
+    pub unfinished: Vec<Numbered>,
     pub acls: Vec<Acl>,
     /// Credentials, each with its user.
     pub credentials: Vec<(String, ScramMechanism, ScramCredential)>,
@@ -108,6 +111,10 @@ impl CoordinatorState {
             }
             coordinator.pending_markers.put(decision_id, decision);
         }
+        for Numbered { number, txn } in loaded.unfinished {
+            coordinator.advance_order_past(number);
+            coordinator.unfinished.put(number, txn);
+        }
         coordinator.first_order_of_run = coordinator.next_order;
         coordinator.count_decided_offsets();
         let cleanup = coordinator.rows.clone();
@@ -130,6 +137,10 @@ impl CoordinatorState {
     fn load_txns(&mut self, mut txns: Vec<(TransactionalId, Txn)>, now: Now) {
         self.owners = txns.iter().map(|(id, txn)| (txn.producer.id, id.clone())).collect();
         for (id, txn) in &mut txns {
+            if replayed_by(id).is_some() {
+                // A replay ends with its process, and must not hold consumers back.
+                txn.timeout_ms = 1;
+            }
             self.usage.change_txn(id, None, Some(txn));
             let TxnState::Ongoing(ongoing) = &mut txn.state else { continue };
             ongoing.since_mono_ms = now.mono_ms;

@@ -39,6 +39,7 @@ impl CoordinatorState {
         self.next_catalog = Some(Arc::new(Catalog::default()));
         let groups = self.remove_all_groups();
         let open = self.remove_open_transactions();
+        self.forget_all_unfinished();
         let decisions: Vec<(TransactionalId, u64, u64)> = (self.pending_decisions())
             .map(|(decision_id, decision)| (decision.id.clone(), decision.number, decision_id))
             .collect();

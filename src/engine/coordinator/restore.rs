@@ -6,6 +6,7 @@ use crate::group::AnyGroup;
 use crate::group::consumer::ConsumerStep;
 use crate::known_bugs::{Bug, is_in};
 use crate::txn::end::{EndCause, Resolution};
+use crate::txn::lost::{Stage, TxnRecords};
 use crate::txn::{Ongoing, Txn};
 use crate::{GroupId, Now, Offset, Outcome, Producer, Refusal, TransactionalId};
 
@@ -62,7 +63,7 @@ impl CoordinatorState {
     /// Aborts the id's open transaction, and gives the id a producer id that no client has. A higher epoch would not do,
     /// because a living client may hold any later one. A decision that is stored already keeps its markers.
     pub fn replace_producer(&mut self, id: &TransactionalId, now: Now) -> Result<Replaced, Refusal> {
-        let txn = self.txn(id)?;
+        let txn = self.txn(id)?.clone();
         let old = txn.producer;
         let aborted = txn.ongoing().cloned();
         if is_in(Bug::RestoreKeepsProducers) {
@@ -72,6 +73,7 @@ impl CoordinatorState {
             // The old producer id begins no further transaction, so its markers need no end.
             let abort = Resolution::classic(Outcome::Abort, EndCause::Admin);
             self.decide(id, ongoing.number, abort, &|_| Some(Offset::MAX), now)?;
+            self.keep_unfinished(id, &txn, Stage::Restored, &|_| TxnRecords::Unknown, now);
         }
         let new = if is_in(Bug::RestoreOnlyRaisesEpoch) {
             Producer { epoch: old.epoch.saturating_add(1), ..old }

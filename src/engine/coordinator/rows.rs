@@ -10,6 +10,7 @@ use crate::group::GroupOverrides;
 use crate::group::share::WindowRow;
 use crate::quota::{Entity, Rates};
 use crate::txn::end::PendingMarkers;
+use crate::txn::lost::UnfinishedTxn;
 use crate::txn::{StagedOffset, Txn};
 use crate::{GroupId, MemberId, Offset, PartitionId, SortedMap, SortedSet, TopicId, TransactionalId};
 
@@ -65,6 +66,8 @@ pub enum RowKey {
     Client(TransactionalId),
     Pending(TransactionalId, GroupId, PartitionId),
     PendingMarkers(u64),
+    /// Its number comes from the same sequence as decision ids.
+    Unfinished(u64),
     Acl(Arc<Acl>),
     Credential(String, ScramMechanism),
     SaltSecret,
@@ -93,6 +96,7 @@ pub enum RowValue {
     /// An offset staged by an open transaction.
     Pending(StagedOffset),
     PendingMarkers(PendingMarkers),
+    Unfinished(Arc<UnfinishedTxn>),
     /// An ACL. All of it is in the key.
     Acl,
     Credential(ScramCredential),

@@ -11,6 +11,7 @@ mod recovery;
 mod reset;
 mod shares;
 mod transactions;
+mod unfinished;
 
 use super::offsets::OffsetLookup;
 use super::recover::LoadedRows;

@@ -56,7 +56,7 @@ impl CoordinatorState {
     ///
     /// # Errors
     /// `InvalidRequest` for an empty id (T-106), `ConcurrentTransactions` while markers are pending (T-112),
-    /// `PolicyViolation` for a new id at the limit, and the errors of [`init`].
+    /// `PolicyViolation` for a new id at the limit, and the errors of [`Self::check_replay_id`] and [`init`].
     pub fn init_producer(
         &mut self,
         id: &TransactionalId,
@@ -69,6 +69,7 @@ impl CoordinatorState {
         if self.is_completing(id) {
             return Err(Refusal::ConcurrentTransactions);
         }
+        self.check_replay_id(id)?;
         let before = self.txns.get(id).cloned();
         if before.is_none() {
             self.check_limit(LimitKind::TransactionalIds, id.as_str())?;
@@ -336,6 +337,9 @@ impl CoordinatorState {
             self.rows.unstage(id);
         }
         self.replace_txn(id, Some(before), ended.next);
+        if outcome == Outcome::Commit {
+            self.note_commit(id, now);
+        }
         let due = MarkerState::Due { at_mono_ms: now.mono_ms, tries: 0 };
         let parts: SortedMap<PartitionId, PendingMarker> = (ended.was.parts.iter())
             .filter_map(|part| {

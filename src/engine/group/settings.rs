@@ -163,7 +163,7 @@ const KEYS: [Key; 14] = [
         name: "share.isolation.level",
         kind: ConfigType::String,
         doc: "Whether a share group gets aborted and undecided records: read_uncommitted or read_committed.",
-        set: |all, text| isolation(text).map(|isolation| all.isolation = isolation),
+        set: |all, text| Isolation::named(text).map(|isolation| all.isolation = isolation),
         default: |_| "read_uncommitted".to_owned(),
     },
     number!("share.partition.max.record.locks" => max_record_locks in 100..=10_000;
@@ -291,14 +291,6 @@ impl OffsetReset {
                 Some(Self::ByDuration { ms: i64::try_from(duration.as_millis()).ok()? })
             }
         }
-    }
-}
-
-fn isolation(text: &str) -> Option<Isolation> {
-    match text {
-        "read_uncommitted" => Some(Isolation::ReadUncommitted),
-        "read_committed" => Some(Isolation::ReadCommitted),
-        _ => None,
     }
 }
 

@@ -133,6 +133,14 @@ impl Aborted {
         self.last_offset >= from && self.first_offset < upper
     }
 
+    /// Returns their producer ids and first offsets as a Fetch response lists them: sorted by offset, without duplicates.
+    pub fn listed(entries: &[Self]) -> Vec<(i64, Offset)> {
+        let mut found: Vec<_> = entries.iter().map(|entry| (entry.producer_id, entry.first_offset)).collect();
+        found.sort_unstable_by_key(|(producer_id, first_offset)| (*first_offset, *producer_id));
+        found.dedup();
+        found
+    }
+
     /// Whether no later entry can touch anything below `upper`.
     pub fn ends_search(&self, upper: Offset) -> bool {
         self.last_stable_offset >= upper

@@ -6,8 +6,9 @@
 
 use super::Partition;
 use super::open::Aborted;
-use super::producers::{ProducerEntry, TxnProtocol};
+use super::producers::{ProducerEntry, RetainedBatch, TxnProtocol};
 use crate::sorted::Entry;
+use crate::txn::lost::TxnRecords;
 use crate::{Epoch, Now, Offset, Outcome, Producer, Refusal, SortedMap, TransactionalId};
 
 /// Allows a producer to write one transaction to this partition. The coordinator sends it before it responds to
@@ -154,6 +155,15 @@ impl Partition {
     pub fn is_transaction_below(&self, producer_id: i64, offset: Offset) -> bool {
         let open = self.producers.get(&producer_id).filter(|entry| entry.open.is_some());
         open.is_none_or(|entry| entry.recent.newest().is_some_and(|batch| batch.last_offset < offset))
+    }
+
+    /// Returns where the records of the producer's open transaction are.
+    pub fn open_records(&self, producer_id: i64) -> TxnRecords {
+        let Some(ProducerEntry { open: Some(first), recent, .. }) = self.producers.get(&producer_id) else {
+            return TxnRecords::None;
+        };
+        let between = |batch: &RetainedBatch| TxnRecords::Between { first: *first, last: batch.last_offset };
+        recent.newest().map_or(TxnRecords::Unknown, between)
     }
 
     /// Reopens the grant after the decision could not be stored.

@@ -12,6 +12,7 @@
 
 pub mod end;
 pub mod init;
+pub mod lost;
 
 use std::sync::{Arc, LazyLock};
 
@@ -142,6 +143,12 @@ impl Txn {
     /// Returns when the open transaction times out (T-601). A restart starts the timeout again.
     pub fn deadline_mono_ms(&self) -> Option<i64> {
         self.ongoing().map(|ongoing| ongoing.since_mono_ms.saturating_add(i64::from(self.timeout_ms)))
+    }
+
+    /// Returns the share of its timeout that the open transaction has used, or 0.
+    pub fn timeout_used(&self, now: Now) -> f64 {
+        let used_ms = self.ongoing().map_or(0, |ongoing| now.mono_ms.saturating_sub(ongoing.since_mono_ms));
+        f64::from(i32::try_from(used_ms).unwrap_or(i32::MAX)) / f64::from(self.timeout_ms)
     }
 
     /// Checks that `claimed` is the current producer. The id is checked before the epoch, and a higher epoch is refused

@@ -158,7 +158,8 @@ impl Ops {
                 Ok(FaultResponse::Acted(Box::new(acted)))
             }
             FaultRequest::Fence(id) => {
-                let fencing = self.broker.fence_producer(TransactionalId::from(id.as_str()), self.max_timeout_ms());
+                let max_timeout_ms = self.config.transactions.max_timeout_ms_of(&id);
+                let fencing = self.broker.fence_producer(TransactionalId::from(id.as_str()), max_timeout_ms);
                 let acted = self.run_action(&id, "fence", fencing).await?;
                 metrics.fault(FaultKind::Fence);
                 Ok(FaultResponse::Acted(Box::new(acted)))

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use oncelog_engine::{Offset, PartitionId, SortedMap, TopicName};
-use oncelog_metrics::{GroupState, HeldBack, Invariant, LogSizes, OpenTransactions, StableLag, TransactionState};
+use oncelog_metrics::{
+    GroupState, HeldBack, Invariant, LogSizes, LostCommits, OpenTransactions, StableLag, TransactionState,
+};
 use oncelog_runtime::messages::CoordinatorGauges;
 use oncelog_runtime::owners::partition::published::{Availability, Published};
 
@@ -111,7 +113,7 @@ impl Ops {
 
     /// Returns whether the partition has an open transaction that the broker should have aborted.
     pub(super) fn is_late(&self, view: &Published, wall_ms: i64) -> bool {
-        let max_timeout_ms = self.config.transactions.max_timeout_ms;
+        let max_timeout_ms = self.config.transactions.longest_timeout_ms();
         view.oldest_open
             .is_some_and(|open| is_overdue(open.started_wall_ms, self.started_wall_ms, max_timeout_ms, wall_ms))
     }
@@ -163,6 +165,12 @@ impl Ops {
             pending_offsets: gauges.pending_offsets,
             ids: gauges.ids,
             exhausted_soon: gauges.exhausted_soon,
+        });
+        metrics.set_long_timeout_used(gauges.long_timeout_used);
+        metrics.set_lost_commits(&LostCommits {
+            count: gauges.lost_commits,
+            newest_wall_ms: gauges.newest_lost_wall_ms,
+            kept_bytes: gauges.unfinished_bytes,
         });
         let states = [
             GroupState::Empty,

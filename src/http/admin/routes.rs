@@ -9,7 +9,9 @@ use serde::Serialize;
 
 use oncelog_engine::access::{Operation, ResourceType};
 
-use super::{Gate, Ops, State, backup, client_metrics, cluster, faults, health, ops, transactions, whole};
+use super::{
+    Gate, Ops, State, backup, client_metrics, cluster, faults, health, lost_commits, ops, transactions, whole,
+};
 use crate::connections::Remote;
 use crate::query::{Query, decoded};
 use crate::response::{FullResponse, json, text};
@@ -20,6 +22,7 @@ use crate::{ApiError, Caller};
 const ROUTES: &[&[Route]] = &[
     health::ROUTES,
     transactions::ROUTES,
+    lost_commits::ROUTES,
     whole::ROUTES,
     ops::ROUTES,
     client_metrics::ROUTES,
@@ -28,8 +31,8 @@ const ROUTES: &[&[Route]] = &[
     cluster::ROUTES,
 ];
 
-const NOT_FOUND: &str = "not found: /metrics, /livez, /readyz, /v1/transactions, /v1/partitions/blocked, /v1/listeners \
-                         and /v1/client-metrics are here\n";
+const NOT_FOUND: &str = "not found: /metrics, /livez, /readyz, /v1/transactions, /v1/partitions/blocked, /v1/listeners, \
+                         /v1/lost-commits and /v1/client-metrics are here\n";
 
 pub(super) type Route = router::Route<Endpoint>;
 pub(super) type RouteResult = Result<FullResponse, ApiError>;

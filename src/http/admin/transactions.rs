@@ -212,7 +212,7 @@ impl Ops {
                 (self.run_action(id, action.name(), self.broker.abort_txn(key)).await?, OperatorAction::Abort)
             }
             Action::Fence => {
-                let fencing = self.broker.fence_producer(key, self.max_timeout_ms());
+                let fencing = self.broker.fence_producer(key, self.config.transactions.max_timeout_ms_of(id));
                 (self.run_action(id, action.name(), fencing).await?, OperatorAction::Fence)
             }
         };

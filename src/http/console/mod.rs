@@ -14,6 +14,7 @@ mod groups;
 pub(super) mod guard;
 mod items;
 mod live;
+mod lost_commits;
 mod outcomes;
 mod parameters;
 pub(super) mod port;

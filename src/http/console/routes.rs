@@ -14,8 +14,8 @@ use oncelog_runtime::audit::Author;
 
 use super::parameters::Parameters;
 use super::{
-    ApiError, ApiResult, Console, access, broker, export, group_changes, groups, live, quotas, records, send,
-    topic_changes, topics, transactions,
+    ApiError, ApiResult, Console, access, broker, export, group_changes, groups, live, lost_commits, quotas, records,
+    send, topic_changes, topics, transactions,
 };
 use crate::Caller;
 use crate::query::decoded;
@@ -30,6 +30,7 @@ const READS: &[&[ReadRoute]] = &[
     live::READS,
     groups::READS,
     transactions::READS,
+    lost_commits::READS,
     access::READS,
     quotas::READS,
 ];
@@ -37,6 +38,7 @@ const CHANGES: &[&[ChangeRoute]] = &[
     topic_changes::CHANGES,
     send::CHANGES,
     transactions::CHANGES,
+    lost_commits::CHANGES,
     group_changes::CHANGES,
     access::CHANGES,
     quotas::CHANGES,

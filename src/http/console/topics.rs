@@ -1,5 +1,6 @@
 //! Describes topics: their contents, their consumer groups, and whether consumers are blocked.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use tokio::time::Instant;
 
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::{ConfigSource, ConfigValue, Topic};
+use oncelog_engine::fetch::Isolation;
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::log::outline::RecordCount;
 use oncelog_engine::{PartitionId, SortedMap, SortedSet, TopicName, sort_by_key};
@@ -17,6 +19,7 @@ use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::events::compaction::Phase;
 use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_runtime::owners::partition::readable::Readable;
+use oncelog_runtime::reading::aborted_reads::AbortedReader;
 
 use super::counts::SLICE;
 use super::parameters::Listing;
@@ -37,7 +40,7 @@ pub(super) const READS: &[ReadRoute] = &[
 ];
 
 /// The settings that are listed for every topic, ahead of its other overrides.
-const SETTINGS: [&str; 8] = [
+const SETTINGS: [&str; 9] = [
     "retention.ms",
     "retention.bytes",
     "cleanup.policy",
@@ -46,6 +49,7 @@ const SETTINGS: [&str; 8] = [
     "message.timestamp.type",
     "min.insync.replicas",
     "compression.type",
+    "isolation.level",
 ];
 const SIZES_TTL: Duration = Duration::from_secs(5);
 /// The topic list counts a partition only if at most this many offsets remain. Larger ones are counted when a user
@@ -55,6 +59,9 @@ const COUNTED_FOR_LIST: i64 = 100_000;
 const MAX_OPENED: usize = 256;
 /// How many offsets from the end are searched for the newest record, which markers may follow.
 const NEWEST_WITHIN: u8 = 8;
+/// How many of the consumers that have read aborted records are named, and for how long.
+const ABORTED_READERS: usize = 10;
+const ABORTED_READERS_MS: i64 = 86_400_000;
 
 #[derive(Clone)]
 pub(super) struct Sizes {
@@ -83,6 +90,9 @@ struct TopicJson {
     /// `None` unless the topic is compacted.
     compaction: Option<CompactionJson>,
     settings: Vec<Setting>,
+    /// The consumers that this broker has sent aborted records of late.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    aborted_readers: Vec<AbortedReaderJson>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     denied: Vec<&'static str>,
 }
@@ -95,6 +105,7 @@ impl TopicJson {
             self.records = None;
             self.aborted_records = None;
             self.markers = None;
+            self.aborted_readers.clear();
             self.size_bytes = self.size_bytes.filter(|_| caller.may_on_cluster(Operation::Describe));
             self.compaction = self.compaction.filter(|_| self.size_bytes.is_some());
         }
@@ -123,6 +134,14 @@ struct CompactionJson {
     read_bytes: u64,
     last_pass_unix_ms: Option<i64>,
     freed_bytes: u64,
+}
+
+#[derive(Serialize)]
+struct AbortedReaderJson {
+    client_id: Option<String>,
+    address: String,
+    records: u64,
+    last_unix_ms: i64,
 }
 
 #[derive(Serialize)]
@@ -282,8 +301,26 @@ impl Console {
             may_purge: self.broker.may_delete_records(topic).is_ok(),
             compaction: self.broker.settings_of(topic).cleanup.compacts().then(|| self.compaction(topic)),
             settings: self.settings(topic),
+            aborted_readers: self.aborted_readers(topic),
             denied: Vec::new(),
         }
+    }
+
+    /// Returns the latest first, and none once the topic hides aborted records.
+    fn aborted_readers(&self, topic: &Topic) -> Vec<AbortedReaderJson> {
+        if topic.settings.isolation(self.ops.config.topics.isolation()) == Isolation::ReadCommitted {
+            return Vec::new();
+        }
+        let mut readers = self.broker.reader().aborted_reads().readers_of(topic.id);
+        readers.retain(|reader| reader.last_wall_ms > self.now_ms() - ABORTED_READERS_MS);
+        sort_by_key(&mut readers, |reader| Reverse(reader.last_wall_ms));
+        let json = |reader: &AbortedReader| AbortedReaderJson {
+            client_id: reader.client.client_id.clone(),
+            address: reader.client.address.clone(),
+            records: reader.records,
+            last_unix_ms: reader.last_wall_ms,
+        };
+        readers.iter().take(ABORTED_READERS).map(json).collect()
     }
 
     fn compaction(&self, topic: &Topic) -> CompactionJson {

@@ -10,6 +10,7 @@ use oncelog_engine::catalog::{
 use oncelog_engine::coordinator::describe::{TxnDescription, TxnFilter};
 use oncelog_engine::coordinator::groups::GroupTopics;
 use oncelog_engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetReset, VisibleOffset};
+use oncelog_engine::coordinator::unfinished::Numbered;
 use oncelog_engine::group::{GroupDescription, GroupListing};
 use oncelog_engine::partition::{AdminMarker, ProducerState};
 use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, TopicId, TopicName, TransactionalId};
@@ -308,6 +309,16 @@ impl Broker {
         }
         // No transaction was open, or the producer's own abort came first. Taking over the id raises the epoch.
         self.init_producer(Some(id), now.timeout_ms.min(max_timeout_ms), None, None).await.map(drop)
+    }
+
+    /// Returns the transactions that ended without their producer and are still kept, oldest first.
+    pub async fn unfinished_txns(&self) -> Result<Vec<Numbered>, Refusal> {
+        expect_reply!(Reply::Unfinished, self.query(StateQuery::Unfinished).await?)
+    }
+
+    /// Fails with `InvalidTxnState` unless this is the number of a lost commit that is not replayed.
+    pub async fn dismiss_lost_commit(&self, number: u64) -> Result<(), Refusal> {
+        self.request(Command::DismissLostCommit(number)).await.map(drop)
     }
 
     async fn describe_txn(&self, id: &TransactionalId) -> Result<TxnDescription, Refusal> {

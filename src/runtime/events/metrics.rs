@@ -93,6 +93,7 @@ pub(super) fn record(metrics: &Metrics, timers: &PhaseTimers, event: &Event<'_>)
                 metrics.taken_over(previous);
             }
         }
+        Event::CommitLost(_) => metrics.commit_lost(),
         Event::Orphan { durability: Durability::Strict, .. } => {
             metrics.invariant_violated(Invariant::OrphanTransaction)
         }

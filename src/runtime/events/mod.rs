@@ -22,6 +22,7 @@ use parking_lot::Mutex;
 use oncelog_config::Durability;
 use oncelog_engine::batch::Header;
 use oncelog_engine::coordinator::dead_letters::Buried;
+use oncelog_engine::coordinator::unfinished::Numbered;
 use oncelog_engine::group::share::letters::Origin;
 use oncelog_engine::group::share::{Cause, DeadRun, Tally};
 use oncelog_engine::group::{Departure, DepartureReason};
@@ -83,6 +84,8 @@ pub enum Event<'a> {
     Discarded { number: u64 },
     /// A producer lost its id or used an old epoch. `previous` comes from [`Events::previous_client`].
     Fenced { fencing: &'a Fencing, previous: Option<PreviousClient> },
+    /// A commit has arrived after a timeout had aborted its transaction.
+    CommitLost(Numbered),
     /// A log held an open transaction unknown to the coordinator. With relaxed durability a power cut can cause this.
     Orphan { producer: Producer, part: PartitionId, durability: Durability },
     /// An operator's marker ended a transaction unknown to the coordinator.
@@ -252,6 +255,11 @@ impl Events {
             Event::Fenced { fencing, previous } => {
                 self.fencings.log(fencing, *previous, self.trace_id(&fencing.id).as_deref());
             }
+            Event::CommitLost(Numbered { number, txn }) => tracing::warn!(
+                transactional_id = ?txn.id.as_str(), number, partitions = txn.parts.len(), has_offsets = txn.has_offsets,
+                "a commit was lost, because its transaction had timed out and was aborted. Most applications write such \
+                 records again. If this one does not, like Flink, `oncelog txn replay` can write them"
+            ),
             Event::Orphan { producer, part, .. } => tracing::error!(
                 producer_id = producer.id,
                 epoch = producer.epoch,

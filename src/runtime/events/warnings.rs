@@ -4,7 +4,7 @@ use parking_lot::Mutex;
 
 use oncelog_engine::coordinator::memory::StateKind;
 use oncelog_engine::coordinator::{LimitKind, ReachedLimit};
-use oncelog_engine::{Now, PartitionId, SortedMap};
+use oncelog_engine::{Now, PartitionId, SortedMap, TransactionalId};
 use oncelog_store::StoreError;
 
 /// The minimum time between two warnings with the same text.
@@ -43,6 +43,10 @@ impl WarningLog {
                 "a member or an assignment was refused with POLICY_VIOLATION because its classic group would be too large \
                  to store within a lease; use group.protocol=consumer, split the group or raise cluster.lease_ms"
             }
+            ReachedLimit::Unfinished => {
+                "a transaction that timed out is forgotten, so a late commit of it would be neither reported nor replayed; \
+                 replay or dismiss the lost commits, end the timeouts, or raise memory.state_bytes"
+            }
             ReachedLimit::Bytes(kind) => return self.state_is_full(kind, name, now),
         };
         if let Some(silenced) = self.admits(what, now) {
@@ -76,6 +80,15 @@ impl WarningLog {
                     memory.state_bytes is reached; reuse producers, lower producers.id_expiration_ms or raise the limit";
         if let Some(silenced) = self.admits(what, now) {
             tracing::warn!(part = part.0, producer_id, silenced, "{what}");
+        }
+    }
+
+    pub(crate) fn timeout_refused(&self, id: &TransactionalId, timeout_ms: i32, max_ms: i32, now: Now) {
+        let what = "a producer was refused with INVALID_TRANSACTION_TIMEOUT; lower its transaction.timeout.ms, or allow \
+                    more for the prefix of its id in transactions.max_timeout_ms_by_prefix";
+        if let Some(silenced) = self.admits(what, now) {
+            let transactional_id: String = id.as_str().chars().take(255).collect();
+            tracing::warn!(?transactional_id, timeout_ms, max_ms, silenced, "{what}");
         }
     }
 

@@ -9,6 +9,7 @@ use oncelog_engine::SortedMap;
 use oncelog_engine::catalog::Topic;
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
+use oncelog_engine::coordinator::unfinished::Numbered;
 use oncelog_engine::group::GroupRow;
 use oncelog_engine::group::consumer::MemberRow;
 use oncelog_engine::known_bugs::{Bug, is_in};
@@ -129,6 +130,7 @@ fn take_row(loaded: &mut LoadedRows, key: RowKey, value: RowValue) {
         (RowKey::PendingMarkers(decision_id), RowValue::PendingMarkers(pending)) => {
             loaded.pending_markers.push((decision_id, PendingMarkers { offsets: Vec::new(), ..pending }))
         }
+        (RowKey::Unfinished(number), RowValue::Unfinished(txn)) => loaded.unfinished.push(Numbered { number, txn }),
         (RowKey::Acl(acl), RowValue::Acl) => loaded.acls.push(Arc::unwrap_or_clone(acl)),
         (RowKey::Credential(user, mechanism), RowValue::Credential(row)) => {
             loaded.credentials.push((user, mechanism, row))

@@ -23,10 +23,12 @@ use oncelog_engine::coordinator::describe::{TxnDescription, TxnFilter};
 use oncelog_engine::coordinator::groups::GroupTopics;
 use oncelog_engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetLookup, OffsetReset, VisibleOffset};
 use oncelog_engine::coordinator::rows::{PartitionRow, RecoveryPoint};
+use oncelog_engine::coordinator::unfinished::Numbered;
 use oncelog_engine::group::consumer::{ConsumerDescription, HeartbeatOutcome, HeartbeatRequest};
 use oncelog_engine::group::{GroupDescription, GroupListing, GroupReply, JoinRequest, LeavingMember, SyncRequest};
 use oncelog_engine::partition::{AdminMarker, ProducerState, TxnProtocol};
 use oncelog_engine::quota::QuotaError;
+use oncelog_engine::txn::lost::TxnRecords;
 use oncelog_engine::txn::{Addition, ConsumerOffset};
 use oncelog_engine::{
     GroupId, MemberClaim, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName, TransactionalId,
@@ -111,6 +113,14 @@ pub struct Sealed {
     pub attempt: u64,
     pub part: PartitionId,
     pub state: SealState,
+    pub records: TxnRecords,
+}
+
+/// What a partition has said about its seal.
+#[derive(Debug, Clone, Copy)]
+pub struct SealReport {
+    pub state: SealState,
+    pub records: TxnRecords,
 }
 
 /// The progress of a seal in one partition.
@@ -192,6 +202,8 @@ pub enum Command {
     AbortTxn {
         id: TransactionalId,
     },
+    /// An operator gives up the lost commit with this number.
+    DismissLostCommit(u64),
     Fault(CoordinatorFault),
     /// Sets the limit on the memory of the state.
     LimitState(usize),
@@ -274,6 +286,8 @@ pub enum StateQuery {
     Find(TxnFilter),
     /// The transactional ids that own these producer ids.
     Owners(Vec<i64>),
+    /// The transactions that ended without their producer, and are still kept.
+    Unfinished,
     /// One page of visible committed offsets, starting at this key.
     Offsets(Option<OffsetKey>),
     /// One page of the topics that groups subscribe to, starting at this group.
@@ -331,6 +345,7 @@ pub enum Reply {
     Txns(Vec<Result<TxnDescription, (TransactionalId, Refusal)>>),
     /// The total number of matching transactions, and those that are returned.
     FoundTxns(usize, Vec<TxnDescription>),
+    Unfinished(Vec<Numbered>),
     VisibleOffsets(Vec<(OffsetKey, VisibleOffset)>),
     Reads(Vec<(GroupId, GroupTopics)>),
     /// JoinGroup, SyncGroup, Heartbeat, LeaveGroup.
@@ -406,6 +421,13 @@ pub struct CoordinatorGauges {
     pub oldest_open_wall_ms: Option<i64>,
     /// The age of the oldest open transaction, including time before a restart.
     pub oldest_open_age_ms: i64,
+    /// The largest share of its timeout that an open transaction has used, of those that only a prefix allows so long a one.
+    pub long_timeout_used: f64,
+    /// The lost commits that are neither replayed nor dismissed, and when the newest of them arrived.
+    pub lost_commits: u64,
+    pub newest_lost_wall_ms: Option<i64>,
+    /// The memory of the transactions that are kept in case their commit is lost.
+    pub unfinished_bytes: u64,
     /// Markers not yet on disk.
     pub markers_pending: u64,
     /// The age of the oldest pending marker.

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use oncelog_engine::batch::{CodecBudget, Header};
+use oncelog_engine::partition::Aborted;
 use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::{ReadAt, ReadKind};
@@ -22,7 +23,8 @@ use crate::owners::partition::published::Availability;
 use crate::owners::partition::readable::{ReadFailure, Readable};
 use crate::reading::FetchReader;
 
-pub use transfer::{ReadAhead, Selected, Transfer};
+pub use oncelog_store::log::Delivery;
+pub use transfer::{ReadAhead, Selected, Selector, Transfer};
 
 /// A reader waits rather than get less memory than this, unless its request or an eighth of the budget is smaller.
 const MIN_RESERVED_BYTES: usize = 1 << 20;
@@ -218,6 +220,11 @@ impl Reserved {
         Bytes::from_owner(ReservedBytes { bytes, _share: share })
     }
 
+    /// Like [`bind`](Self::bind), with the whole reservation.
+    pub(crate) fn bind_all(&mut self, bytes: Bytes) -> Bytes {
+        Bytes::from_owner(ReservedBytes { bytes, _share: self.0.take() })
+    }
+
     fn split(&mut self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         self.0.as_mut().and_then(|held| held.split(bytes.min(held.num_permits())))
     }
@@ -303,11 +310,21 @@ impl FetchReader {
         from: Offset,
         upper: Offset,
     ) -> Result<Vec<(i64, Offset)>, Refusal> {
+        self.aborted_entries(readable, from, upper).await.map(|entries| Aborted::listed(&entries))
+    }
+
+    /// Returns the index entries behind [`aborted`](Self::aborted).
+    pub async fn aborted_entries(
+        &self,
+        readable: &Readable,
+        from: Offset,
+        upper: Offset,
+    ) -> Result<Vec<Aborted>, Refusal> {
         let at = ReadAt { from, kind: ReadKind::Records { until: upper } };
-        let cached = readable.reader()?.aborted(from, upper, ReadMode::NoWait);
-        let mut found = self.checked(readable, at, cached).await?;
+        let read = move |reader: &LogReader, mode| reader.aborted_entries(from, upper, mode);
+        let mut found = self.checked(readable, at, read(&readable.reader()?, ReadMode::NoWait)).await?;
         if found.is_none() {
-            found = self.blocking(readable, at, move |reader| reader.aborted(from, upper, ReadMode::Block)).await?;
+            found = self.blocking(readable, at, move |reader| read(reader, ReadMode::Block)).await?;
         }
         // Check this last, because an index that was deleted during the read would hide aborted transactions.
         if readable.starts_after(from) {

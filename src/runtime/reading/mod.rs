@@ -1,5 +1,6 @@
 //! Reading logs. Readers use a partition's published view and its files, and bypass its owner.
 
+pub mod aborted_reads;
 pub mod codec_pool;
 pub mod denials;
 pub mod fetch_sessions;
@@ -24,6 +25,7 @@ use crate::cluster::{FollowedLogs, Leadership, Membership, transfers};
 use crate::messages::Command;
 use crate::policy::policy_of;
 use crate::scheduler::router::Router;
+use aborted_reads::AbortedReads;
 use codec_pool::CodecPool;
 use denials::Denials;
 use fetch_sessions::FetchSessions;
@@ -33,7 +35,7 @@ use throttling::Throttling;
 /// All that a Fetch needs. A leader or a single node has one in its `Broker`, and a follower has nothing else.
 ///
 /// In the order of a request: `fetch_sessions.rs`, then `denials.rs` and `throttling.rs` for its rights and its quota,
-/// `open.rs`, and `log_reads.rs`. The console reads through `inspect.rs`.
+/// `open.rs`, `log_reads.rs` and `aborted_reads.rs`. The console reads through `inspect.rs`.
 pub struct FetchReader {
     logs: Logs,
     node_id: i32,
@@ -47,6 +49,7 @@ pub struct FetchReader {
     denials: Denials,
     throttling: Throttling,
     consumers: Consumers,
+    aborted_reads: Arc<AbortedReads>,
     stopping: watch::Sender<bool>,
 }
 
@@ -66,6 +69,7 @@ impl FetchReader {
             logs,
             node_id: config.cluster.node_id,
             clock,
+            aborted_reads: Arc::new(AbortedReads::new(Arc::clone(&metrics))),
             metrics,
             reads: if config.cluster.is_enabled {
                 reads.with_downloads(2 * transfers(config).download_threads)

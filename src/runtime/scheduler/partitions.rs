@@ -16,7 +16,7 @@ use oncelog_engine::batch::Header;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::log::Incarnations;
 use oncelog_engine::partition::MarkerRequest;
-use oncelog_engine::{Now, Offset, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
+use oncelog_engine::{Now, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
 use oncelog_metrics::SyncedFile;
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::{ReadAt, ReadKind};
@@ -26,7 +26,7 @@ use oncelog_store::space::Space;
 use oncelog_store::this_boot::ThisBoot;
 
 use crate::events::warnings::WarningLog;
-use crate::messages::{PartitionConfig, PartitionMessage};
+use crate::messages::{PartitionConfig, PartitionMessage, SealReport};
 use crate::owners::backup::{BackupFiles, Backups, FilesLookup};
 use crate::owners::damage::Damages;
 use crate::owners::group_commit::GroupCommit;
@@ -440,7 +440,7 @@ impl Partitions {
     }
 
     /// See [`Lifecycle::try_seal`]. The call never waits for a turn.
-    pub(crate) fn try_seal(&self, part: PartitionId, producer_id: i64, number: u64) -> Option<Offset> {
+    pub(crate) fn try_seal(&self, part: PartitionId, producer_id: i64, number: u64) -> Option<SealReport> {
         let slot = self.slot(part)?;
         let mailbox = slot.mailbox.lock();
         slot.lifecycle.try_lock().filter(|_| !mailbox.is_in_turn)?.try_seal(&mailbox.messages, producer_id, number)

@@ -47,6 +47,8 @@ pub struct Extent {
     headers_sum: u32,
     /// The read that a sequential consumer makes next.
     following: LogRead,
+    /// Whether compaction has left one of them without records.
+    pub(super) has_empty_batch: bool,
     /// The length of the batches.
     pub bytes: usize,
     /// The offset after the last batch.
@@ -113,14 +115,24 @@ impl LogReader {
         let segment = Arc::clone(&chain.segment);
         let file = Arc::clone(&chain.file);
         match run {
-            Run::Sound { bytes, headers_sum } => {
+            Run::Sound { bytes, headers_sum, has_empty_batch } => {
                 segment.checked.add_verified(pos..chain.pos, verified_in);
                 self.shared.hints.lock().record(segment.id(), chain.reached, chain.pos);
                 let reader = self.clone();
                 let next_offset = chain.reached;
                 let following = LogRead { from: next_offset, mode: ReadMode::Block, ..*request };
-                let extent =
-                    Extent { reader, segment, file, pos, verified_in, headers_sum, following, bytes, next_offset };
+                let extent = Extent {
+                    reader,
+                    segment,
+                    file,
+                    pos,
+                    verified_in,
+                    headers_sum,
+                    following,
+                    has_empty_batch,
+                    bytes,
+                    next_offset,
+                };
                 Ok(Some(Selection::Extent(extent)))
             }
             Run::Short => Ok(None),
@@ -145,6 +157,7 @@ enum Run {
     Sound {
         bytes: usize,
         headers_sum: u32,
+        has_empty_batch: bool,
     },
     /// They are too few to be worth sending from the file.
     Short,
@@ -159,6 +172,7 @@ fn scan_run(chain: &mut Chain, window: &mut Window, checked_end: u64, request: &
     let mut bytes = 0_usize;
     let mut headers_sum = 0_u32;
     let mut small_bytes = 0_usize;
+    let mut has_empty_batch = false;
     loop {
         let is_checked = chain.pos < checked_end;
         let reads_all = !is_checked && request.mode == ReadMode::Block;
@@ -184,13 +198,14 @@ fn scan_run(chain: &mut Chain, window: &mut Window, checked_end: u64, request: &
         small_bytes = if size < SKIPPED_BYTES { small_bytes.saturating_add(size) } else { 0 };
         bytes = bytes.saturating_add(size);
         headers_sum = add_header(headers_sum, &header);
+        has_empty_batch |= header.count == 0;
         chain.pass(&header, size);
     }
     if bytes < MIN_EXTENT_BYTES {
         return Ok(Run::Short);
     }
     Ok(match window.view(chain.pos.saturating_sub(1), 1)? {
-        Peeked::Bytes(_) => Run::Sound { bytes, headers_sum },
+        Peeked::Bytes(_) => Run::Sound { bytes, headers_sum, has_empty_batch },
         Peeked::Short => Run::Short,
         Peeked::WouldBlock => Run::Cold,
     })

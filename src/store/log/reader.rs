@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use oncelog_engine::Offset;
 use oncelog_engine::batch::{HEADER_BYTES, Header, marker};
+use oncelog_engine::fetch::committed::HiddenStretches;
 use oncelog_engine::log::OffsetEntry;
 use oncelog_engine::log::outline::BatchHead;
 use oncelog_engine::partition::Aborted;
@@ -63,7 +64,8 @@ pub enum ReadOutcome {
 /// high watermark or the last stable offset as a limit. Its methods are grouped by job:
 ///
 /// * Fetch: first `read` (this file) or its zero-copy form `select` (`extent.rs`). For `read_committed`, `aborted`
-///   (this file) follows with the range that was returned.
+///   (this file) follows with the range that was returned. A topic that hides aborted batches is read with
+///   `select_committed` (`committed.rs`) instead.
 /// * Offset lookup: `offset_for_timestamp`, `max_timestamp` and `epoch_at` (`timestamps.rs`), and `epoch_end` (this
 ///   file).
 /// * Browsing in the console: `heads` and `aborted_entries` (this file).
@@ -192,11 +194,7 @@ impl LogReader {
         upper: Offset,
         mode: ReadMode,
     ) -> Result<Option<Vec<(i64, Offset)>>, StoreError> {
-        let Some(entries) = self.aborted_entries(from, upper, mode)? else { return Ok(None) };
-        let mut found: Vec<_> = entries.iter().map(|entry| (entry.producer_id, entry.first_offset)).collect();
-        found.sort_unstable_by_key(|(producer_id, first_offset)| (*first_offset, *producer_id));
-        found.dedup();
-        Ok(Some(found))
+        Ok(self.aborted_entries(from, upper, mode)?.as_deref().map(Aborted::listed))
     }
 
     /// Returns the index entries behind [`aborted`](Self::aborted), in marker order.
@@ -364,7 +362,7 @@ fn take_batch(chain: &mut Chain, bytes: &[u8], limit: Offset) -> Option<usize> {
     is_sound.then(|| chain.pass(&header, batch.len())).map(|()| batch.len())
 }
 
-fn empty_read(from: Offset) -> ReadOutcome {
+pub(super) fn empty_read(from: Offset) -> ReadOutcome {
     ReadOutcome::Bytes { bytes: Bytes::new(), next_offset: from }
 }
 
@@ -378,6 +376,7 @@ pub(super) struct Hints {
     /// being sent.
     pub(super) has_failed: bool,
     pub(super) cold: ColdBytes,
+    pub(super) hidden: HiddenStretches,
 }
 
 /// The bytes that were last found missing from the page cache.

@@ -8,6 +8,7 @@ use oncelog_engine::fields::{Reader, Writer};
 use oncelog_engine::group::GroupOverrides;
 use oncelog_engine::group::share::{Cause, DeadRun, Fate, GivenUp, PendingBatch, WindowRow};
 use oncelog_engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
+use oncelog_engine::txn::lost::{Stage, TxnRecords, UnfinishedTxn};
 use oncelog_engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
 use oncelog_engine::{GroupId, Outcome, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
 
@@ -228,8 +229,7 @@ pub(super) fn put_pending_markers(out: &mut Writer, markers: &PendingMarkers) {
     out.i64(markers.decided_wall_ms);
 }
 
-pub(super) fn pending_markers(body: &[u8]) -> Option<PendingMarkers> {
-    let mut from = Reader::versioned(body, PENDING_MARKERS)?;
+fn pending_markers(from: &mut Reader<'_>) -> Option<PendingMarkers> {
     let id = TransactionalId::from(from.text()?);
     let number = from.u64()?;
     let marker = Producer { id: from.i64()?, epoch: from.i16()? };
@@ -280,4 +280,66 @@ pub(super) fn client(body: &[u8]) -> Option<LastClient> {
         None
     };
     Some(LastClient { client, seen_wall_ms, owns_id, takeover, row_state: ClientRowState::Stored })
+}
+
+/// A row of the table `owed`.
+pub(super) enum Owed {
+    Markers(PendingMarkers),
+    Unfinished(UnfinishedTxn),
+}
+
+/// The row begins like a decision without an id and without markers. Earlier releases read only that, and delete it.
+pub(super) fn put_unfinished(out: &mut Writer, txn: &UnfinishedTxn) {
+    let nothing = PendingMarkers {
+        id: "".into(),
+        number: 0,
+        marker: txn.producer,
+        outcome: Outcome::Abort,
+        parts: SortedMap::new(),
+        offsets: Vec::new(),
+        since_mono_ms: 0,
+        decided_wall_ms: txn.aborted_wall_ms,
+    };
+    put_pending_markers(out, &nothing);
+    out.text(txn.id.as_str()).i64(txn.started_wall_ms).u8(u8::from(txn.has_offsets)).count(txn.parts.len());
+    for (part, records) in &txn.parts {
+        match *records {
+            TxnRecords::Between { first, last } => out.i64(part.0).i64(first).i64(last),
+            TxnRecords::None | TxnRecords::Unknown => out.i64(part.0).i64(-1).i64(-1),
+        };
+    }
+    match txn.stage {
+        Stage::Restored => out.u8(0),
+        Stage::TimedOut => out.u8(1),
+        Stage::Lost { commit_wall_ms } => out.u8(2).i64(commit_wall_ms),
+        Stage::Replayed { commit_wall_ms, replayed_wall_ms } => out.u8(3).i64(commit_wall_ms).i64(replayed_wall_ms),
+    };
+}
+
+pub(super) fn owed(body: &[u8]) -> Option<Owed> {
+    let mut from = Reader::versioned(body, PENDING_MARKERS)?;
+    let decision = pending_markers(&mut from)?;
+    if !decision.id.is_empty() {
+        return Some(Owed::Markers(decision));
+    }
+    let id = TransactionalId::from(from.text()?);
+    let started_wall_ms = from.i64()?;
+    let has_offsets = from.u8()? == 1;
+    let mut parts = Vec::new();
+    for _ in 0..from.count()? {
+        let part = PartitionId(from.i64()?);
+        let first = from.i64()?;
+        let last = from.i64()?;
+        parts.push((part, if first < 0 { TxnRecords::Unknown } else { TxnRecords::Between { first, last } }));
+    }
+    let stage = match from.u8()? {
+        0 => Stage::Restored,
+        1 => Stage::TimedOut,
+        2 => Stage::Lost { commit_wall_ms: from.i64()? },
+        3 => Stage::Replayed { commit_wall_ms: from.i64()?, replayed_wall_ms: from.i64()? },
+        _ => return None,
+    };
+    let producer = decision.marker;
+    let aborted_wall_ms = decision.decided_wall_ms;
+    Some(Owed::Unfinished(UnfinishedTxn { id, producer, started_wall_ms, aborted_wall_ms, has_offsets, parts, stage }))
 }

@@ -6,10 +6,12 @@ use rusqlite::{Connection, Row};
 use oncelog_engine::catalog::Topic;
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::coordinator::rows::{IdCounters, PartitionRow, RecoveryPoint};
+use oncelog_engine::coordinator::unfinished::Numbered;
 use oncelog_engine::group::GroupRow;
 use oncelog_engine::group::consumer::MemberRow;
 use oncelog_engine::{GroupId, PartitionId, TopicId, TransactionalId};
 
+use super::body::Owed;
 use super::checksum::Checksum;
 use super::journal::BesideJournal;
 use super::redo::KnownRows;
@@ -49,6 +51,7 @@ impl Tables<'_> {
             Ok(Some(IdCounters { producer_ids_end, next_producer_id: producer_ids_end, next_part }))
         })?;
         let LoadedRows { topics, parts, .. } = self.load_catalog()?;
+        let LoadedRows { pending_markers, unfinished, .. } = self.load_owed()?;
         Ok(LoadedRows {
             id_counters: marks.first().copied().unwrap_or_default(),
             topics,
@@ -88,13 +91,25 @@ impl Tables<'_> {
                 let key = OffsetKey { group: GroupId::from(row.get_ref(1)?.as_str()?), part: PartitionId(row.get(2)?) };
                 Ok(body::staged(row.get_ref(3)?.as_blob()?).map(|staged| (id, key, staged)))
             })?,
-            pending_markers: self.rows("owed", "SELECT seq, body FROM owed ORDER BY seq", |row| {
-                let decision_id: i64 = row.get(0)?;
-                Ok(body::pending_markers(row.get_ref(1)?.as_blob()?)
-                    .map(|markers| (decision_id.cast_unsigned(), markers)))
-            })?,
+            pending_markers,
+            unfinished,
             ..self.load_rules()?
         })
+    }
+
+    fn load_owed(&self) -> Result<LoadedRows, StoreError> {
+        let rows = self.rows("owed", "SELECT seq, body FROM owed ORDER BY seq", |row| {
+            let number: i64 = row.get(0)?;
+            Ok(body::owed(row.get_ref(1)?.as_blob()?).map(|owed| (number.cast_unsigned(), owed)))
+        })?;
+        let mut loaded = LoadedRows::default();
+        for (number, owed) in rows {
+            match owed {
+                Owed::Markers(markers) => loaded.pending_markers.push((number, markers)),
+                Owed::Unfinished(txn) => loaded.unfinished.push(Numbered { number, txn: txn.into() }),
+            }
+        }
+        Ok(loaded)
     }
 
     pub(super) fn load_catalog(&self) -> Result<LoadedRows, StoreError> {

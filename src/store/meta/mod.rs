@@ -315,7 +315,8 @@ fn is_journaled(key: &RowKey) -> bool {
         | RowKey::Txn(_)
         | RowKey::Client(_)
         | RowKey::Pending(..)
-        | RowKey::PendingMarkers(_) => true,
+        | RowKey::PendingMarkers(_)
+        | RowKey::Unfinished(_) => true,
     }
 }
 
@@ -368,7 +369,7 @@ fn checkpoint(db: &Connection, disk: &dyn Disk, mode: &str) -> Result<(), StoreE
 /// A client whose offset or topic does not fit can retry.
 fn may_use_reserve(rows: &Rows) -> bool {
     let is_essential = |key: &RowKey| match key {
-        RowKey::Txn(_) | RowKey::PendingMarkers(_) | RowKey::Part(_) => true,
+        RowKey::Txn(_) | RowKey::PendingMarkers(_) | RowKey::Unfinished(_) | RowKey::Part(_) => true,
         // A Deny or a new password revokes access, which has to work on a full disk too.
         RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret => true,
         // A quota slows down the client that is filling the disk.

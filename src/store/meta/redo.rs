@@ -450,6 +450,10 @@ fn put(out: &mut Writer, key: &RowKey, value: &RowValue) -> Result<(), Error> {
             let key = [Integer(decision_id.cast_signed())];
             add_with_body(out, Statement::PutMarkers, &key, |out| body::put_pending_markers(out, markers));
         }
+        (RowKey::Unfinished(number), RowValue::Unfinished(txn)) => {
+            let key = [Integer(number.cast_signed())];
+            add_with_body(out, Statement::PutMarkers, &key, |out| body::put_unfinished(out, txn));
+        }
         (RowKey::LeaderEpoch, RowValue::LeaderEpoch(epoch)) => {
             add(out, Statement::RaiseEpoch, &[Integer((*epoch).into())]);
         }
@@ -493,7 +497,9 @@ fn remove(out: &mut Writer, key: &RowKey) {
         RowKey::Pending(txn, group, part) => {
             add(out, Statement::DropPending, &[txn.as_str().into(), group.as_str().into(), Integer(part.0)])
         }
-        RowKey::PendingMarkers(decision_id) => add(out, Statement::DropMarkers, &[Integer(decision_id.cast_signed())]),
+        RowKey::PendingMarkers(number) | RowKey::Unfinished(number) => {
+            add(out, Statement::DropMarkers, &[Integer(number.cast_signed())])
+        }
         RowKey::Acl(acl) => access::encode_acl(out, Statement::DropAcl, acl),
         RowKey::Credential(user, mechanism) => access::encode_credential(out, user, *mechanism, None),
         RowKey::SaltSecret => add(out, Statement::DropSaltSecret, &[]),

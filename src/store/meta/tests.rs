@@ -527,14 +527,15 @@ fn bodies_cut_short_anywhere_are_refused() {
     };
     let txn = bytes(&|out| body::put_txn(out, &txn(open_txn())));
     let markers = bytes(&|out| body::put_pending_markers(out, &markers(&[(1, 2), (3, 4)], Outcome::Commit)));
-    assert!(body::txn(&txn).is_some() && body::pending_markers(&markers).is_some());
+    let decoded = |bytes: &[u8]| match body::owed(bytes)? {
+        body::Owed::Markers(markers) => Some(markers),
+        body::Owed::Unfinished(txn) => panic!("{txn:?}"),
+    };
+    assert!(body::txn(&txn).is_some() && decoded(&markers).is_some());
     assert!((0..txn.len()).all(|cut| body::txn(&txn[..cut]).is_none()));
     let undated = markers.len() - 8;
-    assert!(
-        (0..markers.len()).filter(|cut| *cut != undated).all(|cut| body::pending_markers(&markers[..cut]).is_none())
-    );
-    let earlier =
-        body::pending_markers(&markers[..undated]).map(|markers| (markers.parts.len(), markers.decided_wall_ms));
+    assert!((0..markers.len()).filter(|cut| *cut != undated).all(|cut| decoded(&markers[..cut]).is_none()));
+    let earlier = decoded(&markers[..undated]).map(|markers| (markers.parts.len(), markers.decided_wall_ms));
     assert_eq!(earlier, Some((2, -1)), "a row from a release without the decision time");
     let client = body::client_bytes(&client(None, Some("b")));
     assert!((0..client.len()).all(|cut| body::client(&client[..cut]).is_none()));
@@ -778,4 +779,29 @@ fn large_commits_do_not_make_the_write_ahead_log_long() {
     }
     let bytes = std::fs::metadata(dir.path().join("meta.db-wal")).unwrap().len();
     assert!(bytes < 18 << 20, "{bytes} bytes after 32 MiB of commits");
+}
+
+#[test]
+fn unfinished_transactions_share_the_table_of_decisions() {
+    use oncelog_engine::txn::lost::{Stage, TxnRecords, UnfinishedTxn};
+    let replayed = Stage::Replayed { commit_wall_ms: 8, replayed_wall_ms: 9 };
+    for stage in [Stage::Restored, Stage::TimedOut, Stage::Lost { commit_wall_ms: 8 }, replayed] {
+        let txn = UnfinishedTxn {
+            id: "sink".into(),
+            producer: Producer { id: 7, epoch: 3 },
+            started_wall_ms: 5,
+            aborted_wall_ms: 6,
+            has_offsets: true,
+            parts: vec![
+                (PartitionId(1), TxnRecords::Between { first: 0, last: 4 }),
+                (PartitionId(2), TxnRecords::Unknown),
+            ],
+            stage,
+        };
+        let mut out = Writer::versioned(0);
+        body::put_unfinished(&mut out, &txn);
+        let bytes = out.finish().split_off(1);
+        assert!(matches!(body::owed(&bytes), Some(body::Owed::Unfinished(read)) if read == txn), "{stage:?}");
+        assert!((0..bytes.len()).all(|cut| body::owed(&bytes[..cut]).is_none()), "{stage:?}");
+    }
 }

@@ -5,7 +5,7 @@ use std::sync::mpsc::channel;
 
 use kafka_protocol::messages::{ApiVersionsRequest, FetchRequest, FetchResponse};
 use oncelog_clock::Clock;
-use oncelog_config::{DeclaredAcl, Reads};
+use oncelog_config::{Config, DeclaredAcl, IsolationLevel, Reads};
 use oncelog_server::BackEnds;
 use oncelog_test_support::child::{eventually, page};
 use parking_lot::Mutex;
@@ -13,6 +13,8 @@ use parking_lot::Mutex;
 use super::{Follower, NOT_LEADER, TOPIC_AUTHORIZATION_FAILED, follower, follower_on, leader, metric, spawn_follower};
 use crate::broker::TestBroker;
 use crate::cluster::await_checkpoint;
+use crate::hidden_aborts;
+use crate::operators::txn;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 use crate::raw::data::{Fetched, Isolation, fetch_request};
@@ -310,4 +312,38 @@ fn reads_are_spread_only_for_clients_that_come_back_and_our_commands_get_their_r
     }
     assert!(!is_sent_away(leader.connect(), ""), "a client without a name, such as kafkajs");
     assert_eq!(crate::commands::told(&leader, "consume t").lines().count(), 2);
+}
+
+/// T-519.
+#[test]
+fn a_follower_hides_aborted_records_and_gets_no_consumer_if_its_default_differs() {
+    let leader = leader(|config| config.topics.isolation_level = IsolationLevel::ReadCommitted);
+    let follower = follower(&leader, 2);
+    let differs = |config: &mut Config| config.topics.isolation_level = IsolationLevel::ReadUncommitted;
+    let _other = follower_on(&leader, 3, leader.back_ends.connect(), differs);
+    let mut client = leader.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    hidden_aborts::fill(&mut client);
+    assert_eq!(hidden_aborts::offsets(&same_answer(&leader, &follower, 0, ReadUncommitted)), [2, 3, 4, 6]);
+    let named = |rack| preferred(&leader.connect().call(12, &in_rack(rack, "t", 0, ReadUncommitted)));
+    assert_eq!(["r2", "r3"].map(named), [2, -1]);
+}
+
+#[test]
+fn a_follower_forwards_a_replay() {
+    let leader = leader(|_| {});
+    let follower = follower(&leader, 2);
+    let mut client = leader.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    // On a slow machine the timeout can come before the record.
+    let owner = eventually("a record within the timeout", || {
+        let (_, owner) = client.init_producer(Some("sink"), 500);
+        client.add_partitions("sink", owner, &[("t", 0)]);
+        (client.produce("t", 0, Some("sink"), &Batch::transactional(owner, 0, 1)).code == 0).then_some(owner)
+    });
+    eventually("the abort", || client.state_of("sink").ok().filter(|state| state == "CompleteAbort"));
+    assert_ne!(client.end_txn("sink", owner, true), 0);
+    let (done, said) = txn(follower.admin, &["replay", "sink", "--yes"]);
+    assert!(done, "{said}");
+    assert_eq!(client.read_all("t", 0, ReadCommitted).len(), 1);
 }

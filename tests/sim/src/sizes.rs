@@ -13,6 +13,7 @@ pub const STORE: oncelog_store::Sizes = oncelog_store::Sizes {
     slot_bytes: 200,
     idle_commits: 8,
     sync_all_files: 2,
+    hidden_scan_bytes: 200,
     threads: 1,
 };
 

@@ -30,6 +30,8 @@ pub(super) struct OpenTarget {
     watch: watch::Receiver<Published>,
     pub(super) position: FetchPosition,
     pub(super) max_bytes: usize,
+    /// The topic's `isolation.level`.
+    pub(super) topic: Isolation,
     /// The progress towards `min_bytes` while the request waits.
     pub(super) counted: CountedBytes,
 }
@@ -158,8 +160,29 @@ fn new_target(opened: Result<Readable, Refusal>, requested: &PartitionFetch) -> 
         readable,
         position: requested.position,
         max_bytes: requested.max_bytes,
+        topic: Isolation::ReadCommitted,
         counted: CountedBytes { bytes: 0, to: requested.position.offset },
     }))
+}
+
+/// Looks up each topic's `isolation.level`. Consecutive partitions of a topic share one lookup.
+pub(super) fn configure(
+    ctx: &FetchCtx<'_>,
+    catalog: &Catalog,
+    requested: &[&PartitionFetch],
+    targets: &mut [FetchTarget],
+) {
+    let default = ctx.config.topics.isolation();
+    let mut last: Option<(&TopicKey, Isolation)> = None;
+    for (requested, target) in requested.iter().zip(targets) {
+        let FetchTarget::Open(open) = target else { continue };
+        let level = last
+            .filter(|(topic, _)| **topic == requested.topic)
+            .map(|(_, level)| level)
+            .or_else(|| catalog.part(open.readable.part()).map(|(topic, _)| topic.settings.isolation(default)));
+        open.topic = level.unwrap_or(open.topic);
+        last = level.map(|level| (&requested.topic, level));
+    }
 }
 
 /// Takes one view of every partition and validates the client's position against it (T-503).
@@ -180,14 +203,19 @@ fn target_state(
     view: &Published,
     isolation: Isolation,
 ) -> Result<TargetState, Refusal> {
-    let bounds = bounds_at(view, open.position.offset, isolation)?;
+    let isolation = isolation.on_topic(open.topic);
+    let from = match open.topic {
+        Isolation::ReadUncommitted => open.position.offset,
+        Isolation::ReadCommitted => open.readable.skip_hidden(open.position.offset),
+    };
+    let bounds = bounds_at(view, from, isolation)?;
     let current = open.readable.leader_epoch();
     // A follower can serve confirmed records a moment before the leader has published them.
     let is_early = ctx.reader.leadership().is_some() && open.readable.has_written(open.position.offset);
     let end = if is_early { bounds.high_watermark.max(open.position.offset) } else { bounds.high_watermark };
     let epoch_end = |epoch| open.readable.epoch_end(epoch, current, end);
     Ok(match check_position(&open.position, &ReadBounds { high_watermark: end, ..bounds }, current, epoch_end)? {
-        PositionCheck::Valid => TargetState::Valid { bounds, from: open.position.offset, isolation },
+        PositionCheck::Valid => TargetState::Valid { bounds, from, isolation },
         PositionCheck::Diverged { epoch, end } => TargetState::Diverged { bounds, epoch, end, isolation },
     })
 }

@@ -1,5 +1,6 @@
 //! Reads the records of a Fetch response.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -8,7 +9,9 @@ use tokio::time::Instant;
 use oncelog_engine::batch::Header;
 use oncelog_engine::fetch::{FetchBudget, Isolation, ReadAllowance, ReadBounds};
 use oncelog_engine::{Offset, Refusal};
-use oncelog_runtime::reading::log_reads::{Batches, ColdTurn, Portion, ReadRange, Reserved, Selected};
+use oncelog_runtime::reading::log_reads::{
+    Batches, ColdTurn, Delivery, Portion, ReadRange, Reserved, Selected, Selector,
+};
 use oncelog_wire::fetch_response::Payload;
 
 use super::FetchLimits;
@@ -31,9 +34,24 @@ const ZSTD_VERSION: i16 = 10;
 /// The contents of the response for one partition.
 pub(super) enum FetchData {
     Refused(Refusal),
-    Diverged { bounds: ReadBounds, epoch: i32, end: Offset, aborted: Option<Vec<(i64, Offset)>> },
-    Elsewhere { bounds: ReadBounds, node: i32, aborted: Option<Vec<(i64, Offset)>> },
-    Records { bounds: ReadBounds, aborted: Option<Vec<(i64, Offset)>>, records: Piece },
+    Diverged {
+        bounds: ReadBounds,
+        epoch: i32,
+        end: Offset,
+        aborted: Option<Vec<(i64, Offset)>>,
+    },
+    Elsewhere {
+        bounds: ReadBounds,
+        node: i32,
+        aborted: Option<Vec<(i64, Offset)>>,
+    },
+    /// `sent` has the offsets from the consumer's position to the end of the records.
+    Records {
+        bounds: ReadBounds,
+        aborted: Option<Vec<(i64, Offset)>>,
+        records: Piece,
+        sent: Range<Offset>,
+    },
 }
 
 /// Counts the readable bytes until there are `enough`. A read error counts as enough, so the response reports it.
@@ -147,9 +165,12 @@ fn empty(state: TargetState) -> FetchData {
         TargetState::Elsewhere { bounds, node, isolation } => {
             FetchData::Elsewhere { bounds, node, aborted: no_aborted(isolation) }
         }
-        TargetState::Valid { bounds, isolation, .. } => {
-            FetchData::Records { bounds, aborted: no_aborted(isolation), records: Bytes::new().into() }
-        }
+        TargetState::Valid { bounds, from, isolation } => FetchData::Records {
+            bounds,
+            aborted: no_aborted(isolation),
+            records: Bytes::new().into(),
+            sent: from..from,
+        },
     }
 }
 
@@ -190,6 +211,10 @@ impl TargetReader<'_> {
         if self.call.version < ZSTD_VERSION && records.in_memory().is_some_and(|bytes| has_zstd(bytes)) {
             return Err(Refusal::UnsupportedCompressionType);
         }
+        let sent = from..next_offset;
+        if self.open.topic == Isolation::ReadCommitted {
+            return Ok(FetchData::Records { bounds, aborted: Some(Vec::new()), records, sent });
+        }
         let aborted = match isolation {
             Isolation::ReadUncommitted => None,
             Isolation::ReadCommitted => Some(self.ctx.reader.aborted(&self.open.readable, from, next_offset).await?),
@@ -198,7 +223,7 @@ impl TargetReader<'_> {
         if aborted.is_some() && self.open.readable.layout() != layout {
             return Ok(empty(state));
         }
-        Ok(FetchData::Records { bounds, aborted, records })
+        Ok(FetchData::Records { bounds, aborted, records, sent })
     }
 
     /// Reads batches within `allowance`. If the first batch exceeds the reservation, the request releases its memory and
@@ -216,12 +241,11 @@ impl TargetReader<'_> {
             ReadRange { from, limit, max_bytes, at_least_one, reserved_bytes }
         };
         let mut range = first_range(self);
+        let delivery = if self.call.version < ZSTD_VERSION { Delivery::InMemory } else { Delivery::FromFile };
+        let selector = Selector { delivery, topic: self.open.topic };
         loop {
-            let selected = if self.call.version < ZSTD_VERSION {
-                Selected::Read(self.ctx.reader.read(&self.open.readable, range).await?)
-            } else {
-                self.ctx.reader.select(&self.open.readable, range, self.reserved, self.cold_turn.as_ref()).await?
-            };
+            let turn = self.cold_turn.as_ref();
+            let selected = self.ctx.reader.select(&self.open.readable, range, selector, self.reserved, turn).await?;
             let bytes = match selected {
                 Selected::File(transfer, next_offset) => return Ok((Piece::File(transfer), next_offset)),
                 Selected::Read(Portion::Batches(Batches { bytes, next_offset })) => {

@@ -29,9 +29,11 @@ pub(super) fn nodes_for(ctx: &FetchCtx<'_>, call: &Call, rack: &str) -> Vec<i32>
     let view = membership.view();
     let settings = membership.settings();
     let listener = call.peer.listener.as_str();
-    // Any other follower would send this consumer back, or could not log it in.
+    // Any other follower would send this consumer back, could not log it in, or would show it other records.
     let agrees = |theirs: &Settings| {
-        theirs.authorizes_as(settings) && theirs.logs_in_as(settings, listener, call.peer.credential())
+        theirs.authorizes_as(settings)
+            && theirs.isolates_as(settings)
+            && theirs.logs_in_as(settings, listener, call.peer.credential())
     };
     let own = Replica { node: ctx.reader.node_id(), rack: ctx.config.cluster.rack.as_deref() };
     let can_serve = |it: &Description| it.serves() && it.condition.served.is_some() && it.condition.lag_ms < MAX_LAG_MS;

@@ -16,6 +16,7 @@ use oncelog_engine::group::share::{Acquired, Allowance, Offer, Position, Session
 use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap};
 use oncelog_runtime::owners::partition::published::Published;
 use oncelog_runtime::owners::partition::readable::{Readable, bounds_at, whole_bounds};
+use oncelog_runtime::reading::aborted_reads::SentOffsets;
 use oncelog_runtime::reading::log_reads::{Batches, Portion, ReadRange, Reserved};
 use oncelog_runtime::waiting::futures::{first, join_all};
 use oncelog_wire::share::ShareLimits;
@@ -65,6 +66,8 @@ struct Unread {
     /// Above `position` if records were deleted before the group got them.
     from: Offset,
     limit: Offset,
+    /// The group's level, or the topic's if that hides more.
+    isolation: Isolation,
 }
 
 impl<'a> Taker<'a> {
@@ -200,7 +203,7 @@ impl<'a> Taker<'a> {
             let end = whole_bounds(&log.watch.borrow()).map(|bounds| bounds.high_watermark);
             let offset = match (seen, end) {
                 (Position::Unstarted, _) => {
-                    self.start(&log.readable, view.settings.offset_reset, view.settings.isolation).await
+                    self.start(&log.readable, view.settings.offset_reset, self.isolation(view, part)).await
                 }
                 (Position::At(position), Ok(end)) if position > end => {
                     let group = self.ticket.key.group.as_str();
@@ -217,6 +220,15 @@ impl<'a> Taker<'a> {
             }
         }
         placements
+    }
+
+    fn topic_isolation(&self, part: PartitionId) -> Isolation {
+        let default = self.ctx.config.topics.isolation();
+        self.ctx.broker.catalog().part(part).map_or(default, |(topic, _)| topic.settings.isolation(default))
+    }
+
+    fn isolation(&self, view: &SessionView, part: PartitionId) -> Isolation {
+        view.settings.isolation.on_topic(self.topic_isolation(part))
     }
 
     /// With `read_committed`, the latest offset is the last stable one, so that no open transaction is read in part.
@@ -238,18 +250,20 @@ impl<'a> Taker<'a> {
     fn unread(&mut self, view: &SessionView) -> Vec<Unread> {
         let mut unread = Vec::new();
         for (part, position) in &view.positions {
+            let isolation = self.isolation(view, *part);
             let Some(log) = self.logs.get_mut(part) else { continue };
             let published = *log.watch.borrow_and_update();
             let Position::At(position) = *position else { continue };
-            match bounds_at(&published, position, view.settings.isolation) {
+            match bounds_at(&published, position, isolation) {
                 Ok(bounds) => {
                     let from = position.max(bounds.log_start);
-                    let limit = bounds.limit(view.settings.isolation);
+                    let limit = bounds.limit(isolation);
                     unread.extend((position < from.max(limit)).then_some(Unread {
                         part: *part,
                         position,
                         from,
                         limit,
+                        isolation,
                     }));
                 }
                 Err(refusal) => self.fail(*part, refusal),
@@ -267,9 +281,8 @@ impl<'a> Taker<'a> {
         let reserved = presence
             .look_after(self.call.reserve_records(self.ctx.broker.reader(), self.max_bytes.min(READ_BYTES)))
             .await;
-        let isolation = view.settings.isolation;
         let records = self.allowance.records;
-        let mut reader = Reader { ctx: self.ctx, call: self.call, reserved, isolation, records, is_first: true };
+        let mut reader = Reader { ctx: self.ctx, call: self.call, reserved, records, is_first: true };
         let mut offers = Vec::new();
         let mut read = Vec::new();
         for unread in &unread {
@@ -301,9 +314,30 @@ impl<'a> Taker<'a> {
         let acquired = self.ctx.broker.acquire(self.ticket.clone(), offers, self.allowance).await?;
         for ((part, bytes), acquired) in read.into_iter().zip(acquired).filter(|(_, acquired)| !acquired.is_empty()) {
             let records = bytes.slice(bytes_to_send(&bytes, &acquired));
+            if self.isolation(view, part) == Isolation::ReadUncommitted {
+                self.count_aborted(part, &acquired);
+            }
             self.results.push((part, Ok(Taken { records, acquired })));
         }
         Ok(true)
+    }
+
+    /// Has the aborted records among these counted, as far as their transactions have ended.
+    fn count_aborted(&self, part: PartitionId, acquired: &[Acquired]) {
+        let Some((log, (first, last))) = self.logs.get(&part).zip(acquired.first().zip(acquired.last())) else {
+            return;
+        };
+        let last_stable = log.watch.borrow().last_stable;
+        if !log.readable.may_have_aborted(&(first.offsets.start..last.offsets.end)) {
+            return;
+        }
+        let catalog = self.ctx.broker.catalog();
+        let Some(((topic, _), client)) = catalog.part(part).zip(self.call.client()) else { return };
+        let decided = acquired.iter().map(|run| run.offsets.start..run.offsets.end.min(last_stable));
+        let sent =
+            |offsets| SentOffsets { topic: topic.id, name: topic.name.clone(), log: log.readable.clone(), offsets };
+        let all = decided.filter(|offsets| !offsets.is_empty()).map(sent).collect();
+        self.ctx.broker.reader().count_aborted(all, client);
     }
 }
 
@@ -312,7 +346,6 @@ struct Reader<'a> {
     ctx: &'a Ctx,
     call: &'a Call,
     reserved: Reserved,
-    isolation: Isolation,
     /// How many more records are worth reading.
     records: i64,
     /// Whether no memory is bound to records yet.
@@ -326,25 +359,25 @@ impl Reader<'_> {
 
     /// Returns `None` if nothing is known about the records at the position.
     async fn offer(&mut self, readable: &Readable, unread: &Unread) -> Result<Option<(Offer, Bytes)>, Refusal> {
-        let Unread { position, from, limit, .. } = *unread;
+        let Unread { position, from, limit, isolation, .. } = *unread;
         let mut batches = self.read(readable, from..limit.min(from.saturating_add(self.records)), usize::MAX).await?;
         if batches.bytes.is_empty() {
             // The next batch ends beyond the wanted records, or compaction has left none among them.
             batches = self.read(readable, from..limit, 0).await?;
         }
         let Batches { bytes, next_offset } = batches;
-        let aborted = match self.isolation {
+        let aborted = match isolation {
             Isolation::ReadCommitted if !bytes.is_empty() => {
-                self.ctx.broker.reader().aborted(readable, from, next_offset).await?
+                self.ctx.broker.reader().aborted_entries(readable, from, next_offset).await?
             }
             Isolation::ReadCommitted | Isolation::ReadUncommitted => Vec::new(),
         };
         if next_offset == position {
             return Ok(None);
         }
+        let bytes = Offer::without_aborted(bytes, &aborted, next_offset);
         let batches = bytes.clone();
-        let describe =
-            move || Offer::of(position..next_offset, from, &batches, &aborted).map_err(|_| Refusal::CorruptMessage);
+        let describe = move || Offer::of(position..next_offset, from, &batches).map_err(|_| Refusal::CorruptMessage);
         let offer = if Offer::takes_long(&bytes) {
             self.ctx
                 .broker

@@ -2,11 +2,15 @@
 
 use std::ops::Range;
 
+use bytes::Bytes;
+
 use super::Acquired;
+use crate::Offset;
 use crate::batch::thin::each_record;
-use crate::batch::{Header, RecordsError};
+use crate::batch::{Header, RecordsError, walk};
+use crate::fetch::committed::AbortedSet;
 use crate::known_bugs::{Bug, is_in};
-use crate::{Offset, SortedSet};
+use crate::partition::Aborted;
 
 /// No group may lock more records than this, so further ranges would be of no use.
 const MAX_RANGES: usize = 10_000;
@@ -21,28 +25,17 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// Describes whole batches that were read for `covered`, of which nothing below `from` is to be delivered. `aborted`
-    /// has the producer id and first offset of each transaction to leave out, in the order of the offsets. Clients of
-    /// share groups do not filter those themselves.
-    pub fn of(
-        covered: Range<Offset>,
-        from: Offset,
-        bytes: &[u8],
-        aborted: &[(i64, Offset)],
-    ) -> Result<Self, RecordsError> {
-        let mut ahead = aborted.iter().filter(|_| !is_in(Bug::AbortedRecordsOffered)).peekable();
-        let mut aborting = SortedSet::new();
+    /// Removes the batches of these transactions from what was read up to `end`. Clients of share groups do not do that.
+    pub fn without_aborted(bytes: Bytes, aborted: &[Aborted], end: Offset) -> Bytes {
+        if is_in(Bug::AbortedRecordsOffered) { bytes } else { AbortedSet::of(aborted).filter(bytes, end) }
+    }
+
+    /// Describes whole batches that were read for `covered`, of which nothing below `from` is to be delivered.
+    pub fn of(covered: Range<Offset>, from: Offset, bytes: &[u8]) -> Result<Self, RecordsError> {
         let mut batches = Vec::new();
-        for (header, place) in headers(bytes) {
-            while let Some((producer_id, _)) = ahead.next_if(|(_, first)| *first <= header.last_offset()) {
-                aborting.insert(*producer_id);
-            }
-            if header.is_control() {
-                aborting.remove(&header.producer_id);
-            } else if batches.len() > MAX_RANGES {
+        for (header, place) in walk(bytes).filter(|(header, _)| !header.is_control() && header.count != 0) {
+            if batches.len() > MAX_RANGES {
                 break;
-            } else if header.count == 0 || header.is_transactional() && aborting.contains(&header.producer_id) {
-                continue;
             } else if is_thinned(&header) && !is_in(Bug::GapsAcquired) {
                 add_records(&mut batches, bytes.get(place).unwrap_or_default(), &header, from)?;
             } else {
@@ -54,7 +47,7 @@ impl Offer {
 
     /// Whether [`Self::of`] must read the records of a batch, which may mean decompressing them.
     pub fn takes_long(bytes: &[u8]) -> bool {
-        headers(bytes).any(|(header, _)| is_thinned(&header))
+        walk(bytes).any(|(header, _)| is_thinned(&header))
     }
 
     /// Returns the offer up to the end of its first `count` batches.
@@ -99,16 +92,6 @@ pub fn bytes_to_send(bytes: &[u8], acquired: &[Acquired]) -> Range<usize> {
     let Some((first, last)) = acquired.first().zip(acquired.last()) else { return 0..0 };
     let overlaps =
         |header: &Header| header.next_offset() > first.offsets.start && header.base_offset < last.offsets.end;
-    let within = headers(bytes).filter(|(header, _)| overlaps(header)).map(|(_, place)| place);
+    let within = walk(bytes).filter(|(header, _)| overlaps(header)).map(|(_, place)| place);
     within.reduce(|all, next| all.start..next.end).unwrap_or_default()
-}
-
-/// Walks whole batches, each with its position.
-fn headers(bytes: &[u8]) -> impl Iterator<Item = (Header, Range<usize>)> {
-    let mut at = 0_usize;
-    std::iter::from_fn(move || {
-        let header = Header::read(bytes.get(at..)?)?;
-        let end = at.checked_add(header.size()?).filter(|end| *end <= bytes.len())?;
-        Some((header, std::mem::replace(&mut at, end)..end))
-    })
 }

@@ -13,6 +13,7 @@ use oncelog_engine::group::STATE_NAMES;
 use oncelog_engine::quota::QuotaChange;
 use oncelog_engine::txn::LAST_EPOCH;
 use oncelog_engine::txn::end::MarkerState;
+use oncelog_engine::txn::lost::Stage;
 use oncelog_engine::{Now, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TopicId, TopicName, TransactionalId};
 
 use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects, FlushLevel, ROWS_PER_TURN};
@@ -335,6 +336,7 @@ impl Coordinator {
                 let owners = producers.iter().filter_map(|producer| self.state.owner_of(*producer).cloned());
                 self.describe_txns(&owners.collect::<Vec<_>>())
             }
+            StateQuery::Unfinished => Reply::Unfinished(self.state.all_unfinished().collect()),
             StateQuery::Offsets(from) => Reply::VisibleOffsets(self.state.visible_offsets(
                 from.as_ref(),
                 OFFSETS_PER_QUERY,
@@ -376,8 +378,18 @@ impl Coordinator {
                 let oldest = gauges.oldest_open_wall_ms.unwrap_or(i64::MAX).min(ongoing.started_wall_ms);
                 gauges.oldest_open_wall_ms = Some(oldest);
                 gauges.oldest_open_age_ms = gauges.oldest_open_age_ms.max(ongoing.age_ms(now));
+                if i64::from(txn.timeout_ms) > self.settings.config.transactions.max_timeout_ms {
+                    gauges.long_timeout_used = gauges.long_timeout_used.max(txn.timeout_used(now));
+                }
             }
         }
+        for kept in self.state.all_unfinished() {
+            if let Stage::Lost { commit_wall_ms } = kept.txn.stage {
+                gauges.lost_commits = gauges.lost_commits.saturating_add(1);
+                gauges.newest_lost_wall_ms = gauges.newest_lost_wall_ms.max(Some(commit_wall_ms));
+            }
+        }
+        gauges.unfinished_bytes = count(self.state.unfinished_bytes());
         for (_, pending) in self.state.pending_decisions() {
             let open = pending.parts.values().filter(|part| part.state != MarkerState::Synced).count();
             gauges.markers_pending = gauges.markers_pending.saturating_add(count(open));

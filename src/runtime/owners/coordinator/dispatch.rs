@@ -57,6 +57,7 @@ impl Coordinator {
             }
             Command::ResetOffsets(id, resets) => effects.reply_result(to, self.state.reset_offsets(id, resets, now)),
             Command::AbortTxn { id } => self.abort_on_request(to, command, id, EndCause::Admin, now, effects),
+            Command::DismissLostCommit(number) => effects.reply_result(to, self.state.dismiss_lost_commit(*number)),
             Command::Fault(fault) => self.inject_fault(to, command, fault, now, effects),
             Command::Query(query) => effects.reply(to, self.query(query, now)),
             Command::Audited(author, command) => self.run_audited(to, author, command, now, effects),

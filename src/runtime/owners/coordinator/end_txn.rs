@@ -40,6 +40,7 @@ use oncelog_engine::sorted::Entry;
 use oncelog_engine::txn::end::{
     EndCause, EndCheck, MarkerState, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, Resolution, after_failure,
 };
+use oncelog_engine::txn::lost::{Stage, TxnRecords};
 use oncelog_engine::txn::{Addition, Ongoing, Txn, TxnClaim};
 use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedMap, TransactionalId};
 use oncelog_metrics::FencingReason;
@@ -50,7 +51,8 @@ use crate::events::fencing::Fencing;
 use crate::events::{Decision, Event, MAX_NAMED_PARTITIONS, NamedPartition};
 use crate::messages::CoordinatorFault;
 use crate::messages::{
-    Command, CoordinatorMessage, DecisionIds, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed,
+    Command, CoordinatorMessage, DecisionIds, MarkerStatus, Outgoing, PartitionMessage, Reply, SealReport, SealState,
+    Sealed,
 };
 
 // ---- 1. Validate ----
@@ -78,7 +80,15 @@ impl Coordinator {
         let id = claimed.id;
         let outcome = resolution.outcome;
         let request = || EndRequest { caller: Some((to, command.clone())), resolution, client: None };
-        match self.state.check_end(claimed, outcome, resolution.protocol) {
+        let checked = self.state.check_end(claimed, outcome, resolution.protocol);
+        // Version 5 is told to retry while the abort's markers are pending, and its client may not live to do that.
+        if outcome == Outcome::Commit
+            && !matches!(checked, Ok((EndCheck::Decide, _)))
+            && let Some(lost) = self.state.note_refused_commit(claimed, now)
+        {
+            effects.emit(Event::CommitLost(lost));
+        }
+        match checked {
             Ok((EndCheck::Decide, number)) => self.request_end(id, number, request(), effects),
             Ok((EndCheck::AbortEmpty, _)) => match self.add(command, claimed, &Addition::of_parts([]), now, effects) {
                 Ok(begun) => self.request_end(id, begun.number, request(), effects),
@@ -170,7 +180,7 @@ pub(super) struct Ending {
     /// Identifies the seal attempt, so that late reports from an abandoned attempt are ignored.
     attempt: u64,
     producer_id: i64,
-    seals: SortedMap<PartitionId, SealState>,
+    seals: SortedMap<PartitionId, SealReport>,
     /// The requests to end the transaction. The first one sets the outcome, unless a later one fences the producer.
     requests: SmallVec<[EndRequest; 1]>,
     /// The last turn that was given a `Decide` step.
@@ -210,10 +220,14 @@ impl Coordinator {
         let attempt = self.attempts;
         let mut seals = SortedMap::new();
         for &part in parts.iter() {
-            let end =
-                if is_in(Bug::DecisionAtReceipt) { Some(Offset::MAX) } else { try_seal(part, producer_id, number) };
-            seals.extend([(part, end.map_or(SealState::Requested, SealState::Durable))]);
-            if end.is_some() {
+            let unknown = |state| SealReport { state, records: TxnRecords::Unknown };
+            let report = if is_in(Bug::DecisionAtReceipt) {
+                Some(unknown(SealState::Durable(Offset::MAX)))
+            } else {
+                try_seal(part, producer_id, number)
+            };
+            seals.extend([(part, report.unwrap_or(unknown(SealState::Requested)))]);
+            if report.is_some() {
                 self.events.emit(&Event::Sealed { number, part });
             } else {
                 let seal = PartitionMessage::Seal { id: id.clone(), producer_id, number, attempt };
@@ -273,12 +287,12 @@ impl Coordinator {
     }
 
     /// Records a partition's seal report, and returns the `Decide` step if the decision is now ready.
-    pub(super) fn on_sealed(&mut self, Sealed { id, number, attempt, part, state }: Sealed) -> Option<Step> {
+    pub(super) fn on_sealed(&mut self, Sealed { id, number, attempt, part, state, records }: Sealed) -> Option<Step> {
         let is_current = |ending: &&mut Ending| ending.number == number && ending.attempt == attempt;
         let ending = self.endings.get_mut(&id).filter(is_current)?;
         let seal = ending.seals.get_mut(&part)?;
-        if !matches!(seal, SealState::Durable(_)) {
-            *seal = state;
+        if !matches!(seal.state, SealState::Durable(_)) {
+            *seal = SealReport { state, records };
             if matches!(state, SealState::Durable(_) | SealState::Gone) {
                 self.events.emit(&Event::Sealed { number, part });
             }
@@ -309,7 +323,7 @@ impl Ending {
     /// abort only needs every grant closed.
     fn ready_decision(&self) -> Option<Resolution> {
         let request = self.fencing().or_else(|| self.requests.first())?;
-        let ready = |state: &SealState| match state {
+        let ready = |seal: &SealReport| match seal.state {
             SealState::Requested => false,
             SealState::Closed(_) => request.resolution.outcome == Outcome::Abort,
             SealState::Durable(_) | SealState::Gone => true,
@@ -325,6 +339,11 @@ impl Ending {
         aborts.min_by_key(|request| request.resolution.protocol == TxnProtocol::EpochPerTransaction)
     }
 
+    /// Whether the timeout is among the reasons for the abort. A new producer may have come while it was being decided.
+    fn has_timed_out(&self) -> bool {
+        self.requests.iter().any(|request| request.resolution.cause == EndCause::Timeout)
+    }
+
     /// Returns false if the turn has a `Decide` step for this transaction already.
     pub(super) fn enter_turn(&mut self, turn: u64) -> bool {
         std::mem::replace(&mut self.deciding_turn, turn) != turn
@@ -332,9 +351,9 @@ impl Ending {
 
     /// Returns a partition's log end at its seal, or `None` if it was deleted.
     fn log_end(&self, part: PartitionId) -> Option<Offset> {
-        match self.seals.get(&part)? {
+        match self.seals.get(&part)?.state {
             SealState::Requested | SealState::Gone => None,
-            SealState::Closed(end) | SealState::Durable(end) => Some(*end),
+            SealState::Closed(end) | SealState::Durable(end) => Some(end),
         }
     }
 }
@@ -351,10 +370,15 @@ impl Coordinator {
         let txn = self.state.txns.get(id);
         let open_ms = txn.and_then(Txn::ongoing).map_or(0, |open| open.age_ms(now));
         let before = txn.map(|txn| txn.producer);
+        let timed_out = txn.filter(|_| ending.has_timed_out()).cloned();
         let Ok(decision_id) = self.state.decide(id, number, resolution, &|part| ending.log_end(part), now) else {
             effects.after_commit.push(AfterCommit::Void(id.clone()));
             return;
         };
+        if let Some(txn) = timed_out {
+            let records = |part| ending.seals.get(&part).map_or(TxnRecords::Unknown, |seal| seal.records);
+            self.state.keep_unfinished(id, &txn, Stage::TimedOut, &records, now);
+        }
         if let Some(old) = before {
             self.record_fencing_abort(id, old, cause, now, effects);
         }

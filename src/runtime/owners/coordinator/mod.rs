@@ -50,7 +50,7 @@ use oncelog_store::StoreError;
 use oncelog_store::meta::CoordinatorStore;
 
 use crate::events::{Event, Events};
-use crate::messages::{Command, CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply};
+use crate::messages::{Command, CoordinatorMessage, MoveLogStart, Outgoing, PartitionMessage, Reply, SealReport};
 use crate::owners::faults::Faults;
 use early_end::EarlierSteps;
 use effects::{AfterCommit, CatalogChange, Effects};
@@ -147,7 +147,7 @@ pub enum FlushLevel {
 
 /// Given a partition, a producer id and a transaction's number, seals that grant at once if it can. See
 /// [`Lifecycle::try_seal`](crate::owners::partition::lifecycle::Lifecycle::try_seal).
-pub type TrySeal<'a> = dyn FnMut(PartitionId, i64, u64) -> Option<Offset> + 'a;
+pub type TrySeal<'a> = dyn FnMut(PartitionId, i64, u64) -> Option<SealReport> + 'a;
 
 /// The output of one turn.
 #[derive(Debug, Default)]

@@ -11,6 +11,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::{Grant, TxnProtocol};
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::txn::init::{InitRequest, check_timeout};
+use oncelog_engine::txn::lost::replayed_by;
 use oncelog_engine::txn::{Addition, Txn, TxnClaim};
 use oncelog_engine::{Now, PartitionId, Producer, Refusal, ReplyTo, TransactionalId};
 use oncelog_metrics::FencingReason;
@@ -32,9 +33,7 @@ impl Coordinator {
         now: Now,
         effects: &mut Effects,
     ) {
-        let named = if id.is_empty() { Err(Refusal::InvalidRequest) } else { Ok(()) };
-        let max_timeout_ms = i32::try_from(self.settings.config.transactions.max_timeout_ms).unwrap_or(i32::MAX);
-        if let Err(refusal) = named.and_then(|()| check_timeout(init.timeout_ms, max_timeout_ms)) {
+        if let Err(refusal) = self.check_init(command, id, init, now) {
             effects.reply(to, Reply::Refused(refusal));
             return;
         }
@@ -62,6 +61,20 @@ impl Coordinator {
                 effects.reply(to, Reply::Refused(refusal));
             }
         }
+    }
+
+    /// Only the broker itself may take the id of a replay, whose timeout has no limit.
+    fn check_init(&self, command: &Command, id: &TransactionalId, init: InitRequest, now: Now) -> Result<(), Refusal> {
+        let is_replay = replayed_by(id).is_some();
+        if id.is_empty() || is_replay && client_of(command).is_some() {
+            return Err(Refusal::InvalidRequest);
+        }
+        let max_ms =
+            if is_replay { i32::MAX } else { self.settings.config.transactions.max_timeout_ms_of(id.as_str()) };
+        if init.timeout_ms > max_ms {
+            self.events.warnings().timeout_refused(id, init.timeout_ms, max_ms, now);
+        }
+        check_timeout(init.timeout_ms, max_ms)
     }
 
     /// AddPartitionsToTxn and AddOffsetsToTxn. The first addition begins the transaction.
@@ -299,6 +312,7 @@ fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
         | Command::Confirm
         | Command::WriteMarkers { .. }
         | Command::AbortTxn { .. }
+        | Command::DismissLostCommit(_)
         | Command::Fault(_)
         | Command::LimitState(_)
         | Command::Query(_)

@@ -19,7 +19,7 @@ use super::published::{Availability, Published, SharedPartition};
 use super::turn::Phase;
 use super::{PartitionOwner, PartitionSettings, PartitionTurn};
 use crate::events::Event;
-use crate::messages::{CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage};
+use crate::messages::{CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, SealReport};
 use crate::owners::backup::{BackupFiles, FilesLookup};
 
 /// A partition in any state. [`turn`](Self::turn) passes messages on to the owner if there is one.
@@ -215,9 +215,14 @@ impl Lifecycle {
         matches!(&self.state, LifecycleState::Loaded(owner) if !self.waits_for_space() && owner.is_light(messages, now))
     }
 
-    /// Does what a `Seal` would, if that takes no turn and no wait for the disk. Returns an offset above all records of
-    /// the transaction. `queued` must be all messages that were sent to the partition and are not handled yet.
-    pub(crate) fn try_seal(&mut self, queued: &[PartitionMessage], producer_id: i64, number: u64) -> Option<Offset> {
+    /// Does what a `Seal` would, if that takes no turn and no wait for the disk. `queued` must be all messages that were
+    /// sent to the partition and are not handled yet.
+    pub(crate) fn try_seal(
+        &mut self,
+        queued: &[PartitionMessage],
+        producer_id: i64,
+        number: u64,
+    ) -> Option<SealReport> {
         let may_overtake =
             queued.len() <= MAX_OVERTAKEN && queued.iter().all(|message| message.may_follow_seal_of(producer_id));
         let is_idle = may_overtake && self.seals.is_empty() && !self.waits_for_space();

@@ -1,9 +1,12 @@
 //! The replies of a partition that has no owner, because it is deleted, damaged or cannot be opened yet.
 
+use oncelog_engine::txn::lost::TxnRecords;
 use oncelog_engine::{PartitionId, Refusal};
 
 use super::turn::{SEALED_DAMAGED, seal_report};
 use crate::messages::{CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed};
+
+const SEALED_UNOPENED: SealState = SealState::Durable(0);
 
 /// Replies for a deleted partition. It counts as sealed and needs no marker.
 pub(crate) fn reply_gone(part: PartitionId, message: PartitionMessage) -> Option<Outgoing> {
@@ -14,7 +17,7 @@ pub(crate) fn reply_gone(part: PartitionId, message: PartitionMessage) -> Option
 /// the seal of a transaction that may have written here must not come this far; see `Lifecycle::keep_seals`.
 pub(super) fn reply_unopened(part: PartitionId, message: PartitionMessage) -> Option<Outgoing> {
     let refusal = Refusal::KafkaStorageError;
-    reply_without_owner(part, message, refusal, SealState::Durable(0), MarkerStatus::Failed(refusal))
+    reply_without_owner(part, message, refusal, SEALED_UNOPENED, MarkerStatus::Failed(refusal))
 }
 
 /// Replies for a damaged partition. It refuses writes and counts as sealed above all its records.
@@ -40,7 +43,8 @@ fn reply_without_owner(
             to.map(|to| Outgoing::Reply(to, refused))
         }
         PartitionMessage::Seal { id, number, attempt, .. } => {
-            Some(seal_report(Sealed { id, number, attempt, part, state: SealState::Requested }, state))
+            let records = if state == SEALED_UNOPENED { TxnRecords::None } else { TxnRecords::Unknown };
+            Some(seal_report(Sealed { id, number, attempt, part, state, records }, state))
         }
         PartitionMessage::WriteMarkers(requests) => {
             let decision_ids = requests.into_iter().map(|(decision_id, _)| decision_id).collect();

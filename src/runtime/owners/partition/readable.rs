@@ -60,6 +60,11 @@ impl Readable {
         self.reader.as_ref().is_some_and(|reader| offset <= reader.written_end())
     }
 
+    /// Returns the first offset from `from` on that is not known to be hidden, if the topic hides aborted batches.
+    pub fn skip_hidden(&self, from: Offset) -> Offset {
+        self.reader.as_ref().map_or(from, |reader| reader.skip_hidden(from))
+    }
+
     pub fn watch(&self) -> watch::Receiver<Published> {
         self.shared.watch()
     }

@@ -30,8 +30,8 @@ use super::traffic::Counted;
 use super::{PartitionOwner, PartitionTurn, PendingFlush};
 use crate::events::Event;
 use crate::messages::{
-    Append, CoordinatorMessage, DecisionIds, MarkerStatus, Outgoing, PartitionMessage, Produced, Reply, SealState,
-    Sealed,
+    Append, CoordinatorMessage, DecisionIds, MarkerStatus, Outgoing, PartitionMessage, Produced, Reply, SealReport,
+    SealState, Sealed,
 };
 use crate::owners::group_commit::publish_flushed;
 use crate::owners::partition::LIGHT_BYTES;
@@ -203,7 +203,9 @@ impl PartitionOwner {
             PartitionMessage::Seal { id, producer_id, number, attempt } => {
                 let end = self.flushed_end_of(producer_id).unwrap_or(self.engine.log_end());
                 self.seal(producer_id, number);
-                buffer.seals.push((Sealed { id, number, attempt, part: self.part, state: SealState::Requested }, end));
+                let records = self.engine.open_records(producer_id);
+                let seal = Sealed { id, number, attempt, part: self.part, state: SealState::Requested, records };
+                buffer.seals.push((seal, end));
             }
             PartitionMessage::Unseal { producer_id, number } => self.unseal(producer_id, number),
             PartitionMessage::WriteMarkers(requests) => {
@@ -234,11 +236,11 @@ impl PartitionOwner {
         Ok(())
     }
 
-    /// Seals a grant between two turns if the transaction's records are on disk, and returns an offset above them.
-    pub(super) fn try_seal(&mut self, producer_id: i64, number: u64) -> Option<Offset> {
+    /// Seals a grant between two turns if the transaction's records are on disk.
+    pub(super) fn try_seal(&mut self, producer_id: i64, number: u64) -> Option<SealReport> {
         let end = self.flushed_end_of(producer_id).filter(|_| self.postponed.is_none())?;
         self.seal(producer_id, number);
-        Some(end)
+        Some(SealReport { state: SealState::Durable(end), records: self.engine.open_records(producer_id) })
     }
 
     /// Returns the flushed end of the log if the producer's open transaction is below it. The transaction need not wait

@@ -10,9 +10,11 @@ use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use oncelog_engine::fetch::Isolation;
 use oncelog_engine::{Offset, Refusal};
+use oncelog_store::StoreError;
 use oncelog_store::damage_notes::ReadAt;
-use oncelog_store::log::{Extent, LogRead, LogReader, ReadMode, ReadOutcome, Selection};
+use oncelog_store::log::{Delivery, Extent, LogRead, LogReader, ReadMode, ReadOutcome, Selection};
 
 use super::{ColdTurn, Portion, ReadRange, Reserved, portion};
 use crate::owners::partition::readable::Readable;
@@ -44,7 +46,7 @@ struct TransferSource {
     readable: Readable,
     from: Offset,
     threads: Arc<Semaphore>,
-    _permit: OwnedSemaphorePermit,
+    _permit: Option<OwnedSemaphorePermit>,
     _memory: Option<OwnedSemaphorePermit>,
 }
 
@@ -78,28 +80,48 @@ impl ReadAhead {
     }
 }
 
+/// What a Fetch wants of a log, besides its range.
+#[derive(Debug, Clone, Copy)]
+pub struct Selector {
+    pub delivery: Delivery,
+    /// The topic's `isolation.level`.
+    pub topic: Isolation,
+}
+
+impl Selector {
+    fn select(self, reader: &LogReader, request: &LogRead) -> Result<Selection, StoreError> {
+        match self.topic {
+            Isolation::ReadUncommitted => reader.select_for(self.delivery, request),
+            Isolation::ReadCommitted => reader.select_committed(self.delivery, request),
+        }
+    }
+}
+
 impl FetchReader {
-    /// Like [`read`](Self::read), but leaves a long run of batches in its file, using only a small part of `reserved`.
+    /// Like [`read`](Self::read), but leaves out what the topic hides. It may leave a long run of batches in its file,
+    /// using only a small part of `reserved`.
     pub async fn select(
         &self,
         readable: &Readable,
         range: ReadRange,
+        mut selector: Selector,
         reserved: &mut Reserved,
         turn: Option<&ColdTurn>,
     ) -> Result<Selected, Refusal> {
-        let Ok(permit) = Arc::clone(&self.reads.transfers).try_acquire_owned() else {
-            return self.read(readable, range).await.map(Selected::Read);
-        };
+        let permit = Arc::clone(&self.reads.transfers).try_acquire_owned().ok();
+        if permit.is_none() {
+            selector.delivery = Delivery::InMemory;
+        }
         let from = range.from;
         let at = ReadAt::batch(from);
-        let cached = readable.reader()?.select(&range.request(ReadMode::NoWait));
+        let cached = selector.select(&readable.reader()?, &range.request(ReadMode::NoWait));
         let mut selection = self.checked(readable, at, cached).await?;
         if matches!(selection, Selection::Read(ReadOutcome::WouldBlock)) {
             if self.reads.cold.is_some() && turn.is_none() {
                 return Ok(Selected::Cold);
             }
-            selection =
-                self.blocking(readable, at, move |reader| reader.select(&range.request(ReadMode::Block))).await?;
+            let select = move |reader: &LogReader| selector.select(reader, &range.request(ReadMode::Block));
+            selection = self.blocking(readable, at, select).await?;
         }
         let extent = match selection {
             Selection::Read(outcome) => return portion(readable, range, outcome).map(Selected::Read),

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::{REMOTE, TOKEN, admin, basic, console, ok, secure, set_rules, sign_in, text};
 use crate::broker::TestBroker;
+use crate::lost_commits;
 use crate::raw::batch::Batch;
 use crate::raw::txn::Member;
 
@@ -216,4 +217,32 @@ fn users_send_behind_sasl_ssl_and_cannot_end_each_others_transactions() {
     assert_eq!([end(&alice, "alice-1/commit"), end(&bob, "bob-1/abort")], [200, 200]);
     set_rules(&broker, "Alter cluster, Describe txn *");
     assert_eq!([end(&bob, "1/commit"), end(&bob, "1/abort")], [403, 200], "an administrator can free readers");
+}
+
+#[test]
+fn a_replay_needs_the_rights_of_its_producer() {
+    let (broker, mut client, clock) = lost_commits::with_clock(secure);
+    lost_commits::lose(&mut client, &clock, "sink", "v");
+    let number = ok(admin(&broker, &[], "GET /v1/lost-commits"))["items"][0]["number"].clone();
+    let (cookie, password) = (sign_in(&broker, "alice"), basic("alice:p:w"));
+    let ask = |line: &str| [console(&broker, &[&cookie], line, ""), admin(&broker, &[&password], line)];
+    let path = format!("/v1/lost-commits/{number}");
+    let [inspect, replay, dismiss] =
+        [format!("GET {path}"), format!("POST {path}/replay"), format!("POST {path}/dismiss")];
+    for (rules, listed, refused, status) in [
+        ("All topic t", 0, &[&inspect, &replay, &dismiss][..], 404),
+        ("All topic t, Describe txn sink", 1, &[&inspect, &replay, &dismiss], 403),
+        ("Read topic t, Write txn sink", 1, &[&inspect, &replay], 403),
+        ("Write txn sink", 1, &[&inspect, &replay], 403),
+    ] {
+        set_rules(&broker, rules);
+        assert_eq!(ask("GET /v1/lost-commits").map(|answer| ok(answer)["total"].clone()), [listed; 2], "{rules}");
+        for line in refused {
+            assert_eq!(ask(line).map(|answer| answer.status), [status; 2], "{line} with {rules}");
+        }
+    }
+    let [listed, _] = ask("GET /v1/lost-commits");
+    assert_eq!(ok(listed)["items"][0]["partitions"], json!([]), "the topic may not be described");
+    set_rules(&broker, "Write topic t, Write txn sink");
+    assert_eq!(ask(&replay).map(|answer| answer.status), [200, 409]);
 }

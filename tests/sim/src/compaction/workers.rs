@@ -243,8 +243,9 @@ impl Workers {
             end = batch.header.next_offset();
         }
         let reader = harness.parts[&part].shared.reader().unwrap();
-        let aborted = harness.without_faults(|| reader.aborted(from, end, ReadMode::Block)).unwrap().unwrap();
-        Ok(Phase::Offer(ticket, Offer::of(position..end, from, &bytes, &aborted).unwrap(), records))
+        let aborted = harness.without_faults(|| reader.aborted_entries(from, end, ReadMode::Block)).unwrap().unwrap();
+        let bytes = Offer::without_aborted(bytes.into(), &aborted, end);
+        Ok(Phase::Offer(ticket, Offer::of(position..end, from, &bytes).unwrap(), records))
     }
 
     /// Judges the replies that have arrived.

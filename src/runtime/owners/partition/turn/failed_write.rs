@@ -94,7 +94,8 @@ impl PartitionOwner {
             PartitionMessage::Grant(grant) => self.grant(grant),
             PartitionMessage::Seal { id, producer_id, number, attempt } => {
                 self.seal(producer_id, number);
-                let seal = Sealed { id, number, attempt, part: self.part, state: SealState::Requested };
+                let records = self.engine.open_records(producer_id);
+                let seal = Sealed { id, number, attempt, part: self.part, state: SealState::Requested, records };
                 self.report_seal(seal, self.log.next_offset(), turn);
             }
             PartitionMessage::Unseal { producer_id, number } => self.unseal(producer_id, number),

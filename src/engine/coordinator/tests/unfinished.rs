@@ -1,0 +1,75 @@
+//! How long, and within how much memory, timed-out transactions are kept.
+
+use super::*;
+use crate::txn::lost::{NoReplay, Stage, TxnRecords};
+
+impl Bench {
+    /// Lets a transaction with records at offsets 3 to 9 time out.
+    fn time_out(&mut self, id: &str) -> Producer {
+        let producer = self.init(id);
+        let number = self.add(id, producer, &[P], &[]);
+        let before = self.coordinator.txn(&id.into()).unwrap().clone();
+        self.decide_with(id, number, Outcome::Abort, EndCause::Timeout, &SortedMap::from([(P, Some(10))]));
+        let records = |_| TxnRecords::Between { first: 3, last: 9 };
+        self.coordinator.keep_unfinished(&id.into(), &before, Stage::TimedOut, &records, now(self.ms));
+        self.coordinator.commit();
+        producer
+    }
+
+    fn commit_late(&mut self, id: &str, producer: Producer) -> bool {
+        let lost = self.coordinator.note_refused_commit(TxnClaim { id: &id.into(), producer }, now(self.ms));
+        self.coordinator.commit();
+        lost.is_some()
+    }
+
+    fn kept(&self) -> String {
+        self.coordinator.all_unfinished().map(|kept| kept.txn.id.to_string()).collect()
+    }
+}
+
+#[test]
+fn at_the_limit_the_oldest_makes_room_unless_its_commit_is_lost() {
+    let mut bench = Bench::new();
+    let first = bench.time_out("a");
+    let each = bench.coordinator.unfinished_bytes();
+    bench.coordinator.limits.state_bytes = 16 * 3 * each;
+    assert!(bench.commit_late("a", first));
+    let [second, third, fourth] = ["b", "c", "d"].map(|id| bench.time_out(id));
+    assert_eq!(bench.kept(), "acd", "T-620");
+    assert!(!bench.commit_late("b", second));
+    assert!(bench.commit_late("c", third) && bench.commit_late("d", fourth));
+    bench.time_out("e");
+    assert_eq!((bench.kept().as_str(), bench.coordinator.unfinished_bytes()), ("acd", 3 * each));
+}
+
+#[test]
+fn a_commit_must_name_the_id_and_the_epoch() {
+    let mut bench = Bench::new();
+    let producer = bench.time_out("a");
+    assert!(!bench.commit_late("b", producer));
+    assert!(!bench.commit_late("a", Producer { epoch: producer.epoch + 1, ..producer }));
+    assert!(bench.commit_late("a", producer), "T-621");
+}
+
+#[test]
+fn it_is_kept_while_any_record_exists_or_it_is_young() {
+    for (log_start, age_ms, kept) in [(9, 5_000, "a"), (10, 999, "a"), (10, 1_000, "")] {
+        let mut bench = Bench::new();
+        bench.time_out("a");
+        let row = *bench.coordinator.part(P).unwrap();
+        bench.coordinator.put_part(P, rows::PartitionRow { log_start, ..row });
+        bench.coordinator.expire_unfinished(1_000, now(age_ms));
+        assert_eq!(bench.kept(), kept, "T-620: the log starts at {log_start} after {age_ms} ms");
+    }
+}
+
+#[test]
+fn what_a_restore_has_aborted_is_never_replayed() {
+    let mut bench = Bench::new();
+    let producer = bench.init("a");
+    bench.add("a", producer, &[P], &[]);
+    bench.coordinator.replace_producer(&"a".into(), now(0)).unwrap();
+    assert!(!bench.commit_late("a", producer));
+    let kept = bench.coordinator.all_unfinished().next().unwrap();
+    assert_eq!(kept.txn.check_replay(true), Err(NoReplay::Restored), "T-622");
+}

@@ -1,0 +1,237 @@
+//! Lists, replays and dismisses lost commits for operators.
+
+use oncelog_engine::access::{Operation, ResourceType};
+use oncelog_engine::catalog::Catalog;
+use oncelog_engine::coordinator::unfinished::Numbered;
+use oncelog_engine::txn::lost::{NoReplay, Stage, TxnRecords};
+use oncelog_engine::{PartitionId, Refusal, SortedMap};
+use oncelog_metrics::OperatorAction;
+use oncelog_runtime::replay::{Found, Replay, ReplayError};
+
+use super::Ops;
+use super::routes::{Call, Right, Route, RouteResult, get, ok, post};
+use super::transactions::{named, unavailable};
+use crate::query::Query;
+use crate::v1::{DEFAULT_LIMIT, LostCommit, LostPartition, LostState, Page, Requester};
+use crate::{ApiError, Caller};
+
+pub(super) const ROUTES: &[Route] = &[
+    get("/v1/lost-commits", Right::ByHandler, |call| Box::pin(list(call))),
+    get("/v1/lost-commits/{number}", Right::ByHandler, |call| Box::pin(inspect(call))),
+    post("/v1/lost-commits/{number}/replay", Right::ByHandler, |call| Box::pin(replay(call))),
+    post("/v1/lost-commits/{number}/dismiss", Right::ByHandler, |call| Box::pin(dismiss(call))),
+];
+
+/// What an operator does with a lost commit.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Remedy {
+    Replay { forced: bool },
+    Dismiss,
+}
+
+impl Remedy {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Replay { .. } => "replay",
+            Self::Dismiss => "dismiss",
+        }
+    }
+}
+
+async fn list(call: Call) -> RouteResult {
+    let id = only_parameter(call.query(), "transactional_id")?;
+    ok(&call.ops()?.lost_commits(id.as_deref(), &call.caller).await?)
+}
+
+async fn inspect(call: Call) -> RouteResult {
+    ok(&call.ops()?.inspect_lost_commit(number(&call.id()?)?, &call.caller).await?)
+}
+
+async fn replay(call: Call) -> RouteResult {
+    let force = only_parameter(call.query(), "force")?;
+    let forced =
+        force.map_or(Ok(false), |text| text.parse()).map_err(|_| ApiError::invalid("force is true or false"))?;
+    remedy(&call, Remedy::Replay { forced }).await
+}
+
+async fn dismiss(call: Call) -> RouteResult {
+    remedy(&call, Remedy::Dismiss).await
+}
+
+async fn remedy(call: &Call, remedy: Remedy) -> RouteResult {
+    let requester = call.requester()?;
+    ok(&call.ops()?.remedy_lost_commit(number(&call.id()?)?, remedy, &requester, &call.caller).await?)
+}
+
+fn only_parameter(mut query: Query<'_>, name: &str) -> Result<Option<String>, ApiError> {
+    let value = query.take(name).map_err(ApiError::invalid)?;
+    query
+        .0
+        .first()
+        .map_or(Ok(value), |other| Err(ApiError::invalid(format!("{} is not a parameter: {name} is", other.name))))
+}
+
+pub(crate) fn number(text: &str) -> Result<u64, ApiError> {
+    text.parse().map_err(|_| ApiError::invalid(format!("{text:?} is not the number of a lost commit")))
+}
+
+impl Ops {
+    /// Lists the commits that are lost, oldest first. For one id, it lists all its transactions that are kept.
+    pub(crate) async fn lost_commits(&self, id: Option<&str>, caller: &Caller) -> Result<Page<LostCommit>, ApiError> {
+        let mut all = self.broker.unfinished_txns().await.map_err(unavailable)?;
+        all.retain(|kept| id.map_or(kept.txn.is_lost(), |id| kept.txn.id.as_str() == id));
+        all.retain(|kept| caller.sees_transaction(kept.txn.id.as_str()));
+        let total = all.len();
+        if total > DEFAULT_LIMIT {
+            // An id that often times out must not crowd out its lost commits.
+            all.retain(|kept| kept.txn.is_lost());
+        }
+        let catalog = self.broker.catalog();
+        let items = all.iter().take(DEFAULT_LIMIT).map(|kept| view(kept, &[], &catalog, caller)).collect();
+        Ok(Page { total, items })
+    }
+
+    /// Reads the records that a replay would write. It needs the same rights as the replay.
+    pub(crate) async fn inspect_lost_commit(&self, number: u64, caller: &Caller) -> Result<LostCommit, ApiError> {
+        let lost = self.find_lost_commit(number, caller).await?;
+        self.may_replay(&lost, caller)?;
+        let found = Replay::new(&*self.broker, &lost).inspect().await.map_err(|error| self.replay_error(error))?;
+        Ok(view(&lost, &found, &self.broker.catalog(), caller))
+    }
+
+    /// Writes the request and its result to the audit log. The future must run to completion even if the client disconnects.
+    pub(crate) async fn remedy_lost_commit(
+        &self,
+        number: u64,
+        remedy: Remedy,
+        Requester { operator, address }: &Requester,
+        caller: &Caller,
+    ) -> Result<LostCommit, ApiError> {
+        let action = remedy.name();
+        let forced = matches!(remedy, Remedy::Replay { forced: true });
+        tracing::warn!(target: "oncelog::audit", action, number, forced, ?operator, address, "requested by an operator");
+        let result = self.apply_remedy(number, remedy, caller).await;
+        match &result {
+            Ok(LostCommit { transactional_id, partitions, .. }) => {
+                let records: Option<u64> = partitions.iter().map(|partition| partition.records).sum();
+                tracing::warn!(
+                    target: "oncelog::audit", action, number, ?transactional_id, records, ?operator, address,
+                    "operator action executed"
+                );
+            }
+            Err(ApiError { sentence: why, .. }) => {
+                tracing::warn!(target: "oncelog::audit", action, number, ?operator, address, why, "operator action refused");
+            }
+        }
+        result
+    }
+
+    async fn apply_remedy(&self, number: u64, remedy: Remedy, caller: &Caller) -> Result<LostCommit, ApiError> {
+        let lost = self.find_lost_commit(number, caller).await?;
+        let Remedy::Replay { forced } = remedy else {
+            caller.needs(Operation::Write, ResourceType::TransactionalId, lost.txn.id.as_str())?;
+            lost.txn.check_replay(true).map_err(|why| self.replay_error(ReplayError::Refused(why)))?;
+            self.broker.dismiss_lost_commit(number).await.map_err(|refusal| self.replay_error(refusal.into()))?;
+            self.broker.metrics().operator_acted(OperatorAction::Dismiss);
+            return Ok(view(&lost, &[], &self.broker.catalog(), caller));
+        };
+        self.may_replay(&lost, caller)?;
+        let found = Replay::new(&*self.broker, &lost).run(forced).await.map_err(|error| self.replay_error(error))?;
+        self.broker.metrics().operator_acted(OperatorAction::Replay);
+        // It is replayed even if it has been forgotten since.
+        let replayed = self.find_lost_commit(number, caller).await.unwrap_or(lost);
+        Ok(LostCommit { state: LostState::Replayed, ..view(&replayed, &found, &self.broker.catalog(), caller) })
+    }
+
+    async fn find_lost_commit(&self, number: u64, caller: &Caller) -> Result<Numbered, ApiError> {
+        let all = self.broker.unfinished_txns().await.map_err(unavailable)?;
+        let found = all.into_iter().find(|kept| kept.number == number && caller.sees_transaction(kept.txn.id.as_str()));
+        found.ok_or_else(|| ApiError::unknown(format!("there is no lost commit with the number {number}")))
+    }
+
+    /// The caller must be allowed to write the same records with the same transactional id.
+    fn may_replay(&self, lost: &Numbered, caller: &Caller) -> Result<(), ApiError> {
+        caller.needs(Operation::Write, ResourceType::TransactionalId, lost.txn.id.as_str())?;
+        let catalog = self.broker.catalog();
+        for (topic, _) in lost.txn.parts.iter().filter_map(|(part, _)| catalog.part(*part)) {
+            if !caller.sees_topic(topic.name.as_str()) {
+                return Err(ApiError::forbidden("You need the right Write on every topic of this transaction."));
+            }
+            caller.needs_on_topic(Operation::Write, topic.name.as_str())?;
+        }
+        Ok(())
+    }
+
+    fn replay_error(&self, error: ReplayError) -> ApiError {
+        let conflict = match error {
+            ReplayError::Failed(Refusal::KafkaStorageError) => {
+                return ApiError::unavailable("a partition cannot be read or written now; see /readyz, and try again");
+            }
+            ReplayError::Failed(refusal) => {
+                return ApiError::unavailable(format!(
+                    "it has failed with {refusal}; trying again cannot write anything twice"
+                ));
+            }
+            ReplayError::Overtaken => "another request has replayed or dismissed this commit, or is doing so",
+            ReplayError::Refused(NoReplay::Restored) => {
+                "a restore has aborted this transaction, and may have taken some of its records"
+            }
+            ReplayError::Refused(NoReplay::NoCommit) => {
+                "this transaction timed out, but its producer has not tried to commit it"
+            }
+            ReplayError::Refused(NoReplay::Replayed) => "this commit is replayed already",
+            ReplayError::Refused(NoReplay::HasOffsets) => {
+                "this transaction carried offsets, so its application has read its input again, and a replay would double \
+                 the records; only a forced one writes them"
+            }
+            ReplayError::Refused(NoReplay::Gone(part)) => return ApiError::conflict(self.gone(part)),
+        };
+        ApiError::conflict(conflict)
+    }
+
+    fn gone(&self, part: PartitionId) -> String {
+        let why = match named(&self.broker.catalog(), part) {
+            Some(place) => {
+                format!("some of its records in {}-{} are deleted, compacted or damaged", place.topic, place.partition)
+            }
+            None => "one of its topics is deleted".to_owned(),
+        };
+        format!("this commit cannot be replayed whole, because {why}")
+    }
+}
+
+fn view(Numbered { number, txn }: &Numbered, found: &[Found], catalog: &Catalog, caller: &Caller) -> LostCommit {
+    let (state, commit_unix_ms, replayed_unix_ms) = match txn.stage {
+        Stage::Restored => (LostState::Restored, None, None),
+        Stage::TimedOut => (LostState::TimedOut, None, None),
+        Stage::Lost { commit_wall_ms } => (LostState::Lost, Some(commit_wall_ms), None),
+        Stage::Replayed { commit_wall_ms, replayed_wall_ms } => {
+            (LostState::Replayed, Some(commit_wall_ms), Some(replayed_wall_ms))
+        }
+    };
+    let found: SortedMap<PartitionId, &Found> = found.iter().map(|found| (found.part, found)).collect();
+    let partition = |(part, records): &(PartitionId, TxnRecords)| {
+        let (first_offset, last_offset) = match *records {
+            TxnRecords::Between { first, last } => (Some(first), Some(last)),
+            TxnRecords::None | TxnRecords::Unknown => (None, None),
+        };
+        Some(LostPartition {
+            location: named(catalog, *part).filter(|place| caller.sees_topic(&place.topic))?,
+            first_offset,
+            last_offset,
+            records: found.get(part).map(|found| found.records),
+            bytes: found.get(part).map(|found| found.bytes),
+        })
+    };
+    LostCommit {
+        number: *number,
+        transactional_id: txn.id.to_string(),
+        state,
+        started_unix_ms: txn.started_wall_ms,
+        aborted_unix_ms: txn.aborted_wall_ms,
+        commit_unix_ms,
+        replayed_unix_ms,
+        has_offsets: txn.has_offsets,
+        partitions: txn.parts.iter().filter_map(partition).collect(),
+    }
+}

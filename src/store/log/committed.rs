@@ -1,0 +1,94 @@
+//! Reads a log whose topic hides aborted batches from every consumer.
+
+use oncelog_engine::Offset;
+use oncelog_engine::fetch::committed::AbortedSet;
+use oncelog_engine::known_bugs::{Bug, is_in};
+
+use crate::StoreError;
+use crate::log::reader::empty_read;
+use crate::log::{LogRead, LogReader, ReadMode, ReadOutcome, Selection};
+
+/// A scan makes at most this many reads, however little its consumer asks for.
+const MAX_READS: usize = 1_024;
+
+/// Where a read may leave its batches.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Delivery {
+    InMemory,
+    /// A long run stays in its file.
+    FromFile,
+}
+
+impl LogReader {
+    /// Calls [`read`](Self::read) or [`select`](Self::select).
+    pub fn select_for(&self, delivery: Delivery, request: &LogRead) -> Result<Selection, StoreError> {
+        match delivery {
+            Delivery::InMemory => self.read(request).map(Selection::Read),
+            Delivery::FromFile => self.select(request),
+        }
+    }
+
+    /// Returns the offset at which [`select_committed`](Self::select_committed) would begin to read for `from`.
+    pub fn skip_hidden(&self, from: Offset) -> Offset {
+        self.shared.hints.lock().hidden.end_from(from)
+    }
+
+    /// Works like [`select_for`](Self::select_for), and leaves out the hidden batches. Those are verified too, so that
+    /// damage cannot hide a committed one. The limit must not be above the last stable offset.
+    ///
+    /// If it finds only hidden batches for a while, it returns none, and the next call goes on from there.
+    pub fn select_committed(&self, mut delivery: Delivery, request: &LogRead) -> Result<Selection, StoreError> {
+        let mut budget = self.shared.location.disk.sizes().hidden_scan_bytes;
+        let mut from = self.skip_hidden(request.from);
+        for _ in 0..MAX_READS {
+            let part = LogRead { from, ..*request };
+            let blocked = || (ReadOutcome::WouldBlock.into(), AbortedSet::default());
+            let (batches, next_offset, aborted) = match self
+                .steady(request.mode, blocked, || self.select_with_aborted(delivery, &part))?
+            {
+                (Selection::Read(ReadOutcome::Bytes { bytes, .. }), _) if bytes.is_empty() => break,
+                (Selection::Read(ReadOutcome::Bytes { bytes, next_offset }), aborted) => (bytes, next_offset, aborted),
+                (Selection::Extent(extent), aborted) if extent.has_empty_batch || !aborted.is_empty() => {
+                    delivery = Delivery::InMemory;
+                    continue;
+                }
+                (selection, _) => return Ok(selection),
+            };
+            budget = budget.saturating_sub(batches.len());
+            let bytes = aborted.filter(batches, request.limit);
+            if !bytes.is_empty() {
+                return Ok(ReadOutcome::Bytes { bytes, next_offset }.into());
+            }
+            self.shared.hints.lock().hidden.add(request.from..next_offset);
+            from = next_offset;
+            if budget == 0 || from >= request.limit {
+                break;
+            }
+            if request.mode == ReadMode::NoWait {
+                return Ok(ReadOutcome::WouldBlock.into());
+            }
+        }
+        Ok(empty_read(request.from).into())
+    }
+
+    /// Compaction removes aborted batches and their index entries together, so no swap may come between the two reads.
+    fn select_with_aborted(
+        &self,
+        delivery: Delivery,
+        request: &LogRead,
+    ) -> Result<(Selection, AbortedSet), StoreError> {
+        let selection = self.select_for(delivery, request)?;
+        let next_offset = match &selection {
+            Selection::Extent(extent) => extent.next_offset,
+            Selection::Read(ReadOutcome::Bytes { bytes, next_offset }) if !bytes.is_empty() => *next_offset,
+            Selection::Read(_) => return Ok((selection, AbortedSet::default())),
+        };
+        let Some(mut aborted) = self.aborted_entries(request.from, next_offset, request.mode)? else {
+            return Ok((ReadOutcome::WouldBlock.into(), AbortedSet::default()));
+        };
+        if is_in(Bug::EarlierAbortOverlooked) {
+            aborted.retain(|txn| txn.first_offset >= request.from);
+        }
+        Ok((selection, AbortedSet::of(&aborted)))
+    }
+}
