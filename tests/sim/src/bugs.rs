@@ -56,6 +56,20 @@ pub const OF_GROUPS: [(Bug, &str); 11] = [
     (Bug::LastRecordRemoved, "last-record-removed"),
 ];
 
+/// The bugs that a consumer shows whose topic hides aborted batches.
+pub const OF_HIDING: [(Bug, &str); 3] = [
+    (Bug::AbortHidesLaterBatches, "abort-hides-later-batches"),
+    (Bug::EarlierAbortOverlooked, "earlier-abort-overlooked"),
+    (Bug::ScanResumedTooFar, "scan-resumed-too-far"),
+];
+
+/// The bugs that the runs with lost commits must find.
+pub const OF_REPLAYS: [(Bug, &str); 3] = [
+    (Bug::LostCommitNotStored, "lost-commit-not-stored"),
+    (Bug::ReplayNotStored, "replay-not-stored"),
+    (Bug::ReplayOfRemains, "replay-of-remains"),
+];
+
 /// The bugs of cluster mode that random changes of files and rows must find.
 pub const OF_CLUSTER_FILES: [(Bug, &str); 20] = [
     (Bug::AppendWithoutPredecessor, "append-without-predecessor"),

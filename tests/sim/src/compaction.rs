@@ -32,6 +32,7 @@ use oncelog_store::restored;
 
 use crate::cluster::{Cluster, KILLED, Shared};
 use crate::dice::Dice;
+use crate::hidden::HiddenFetch;
 use crate::run::{Mode, mount};
 use crate::sizes::small_options;
 use crate::swarm::JOURNAL_BYTES;
@@ -55,6 +56,9 @@ pub struct Totals {
     pub restores: u64,
     pub removed_records: usize,
     pub scrubs: u64,
+    /// The batches that a consumer was not sent, because its topic hides them.
+    pub hidden_batches: usize,
+    pub hidden_on_followers: usize,
     pub deliveries: u64,
     pub redeliveries: u64,
     pub letters: usize,
@@ -83,6 +87,8 @@ struct World<'a> {
     truth: Records,
     /// The offset that the following consumer has reached.
     followed: Offset,
+    /// The position of the consumer for which the broker hides aborted batches.
+    unfiltered: Offset,
     /// The offsets of acknowledged, committed records.
     promised: Vec<Offset>,
     /// Whether a fault that ends the process may have struck since the start.
@@ -134,6 +140,7 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
         members,
         truth,
         followed: 0,
+        unfiltered: 0,
         promised,
         fatal: false,
         cluster,
@@ -177,6 +184,7 @@ impl World<'_> {
             11 if self.dice.once_in(60) => harness.settle(),
             11 if self.dice.once_in(trims / 12) => self.trim(),
             11 if self.dice.once_in(2) => self.scrub(),
+            11 => self.fetch_hidden(),
             12..=15 => {
                 self.follow();
                 self.workers.act(&mut self.harness, &self.truth, &mut self.dice);
@@ -298,6 +306,23 @@ impl World<'_> {
             Ok(None) => self.totals.scrubs += 1,
             Err(StoreError::Damaged(why)) if !why.is_failed_read() => panic!("the scrub reports {why}"),
             Err(error) => assert!(!matches!(error, StoreError::Broken(_)), "the scrub reports {error}"),
+        }
+    }
+
+    /// Sends one Fetch as if the topic hid aborted batches. A fault costs the consumer that request.
+    fn fetch_hidden(&mut self) {
+        let view = self.harness.published(self.part);
+        let reader = self.harness.parts[&self.part].shared.reader();
+        let Some(reader) = reader.filter(|_| view.availability == Availability::Open) else { return };
+        let from = if self.dice.once_in(4) { self.dice.ms(view.last_stable + 1) } else { self.unfiltered };
+        let from = from.max(view.log_start);
+        if from >= view.last_stable {
+            return;
+        }
+        let fetch = HiddenFetch::of(&reader, from, view.last_stable, &mut self.dice);
+        if let (Ok(fetch), false) = (fetch, self.harness.lost_power()) {
+            self.totals.hidden_batches += self.harness.without_faults(|| fetch.check(&reader)).unwrap();
+            self.unfiltered = fetch.next_offset;
         }
     }
 
@@ -432,6 +457,7 @@ impl World<'_> {
     fn finish(mut self) {
         if let Some(cluster) = self.cluster.as_ref().map(|cluster| cluster.borrow()) {
             self.totals.follower_batches += cluster.reading.compared;
+            self.totals.hidden_on_followers += cluster.reading.hidden_batches;
             self.totals.bulk_bytes += cluster.bulk_bytes;
         }
         self.cluster.iter().for_each(|cluster| cluster.borrow_mut().calm());

@@ -15,6 +15,7 @@ use oncelog_store::StoreError;
 use oncelog_store::log::ReadMode;
 
 use super::{Cluster, Rates};
+use crate::hidden::HiddenFetch;
 use crate::sizes::small_options;
 
 /// How many offsets one read covers at most.
@@ -49,6 +50,8 @@ pub struct Reading {
     pub compacted: Option<fn(&ReadBatch)>,
     /// How many committed batches were compared.
     pub compared: usize,
+    /// How many batches followers left out, as they do for a topic that hides aborted ones.
+    pub hidden_batches: usize,
 }
 
 impl Cluster {
@@ -91,6 +94,12 @@ impl Cluster {
         let from = (high_watermark - self.dice.ms(back + 1)).max(log_start);
         // A bucket or a cache that fails costs the consumer a request.
         self.reading.unchecked.extend(serve(&shared, part, from, leader).into_iter().flatten());
+        let last_stable = shared.published().last_stable;
+        if from < last_stable && self.dice.once_in(4) {
+            let reader = shared.reader().expect("a reader");
+            let fetch = HiddenFetch::of(&reader, from, last_stable, &mut self.dice);
+            self.reading.hidden_batches += fetch.and_then(|fetch| fetch.check(&reader)).unwrap_or(0);
+        }
     }
 }
 

@@ -1,11 +1,7 @@
 //! The broker's own dead-letter writer, one request at a time, and what its dead-letter topic holds.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::future::poll_fn;
 use std::pin::Pin;
-use std::rc::Rc;
-use std::task::{Context, Poll, Waker};
 
 use oncelog_config::Config;
 use oncelog_engine::batch::contents::Contents;
@@ -20,6 +16,7 @@ use oncelog_runtime::messages::{Command, Reply};
 use oncelog_runtime::owners::partition::published::Availability;
 
 use super::Records;
+use crate::counter::{Counter, resume};
 use crate::dice::Dice;
 
 pub(super) const TOPIC: &str = "dlq.table";
@@ -35,33 +32,30 @@ enum Answer {
     Packed(Packing),
 }
 
-/// Where the dead-letter writer leaves a request, and finds its answer.
-#[derive(Clone, Default)]
-struct Counter(Rc<RefCell<(Option<Request>, Option<Answer>)>>);
-
-impl Counter {
-    async fn ask(&self, request: Request) -> Result<Answer, Refusal> {
-        self.0.borrow_mut().0 = Some(request);
-        match poll_fn(|_| self.0.borrow_mut().1.take().map_or(Poll::Pending, Poll::Ready)).await {
+impl Counter<Request, Answer> {
+    async fn unless_refused(&self, request: Request) -> Result<Answer, Refusal> {
+        match self.ask(request).await {
             Answer::Reply(Reply::Refused(refusal) | Reply::RefusedAt(refusal, _)) => Err(refusal),
             answer => Ok(answer),
         }
     }
 }
 
-impl BrokerCalls for Counter {
+impl BrokerCalls for Counter<Request, Answer> {
     async fn request(&self, command: Command) -> Result<Reply, Refusal> {
-        let Answer::Reply(reply) = self.ask(Request::Command(command)).await? else { panic!("no reply") };
+        let Answer::Reply(reply) = self.unless_refused(Request::Command(command)).await? else { panic!("no reply") };
         Ok(reply)
     }
 
     async fn pack(&self, from: PartitionId, packing: Packing) -> Result<Packing, Refusal> {
-        let Answer::Packed(packed) = self.ask(Request::Pack(from, packing)).await? else { panic!("not packed") };
+        let Answer::Packed(packed) = self.unless_refused(Request::Pack(from, packing)).await? else {
+            panic!("not packed")
+        };
         Ok(packed)
     }
 
     async fn append(&self, to: PartitionId, batch: Batch) -> Result<(), Refusal> {
-        let answer = self.ask(Request::Append(to, batch)).await?;
+        let answer = self.unless_refused(Request::Append(to, batch)).await?;
         assert!(matches!(answer, Answer::Reply(Reply::Produced(_))), "an append has another reply");
         Ok(())
     }
@@ -77,7 +71,7 @@ impl BrokerCalls for Counter {
 
 pub(super) struct Letters {
     pub(super) part: PartitionId,
-    counter: Counter,
+    counter: Counter<Request, Answer>,
     dead_letter_writer: Pin<Box<dyn Future<Output = ()>>>,
     asked: Option<ReplyTo>,
     /// While it is not calm, some appends get no answer although they are stored.
@@ -93,7 +87,7 @@ impl Letters {
 
     /// A dead-letter writer as it is after a start.
     pub(super) fn starting(part: PartitionId) -> Self {
-        let counter = Counter::default();
+        let counter = Counter::new();
         let mut dead_letter_writer = DeadLetterWriter::new(counter.clone(), &Config::builtin());
         let rounds = async move {
             loop {
@@ -106,19 +100,22 @@ impl Letters {
     /// Lets the dead-letter writer go on to its next request.
     pub(super) fn act(&mut self, harness: &mut Harness, dice: &mut Dice) {
         if let Some(to) = self.asked.take_if(|to| harness.has_reply(*to)) {
-            self.counter.0.borrow_mut().1 = Some(Answer::Reply(harness.take_reply(to)));
+            self.counter.answer(Answer::Reply(harness.take_reply(to)));
         }
-        assert!(self.dead_letter_writer.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
-        let (request, answer) = &mut *self.counter.0.borrow_mut();
+        assert!(resume(&mut self.dead_letter_writer).is_pending());
         let unanswered = Answer::Reply(Reply::Refused(Refusal::NotLeaderOrFollower));
-        match request.take() {
+        match self.counter.take_request() {
             None => {}
             Some(Request::Command(command)) => self.asked = Some(harness.send(command)),
-            Some(Request::Pack(from, packing)) => *answer = Some(pack(harness, from, packing).unwrap_or(unanswered)),
+            Some(Request::Pack(from, packing)) => {
+                self.counter.answer(pack(harness, from, packing).unwrap_or(unanswered))
+            }
             Some(Request::Append(to, batch)) => {
                 self.asked =
                     Some(harness.send_batch(batch.bytes, None, to)).filter(|_| self.is_calm || !dice.once_in(10));
-                *answer = self.asked.is_none().then_some(unanswered);
+                if self.asked.is_none() {
+                    self.counter.answer(unanswered);
+                }
             }
         }
     }
