@@ -30,7 +30,9 @@ export type Compaction = { state: 'unchecked' | 'waiting' | 'due' | 'running' | 
 export type Topic = Guarded & {
   name: string, partitions: number, offsets: number | null, records: number | null, aborted_records: number | null, size_bytes: number | null, newest_unix_ms: number | null, groups: number,
   held: { partitions: number, records: number, held_ms: number } | null, may_purge: boolean, compaction: Compaction | null, settings: Setting[],
+  aborted_readers?: AbortedReader[],
 };
+export type AbortedReader = Client & { records: number, last_unix_ms: number };
 
 /** The ends of a partition's log. */
 export type Bounds = { partition: number, log_start: number, last_stable_offset: number, high_watermark: number };
@@ -95,6 +97,9 @@ export type Blocked = Place & {
   holder: { hidden?: boolean, transactional_id: string | null, producer_id: number, client: Client | null, started_unix_ms: number, age_ms: number, timeout_ms: number | null, time_left_ms: number | null } | null,
 };
 
+/** Only the response for one of them counts its records. */
+export type LostCommit = { number: number, transactional_id: string, commit_unix_ms: number, has_offsets: boolean, partitions: (Place & { records: number | null, bytes: number | null })[] };
+
 export type Written = Run & { records: number, ranges: [first: number, last: number][] | null };
 export type Whole = {
   transactional_id: string, producer_id: number, producer_epoch: number, state: Txn['state'], began_unix_ms: number, is_complete: boolean, partitions: Written[], offsets: (Place & { group_id: string, offset: number })[],
@@ -123,6 +128,8 @@ export type Answer<Path extends string> =
   : Path extends '/v1/transactions' ? Page<Producer>
   : Path extends `/v1/transactions/${string}` ? ProducerDetail
   : Path extends '/v1/partitions/blocked' ? Page<Blocked>
+  : Path extends '/v1/lost-commits' ? Page<LostCommit>
+  : Path extends `/v1/lost-commits/${string}` ? LostCommit
   : Path extends '/v1/fencings' ? Page<Fencing> & { since_unix_ms: number }
   : any;
 

@@ -21,6 +21,7 @@ const WORDS = {
   'message.timestamp.type': ['Time of a record is set by', (value) => (value === 'CreateTime' ? 'its producer' : 'the broker'), null],
   'min.insync.replicas': ['Copies that must confirm', (value) => `${value} (there are no replicas)`, null],
   'compression.type': ['Compression', (value) => (value === 'producer' ? 'as the producer sent it' : value), null],
+  'isolation.level': ['Aborted and open records are', (value) => (value === 'read_committed' ? 'hidden from every consumer' : 'sent unless a consumer asks for read_committed'), 'read_committed, read_uncommitted'],
   'errors.deadletterqueue.group.enable': ['Takes dead letters', (value) => (value.toLowerCase() === 'true' ? 'yes' : 'no'), 'true, false'],
 };
 const ANOTHER = { name: '', value: '', source: '' };

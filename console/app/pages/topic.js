@@ -1,5 +1,5 @@
 // One topic: its records first, then partitions, groups and settings.
-import { change, MOST_ITEMS, useAsk, useTick } from '../api.js';
+import { change, MOST_ITEMS, now, useAsk, useTick } from '../api.js';
 import { html, useState } from '../html.js';
 import { useKeys } from '../keys.js';
 import { PAGE } from '../reading.js';
@@ -10,7 +10,7 @@ import { Confirm } from '../ui/dialog.js';
 import { GroupLink, WaitedFor } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw } from '../ui/text.js';
-import { count, counted, countOrUnknown, GROUP_TYPES, isLong, keeping, left, recordsOf, size } from '../words.js';
+import { ago, count, counted, countOrUnknown, GROUP_TYPES, isLong, keeping, left, recordsOf, size } from '../words.js';
 import { Missing } from './missing.js';
 import { Messages } from './messages.js';
 import { Produce } from './produce.js';
@@ -37,6 +37,7 @@ export function Topic({ name, tab = '', query }) {
       <span class="push"></span><button type="button" class="main" disabled=${problem?.status === 403} ...${needs(topic, 'Write')} onClick=${() => setDock({ copy: null })}>Send a record</button></header>
     <${Failed} ...${{ problem, since_ms, again }} />
     ${topic?.held && html`<${Held} name=${name} />`}
+    ${topic?.aborted_readers && html`<${AbortedReaders} name=${name} readers=${topic.aborted_readers} />`}
     <nav class="tabs" aria-label="Parts of the topic">${TABS.map(([key, text]) => html`<${Link} to=${['topics', name, key].filter(Boolean)} aria-current=${tab === key ? 'page' : undefined}>${text}</${Link}>`)}</nav>
     ${!topic && !problem && html`<${Waiting} />`}
     ${tab === '' && !may(topic, 'Read') && html`<${Empty} title="You may not read this topic"><p>Its records need the right Read.</p></${Empty}>`}
@@ -58,6 +59,11 @@ function Held({ name }) {
     Partition ${each.partition} holds read_committed consumers back: <${Link} to=${['topics', name]} query=${line(each)}>${counted(each.held_records, 'offset waits', 'offsets wait')}</${Link}> for <${WaitedFor} holder=${each.holder} /></p></div>`)}
     ${held.length > MOST_HELD && html`<div class="notice open"><p><${Link} to=${['transactions']}>${counted(held.length - MOST_HELD, 'more partition holds', 'more partitions hold')} them back.</${Link}></p></div>`}`;
 }
+
+/** Names the consumers that were sent aborted records. @param {{ name: string, readers: T.AbortedReader[] }} props */
+const AbortedReaders = ({ name, readers }) => html`<div class="notice open"><div>
+  ${readers.map((each) => html`<p key=${each.client_id}>Client <${Raw} text=${each.client_id ?? ''} cut=${60} /> at <span class="figure">${each.address}</span> has read ${counted(each.records, 'aborted record')}, the last ${ago(now() - each.last_unix_ms)}.</p>`)}
+  <p>Set <code>isolation.level=read_committed</code> in the consumer, or in <${Link} to=${['topics', name, 'settings']}>this topic's settings</${Link}> for all of them.</p></div></div>`;
 
 /** @param {{ topic: T.Topic }} props */
 function Partitions({ topic }) {

@@ -9,6 +9,7 @@ import { GroupLink, WholeLink } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
 import { clock, count, counted, countOrUnknown, isLong, iso, lasting, place } from '../words.js';
+import { LostCommits } from './lost.js';
 import { Missing } from './missing.js';
 import { Fencings } from './transactions.js';
 
@@ -74,6 +75,7 @@ export function Transaction({ id }) {
       <button type="button" disabled=${!txn} ...${allowed('fence')} onClick=${() => setAsked('fence')}>Fence producer…</button><button type="button" class="danger" disabled=${!open} title=${open ? '' : 'No transaction is open'} ...${allowed('abort')} onClick=${() => setAsked('abort')}>Abort transaction…</button></header>
     <${Failed} ...${{ problem, since_ms, again }} />${!txn && !problem && html`<${Waiting} />`}
     ${txn && html`${holds.length > 0 && html`<${Notice} kind="open"><p><strong>It holds readers back</strong> in ${holds.map((each, at) => html`${at ? ' and ' : ''}<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition }}>${place(each)}</${Link}> (${counted(each.held_records, 'offset waits', 'offsets wait')})`)}.</p></${Notice}>`}
+      <${LostCommits} id=${id} />
       <div class="columns"><section><h2 class="section">${open ? 'This transaction' : 'The last transaction'}</h2>${txn.moments.length ? html`<${Timeline} txn=${txn} />${wrote && html`<p class="scan"><${WholeLink} ...${wrote} offset=${wrote.last_offset}>Everything that it wrote</${WholeLink}></p>`}` : html`<p class="dim">${txn.state === 'Empty' ? 'None since its producer started.' : `${txn.state.startsWith('Complete') ? 'It is complete: readers see the outcome. ' : ''}Its moments were not kept: the broker remembers the newest 10,000 transactions since its start.`}</p>`}</section>
         <section><h2 class="section">Owner</h2><${Facts} items=${[
           ['Open for', html`<${Age} ...${txn} />`], ['Producer', html`<span class="figure">${txn.producer_id}</span>`, `epoch ${txn.producer_epoch}`],

@@ -10,6 +10,7 @@ import { Command } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
 import { ago, count, counted, FENCINGS, isLong, iso, lasting, place } from '../words.js';
+import { LostCommits } from './lost.js';
 
 /** @import * as T from '../types.js' */
 
@@ -77,9 +78,10 @@ export function Transactions({ query }) {
   const ids = useList('/v1/transactions', (/** @type {T.Producer} */ each) => each.transactional_id, { filter, query: only === 'open' ? UNFINISHED : {}, every_ms: 1000 });
   const blocked = useAsk('/v1/partitions/blocked', {}, { every_ms: 1000 });
   const fencings = useAsk('/v1/fencings', NEWEST_FENCINGS, { every_ms: 5000 });
+  const lost = useAsk('/v1/lost-commits', {}, { every_ms: 5000 });
   useTick(1000);
   useKeys({ j: () => step(1), k: () => step(-1), '/': () => focusOn('#filter') });
-  if (only !== 'open' && ids.answer?.total === 0 && !ids.problem && !blocked.answer?.total) {
+  if (only !== 'open' && ids.answer?.total === 0 && !ids.problem && !blocked.answer?.total && !lost.answer?.total) {
     return html`<header class="head"><h1>Transactions</h1></header><${Empty} title="No transactions yet"><p>A producer with a <code>transactional.id</code> appears here after <code>initTransactions</code>. To watch some that commit, abort, hang and are fenced:</p><${Command} before="oncelog demo --bootstrap" /></${Empty}>`;
   }
   const worst = blocked.answer?.items.filter((each) => isLong(each.held_ms));
@@ -88,6 +90,7 @@ export function Transactions({ query }) {
   return html`<header class="head"><h1>Transactions</h1>${worst && html`<p class=${worst.length ? 'open-text' : 'dim'}>${worst.length ? `${counted(page?.total ?? 0, 'partition holds', 'partitions hold')} readers back, the longest for ${lasting(worst[0].held_ms)}` : 'No reader is held back.'}</p>`}</header>
     <${Failed} ...${ids} />
     ${worst && worst.length > 0 && html`<${Blocked} items=${worst} /><${Shortened} page=${page} />`}
+    <${LostCommits} />
     <div class="section-head"><h2 class="section">Transactional ids</h2><${Choice} label="Which" name="only" value=${only} options=${[['all', 'All'], ['open', 'Open now']]} onChange=${(/** @type {string} */ next) => adjust({ only: next === 'all' ? undefined : next })} />
         <span class="push"></span><${Filter} what="ids" value=${filter} /></div>
     ${ids.items.length > 0 ? html`<${Ids} items=${ids.items} />` : ids.answer ? html`<p class="dim">${filter ? 'No id is called that.' : 'None is open.'}</p>` : !ids.problem && html`<${Waiting} />`}

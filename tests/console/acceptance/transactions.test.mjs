@@ -101,3 +101,23 @@ scene('"End it" is offered for a holder without an id (answer altered), and the 
   await tab.page.unrouteAll({ behavior: 'wait' });
   await producer.commit();
 });
+
+scene('a lost commit is listed and replayed; a consumer of its aborted records is named', async (tab) => {
+  const own = await new Broker().start();
+  await own.clients.create('out');
+  const producer = await own.clients.producer('sink', { 'transaction.timeout.ms': 5000 });
+  await producer.send('out', ['one', 'two']);
+  await tab.open('transactions/sink', own);
+  await tab.says('.timeline', /abort asked by the timeout.* complete/);
+  await assert.rejects(producer.commit());
+  await tab.open('transactions', own);
+  await tab.click('Replay…');
+  await tab.says('dialog', /2 records in out-0.*would double their records/s);
+  await tab.click('Replay');
+  await tab.counts('caption:text("Lost commits"), dialog', 0);
+  assert.deepEqual((await own.clients.read('out')).map(({ value }) => textOf(value)), ['one', 'two']);
+
+  await own.clients.read('out', 'read_uncommitted');
+  await tab.open('topics/out', own);
+  await tab.says('.notice', /has read 2 aborted records.*in the consumer, or in this topic's settings/s);
+});
