@@ -8,6 +8,7 @@ use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
 use oncelog_engine::group::consumer::{HeartbeatReply, HeartbeatRequest, TopicParts};
+use oncelog_engine::group::epochs::Sender;
 use oncelog_engine::{GroupId, Refusal, TopicId, TopicName};
 
 use super::convert;
@@ -26,8 +27,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let group = GroupId::from(request.group_id.as_str());
     let mut heartbeat = heartbeat(call, request);
     // From version 1 on, the client chooses its member id.
-    if call.version == 0 && heartbeat.epoch == 0 && heartbeat.member.is_empty() {
-        heartbeat.member = ctx.broker.new_member_id("consumer");
+    if call.version == 0 && heartbeat.sender.epoch == 0 && heartbeat.sender.member.is_empty() {
+        heartbeat.sender.member = ctx.broker.new_member_id("consumer");
     }
     let permissions = || ctx.broker.reader().permissions(call.peer.principal(), call.peer.address.ip());
     match ctx.broker.consumer_heartbeat(group, heartbeat, permissions).await {
@@ -47,13 +48,15 @@ fn heartbeat(call: &Call, request: ConsumerGroupHeartbeatRequest) -> HeartbeatRe
     });
     let names = request.subscribed_topic_names;
     HeartbeatRequest {
-        member: convert::member(&request.member_id),
-        epoch: request.member_epoch,
-        instance: convert::instance(request.instance_id.as_ref()),
-        rack: request.rack_id.as_deref().map(str::to_owned),
-        client_id: call.client_id.as_deref().unwrap_or_default().to_owned(),
-        client_host: format!("/{}", call.peer.address.ip().to_canonical()),
-        rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|ms| *ms != UNCHANGED),
+        sender: Sender {
+            member: convert::member(&request.member_id),
+            epoch: request.member_epoch,
+            instance: convert::instance(request.instance_id.as_ref()),
+            rack: request.rack_id.as_deref().map(str::to_owned),
+            client_id: call.client_id.as_deref().unwrap_or_default().to_owned(),
+            client_host: format!("/{}", call.peer.address.ip().to_canonical()),
+            rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|ms| *ms != UNCHANGED),
+        },
         names: names.map(|names| names.iter().map(|name| TopicName::from(name.as_str())).collect()),
         pattern: request.subscribed_topic_regex.as_deref().map(Arc::from),
         assignor: request.server_assignor.as_deref().map(str::to_owned),

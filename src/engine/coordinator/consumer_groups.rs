@@ -3,10 +3,8 @@
 use super::CoordinatorState;
 use super::groups::{GROUPS_ARE_FULL, GroupEffects};
 use super::rows::{RowKey, RowValue};
-use crate::group::consumer::{
-    ConsumerDescription, ConsumerGroup, ConsumerStep, HeartbeatError, HeartbeatOutcome, HeartbeatRequest, MemberRow,
-    StepContext,
-};
+use crate::group::consumer::{ConsumerDescription, ConsumerGroup, HeartbeatOutcome, HeartbeatRequest, MemberRow};
+use crate::group::epochs::{EpochStep, HeartbeatError, StepContext};
 use crate::group::{AnyGroup, Group, GroupConfig, GroupRow, GroupSettings, GroupStep, commit_to_unknown};
 use crate::known_bugs::{Bug, is_in};
 use crate::{GroupId, MemberClaim, Now, Refusal, SortedMap};
@@ -32,13 +30,13 @@ impl CoordinatorState {
         let (outcome, step) = ConsumerGroup::heartbeat(self.groups.get(id), request, &config, self.step_context(now));
         let Some(step) = step else { return (outcome, GroupEffects::default()) };
         match self.admit_member(id, &step) {
-            Ok(()) => (outcome, self.apply_consumer_step(id, step)),
+            Ok(()) => (outcome, self.apply_epoch_step(id, step)),
             Err(refusal) => refused(refusal, GROUPS_ARE_FULL),
         }
     }
 
     /// Checks that there is room for what a member's request brings, or for the new partitions of its topics.
-    pub(super) fn admit_member(&mut self, id: &GroupId, step: &ConsumerStep) -> Result<(), Refusal> {
+    pub(super) fn admit_member(&mut self, id: &GroupId, step: &EpochStep) -> Result<(), Refusal> {
         match self.consumer_group(id).zip(step.next.consumer()) {
             Some((before, after)) if after.stated_bytes() <= before.stated_bytes() => {
                 self.admit_assignment(id, after.bytes().saturating_sub(before.bytes()))
@@ -53,8 +51,8 @@ impl CoordinatorState {
     }
 
     /// Applies the step of a classic member's request if there is room for it.
-    pub(super) fn admit_consumer_step(&mut self, id: &GroupId, step: ConsumerStep) -> Result<GroupEffects, Refusal> {
-        self.admit_member(id, &step).map(|()| self.apply_consumer_step(id, step))
+    pub(super) fn admit_epoch_step(&mut self, id: &GroupId, step: EpochStep) -> Result<GroupEffects, Refusal> {
+        self.admit_member(id, &step).map(|()| self.apply_epoch_step(id, step))
     }
 
     /// Handles one group of ConsumerGroupDescribe (G-571).
@@ -90,7 +88,7 @@ impl CoordinatorState {
         StepContext { catalog: &self.catalog, revision: self.revision, policy: self.policy, now }
     }
 
-    pub(super) fn apply_consumer_step(&mut self, id: &GroupId, step: ConsumerStep) -> GroupEffects {
+    pub(super) fn apply_epoch_step(&mut self, id: &GroupId, step: EpochStep) -> GroupEffects {
         let row = match &step.next {
             AnyGroup::Classic(group) => Some(GroupRow::clone(group.row())),
             AnyGroup::Consumer(group) => {

@@ -80,7 +80,7 @@ impl CoordinatorState {
                     let step = classic.join(join, reply, config, now);
                     self.admit_group(id, step.next.bytes()).map(|()| self.join_vacated(id, step))
                 }
-                None => self.admit_consumer_step(id, group.join(join, reply, config, self.step_context(now))),
+                None => self.admit_epoch_step(id, group.join(join, reply, config, self.step_context(now))),
             },
             Some(AnyGroup::Share(_)) => {
                 Ok(GroupEffects::reply(reply, JoinReply::refused(Refusal::InconsistentGroupProtocol, "".into())))
@@ -108,7 +108,7 @@ impl CoordinatorState {
         let admitted = match self.groups.get(id).filter(|_| !id.is_empty()) {
             Some(AnyGroup::Classic(group)) => self.admit_step(id, group.sync(sync, reply, now)),
             Some(AnyGroup::Consumer(group)) => {
-                self.admit_consumer_step(id, group.sync(sync, reply, self.step_context(now)))
+                self.admit_epoch_step(id, group.sync(sync, reply, self.step_context(now)))
             }
             Some(AnyGroup::Share(_)) | None => Err(unknown),
         };
@@ -120,8 +120,7 @@ impl CoordinatorState {
         match self.groups.get(id).filter(|_| !id.is_empty()) {
             Some(AnyGroup::Classic(group)) => self.apply_step(id, group.heartbeat(claim, reply, now)),
             Some(AnyGroup::Consumer(group)) => {
-                let admitted =
-                    self.admit_consumer_step(id, group.classic_heartbeat(claim, reply, self.step_context(now)));
+                let admitted = self.admit_epoch_step(id, group.classic_heartbeat(claim, reply, self.step_context(now)));
                 admitted.unwrap_or_else(|refusal| GroupEffects::reply(reply, GroupReply::Heartbeat(Err(refusal))))
             }
             Some(AnyGroup::Share(_)) | None => GroupEffects::reply(reply, GroupReply::Heartbeat(Err(unknown))),
@@ -133,7 +132,7 @@ impl CoordinatorState {
         match self.groups.get(id) {
             Some(AnyGroup::Classic(group)) => self.apply_step(id, group.leave(leaving, reply, now)),
             Some(AnyGroup::Consumer(group)) => {
-                self.apply_consumer_step(id, group.leave(leaving, reply, self.step_context(now)))
+                self.apply_epoch_step(id, group.leave(leaving, reply, self.step_context(now)))
             }
             Some(AnyGroup::Share(_)) | None => {
                 let unknown = |entry: &LeavingMember| LeaveReply {
@@ -150,7 +149,7 @@ impl CoordinatorState {
         let effects = match self.groups.get(id) {
             Some(AnyGroup::Classic(group)) => group.expire(now).map(|step| self.apply_step(id, step)),
             Some(AnyGroup::Consumer(group)) => {
-                group.expire(self.step_context(now)).map(|step| self.apply_consumer_step(id, step))
+                group.expire(self.step_context(now)).map(|step| self.apply_epoch_step(id, step))
             }
             Some(AnyGroup::Share(group)) => Some(self.apply_share_step(id, group.expire(now))),
             None => None,

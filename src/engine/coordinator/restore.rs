@@ -3,7 +3,7 @@
 use super::CoordinatorState;
 use super::rows::IdCounters;
 use crate::group::AnyGroup;
-use crate::group::consumer::ConsumerStep;
+use crate::group::epochs::EpochStep;
 use crate::known_bugs::{Bug, is_in};
 use crate::txn::end::{EndCause, Resolution};
 use crate::txn::lost::{Stage, TxnRecords};
@@ -105,7 +105,7 @@ impl CoordinatorState {
             // Its members are not stored, so it has none at startup.
             AnyGroup::Share(_) => return 0,
         };
-        self.apply_consumer_step(id, ConsumerStep { next, replies: Vec::new(), departures: Vec::new() });
+        self.apply_epoch_step(id, EpochStep { next, replies: Vec::new(), departures: Vec::new() });
         members
     }
 }

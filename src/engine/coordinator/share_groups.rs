@@ -10,7 +10,8 @@ use super::memory::{StateKind, window_bytes};
 use super::offsets::OffsetKey;
 use super::rows::{RowKey, RowValue};
 use crate::fetch::Isolation;
-use crate::group::consumer::{HeartbeatError, HeartbeatReply};
+use crate::group::consumer::HeartbeatReply;
+use crate::group::epochs::HeartbeatError;
 use crate::group::share::{
     Position, ShareContext, ShareGroup, ShareHeartbeat, ShareStep, Window, WindowRow, WindowView, is_valid_id,
 };

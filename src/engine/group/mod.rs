@@ -24,6 +24,7 @@ mod any;
 pub mod consumer;
 mod deadlines;
 mod describe;
+pub mod epochs;
 mod join;
 mod liveness;
 mod messages;

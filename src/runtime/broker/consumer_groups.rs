@@ -5,8 +5,9 @@ use std::sync::Arc;
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
 use oncelog_engine::catalog::Topic;
 use oncelog_engine::group::consumer::{
-    ConsumerDescription, HeartbeatError, HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, Pattern,
+    ConsumerDescription, HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics, Pattern,
 };
+use oncelog_engine::group::epochs::HeartbeatError;
 use oncelog_engine::{GroupId, Refusal, SortedSet, TopicName};
 
 use crate::broker::{Broker, expect_reply};

@@ -5,7 +5,8 @@ use std::sync::{Arc, Weak};
 use oncelog_engine::catalog::ConfigEntry;
 use oncelog_engine::coordinator::share_fetches::{Begun, SessionRequest};
 use oncelog_engine::coordinator::share_groups::{Placement, ShareProgress};
-use oncelog_engine::group::consumer::{HeartbeatError, HeartbeatReply};
+use oncelog_engine::group::consumer::HeartbeatReply;
+use oncelog_engine::group::epochs::HeartbeatError;
 use oncelog_engine::group::share::{Acquired, Allowance, Offer, SessionView, ShareGroup, ShareHeartbeat, Ticket};
 use oncelog_engine::{GroupId, Offset, PartitionId, Refusal};
 

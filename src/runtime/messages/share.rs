@@ -7,7 +7,8 @@ use oncelog_engine::coordinator::offsets::OffsetKey;
 use oncelog_engine::coordinator::share_fetches::{Begun, SessionRequest};
 use oncelog_engine::coordinator::share_groups::{Placement, ShareProgress};
 use oncelog_engine::group::GroupOverrides;
-use oncelog_engine::group::consumer::{HeartbeatError, HeartbeatReply};
+use oncelog_engine::group::consumer::HeartbeatReply;
+use oncelog_engine::group::epochs::HeartbeatError;
 use oncelog_engine::group::share::{
     Acquired, Allowance, Offer, SessionView, ShareGroup, ShareHeartbeat, Ticket, WindowView,
 };

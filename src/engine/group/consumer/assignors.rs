@@ -60,14 +60,14 @@ impl<'a> Demand<'a> {
         let mut cohorts = Vec::<Vec<usize>>::new();
         let mut cohort_of = Vec::with_capacity(members.len());
         for (position, member) in members.iter().enumerate() {
-            let cohort = *numbers.entry(Arc::as_ptr(&member.subscribed)).or_insert(cohorts.len());
+            let cohort = *numbers.entry(Arc::as_ptr(&member.own.subscribed)).or_insert(cohorts.len());
             cohort_of.push(cohort);
             if let Some(known) = cohorts.get_mut(cohort) {
                 known.push(position);
                 continue;
             }
             cohorts.push(vec![position]);
-            for topic in member.subscribed.topics().filter_map(|name| catalog.topic(name.as_str())) {
+            for topic in member.own.subscribed.topics().filter_map(|name| catalog.topic(name.as_str())) {
                 let (_, subscribers) = topics.entry(topic.name.as_str()).or_insert((topic, Vec::new()));
                 subscribers.push(cohort);
             }

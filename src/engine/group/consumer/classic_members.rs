@@ -8,10 +8,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::embedded::{self, EmbeddedSubscription};
-use super::liveness::{Owed, after};
-use super::member::{ConsumerMember, MemberProtocol, Subscribed, by_topic};
-use super::{ConsumerGroup, ConsumerStep, Draft, StepContext};
+use super::member::{ConsumerMember, MemberProtocol, Subscribed, Subscriber, by_topic};
+use super::{ConsumerGroup, Draft};
 use crate::catalog::Catalog;
+use crate::group::epochs::{EpochStep, Kind, Owed, StepContext, after};
 use crate::group::join::check_session;
 use crate::group::{
     CONSUMER, DepartureReason, GroupConfig, GroupReply, JoinReply, JoinRequest, JoinVersion, LeaveReply, LeavingMember,
@@ -27,7 +27,7 @@ impl ConsumerGroup {
         reply: ReplyTo,
         config: &GroupConfig,
         context: StepContext<'_>,
-    ) -> ConsumerStep {
+    ) -> EpochStep {
         let mut draft = self.draft(context);
         let joined = draft.join(join, config).unwrap_or_else(|refusal| {
             let id = if refusal == Refusal::MemberIdRequired { &join.fresh_member } else { &join.member };
@@ -37,7 +37,7 @@ impl ConsumerGroup {
         draft.finish()
     }
 
-    pub fn sync(&self, sync: &SyncRequest, reply: ReplyTo, context: StepContext<'_>) -> ConsumerStep {
+    pub fn sync(&self, sync: &SyncRequest, reply: ReplyTo, context: StepContext<'_>) -> EpochStep {
         let mut draft = self.draft(context);
         let synced = draft.sync(sync).unwrap_or_else(SyncReply::refused);
         draft.replies.push((reply, synced.into()));
@@ -45,12 +45,7 @@ impl ConsumerGroup {
     }
 
     /// Handles the classic Heartbeat. The session is renewed even if the reply is REBALANCE_IN_PROGRESS.
-    pub(crate) fn classic_heartbeat(
-        &self,
-        claim: &MemberClaim,
-        reply: ReplyTo,
-        context: StepContext<'_>,
-    ) -> ConsumerStep {
+    pub(crate) fn classic_heartbeat(&self, claim: &MemberClaim, reply: ReplyTo, context: StepContext<'_>) -> EpochStep {
         let mut draft = self.draft(context);
         let result = draft.visit(claim).and_then(|member| {
             let group = &draft.group;
@@ -62,7 +57,7 @@ impl ConsumerGroup {
     }
 
     /// Handles LeaveGroup, with which an administrator can remove members of either protocol (G-457).
-    pub fn leave(&self, leaving: &[LeavingMember], reply: ReplyTo, context: StepContext<'_>) -> ConsumerStep {
+    pub fn leave(&self, leaving: &[LeavingMember], reply: ReplyTo, context: StepContext<'_>) -> EpochStep {
         let mut draft = self.draft(context);
         let mut left = Vec::new();
         // A request may list very many instance ids, so the members are not searched for each.
@@ -81,14 +76,14 @@ impl ConsumerGroup {
             left.push(LeaveReply { leaving: entry.clone(), refusal: found.err() });
         }
         draft.replies.push((reply, GroupReply::Left(left)));
-        draft.finish_removals()
+        Subscriber::finish_removals(draft)
     }
 
     /// Whether all other classic members support one of the protocols, so that the group can become classic again.
     fn shares_protocol(&self, join: &JoinRequest, continued: Option<&MemberId>) -> bool {
         let mut common: SortedSet<&str> = join.protocols.iter().map(|(name, _)| name.as_str()).collect();
         let others = self.members.values().filter(|member| Some(&member.id) != continued);
-        for protocols in others.filter_map(|member| member.classic_protocols()) {
+        for protocols in others.filter_map(|member| member.own.classic_protocols()) {
             common = protocols.iter().map(|(name, _)| name.as_str()).filter(|name| common.contains(name)).collect();
         }
         !common.is_empty()
@@ -117,12 +112,12 @@ impl ConsumerMember {
     pub(super) fn embedded_assignment(&self, catalog: &Catalog) -> Bytes {
         embedded::encode_assignment(
             &by_topic(self.assigned.keys(), catalog),
-            self.classic_protocols().unwrap_or_default(),
+            self.own.classic_protocols().unwrap_or_default(),
         )
     }
 
     fn first_protocol(&self) -> Option<Arc<str>> {
-        self.classic_protocols()?.first().map(|(name, _)| Arc::from(name.as_str()))
+        self.own.classic_protocols()?.first().map(|(name, _)| Arc::from(name.as_str()))
     }
 }
 
@@ -156,16 +151,18 @@ impl Draft<'_> {
             client_host: join.client_host.clone(),
             session_timeout_ms: join.session_timeout_ms,
             rebalance_timeout_ms: join.rebalance_timeout_ms.max(0),
-            protocol: MemberProtocol::Classic { protocols: join.protocols.clone() },
-            subscribed: Arc::new(Subscribed { names, ..Subscribed::default() }),
+            own: Subscriber {
+                protocol: MemberProtocol::Classic { protocols: join.protocols.clone() },
+                subscribed: Arc::new(Subscribed { names, ..Subscribed::default() }),
+            },
             ..ConsumerMember::clone(&before)
         };
-        let resubscribes = before.subscribed != member.subscribed;
+        let resubscribes = before.own.subscribed != member.own.subscribed;
         let protocol = member.first_protocol();
         self.renew_session(id, member.session_timeout_ms);
         let until_ms = after(self.context.now, member.rebalance_timeout_ms);
         self.group.presences.update(id, |presence| presence.owed = Some(Owed::Sync { until_ms }));
-        self.group.put(member);
+        self.group.put_subscriber(member);
         if known.is_none() || resubscribes {
             self.raise_epoch();
         } else if before.vote().is_some() {

@@ -7,9 +7,8 @@ use bytes::Bytes;
 use super::member::{ConsumerMember, by_topic};
 use super::{Assignor, ConsumerGroup, ConsumerPolicy, TopicParts};
 use crate::catalog::Catalog;
-use crate::group::describe::are_frequent;
 use crate::group::{CONSUMER, GroupDescription, GroupType, MemberDescription};
-use crate::{InstanceId, MemberId, Now, TopicName};
+use crate::{InstanceId, MemberId, TopicName};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsumerDescription {
@@ -38,20 +37,11 @@ pub struct ConsumerMemberDescription {
 }
 
 impl ConsumerGroup {
-    pub fn member_count(&self) -> usize {
-        self.members.len()
-    }
-
-    /// Whether it has members, and has begun three epochs within the last minute.
-    pub fn keeps_rebalancing(&self, now: Now) -> bool {
-        !self.is_empty() && are_frequent(self.rebalances, now)
-    }
-
     /// The state's name, as Kafka spells it.
     pub fn state_name(&self) -> &'static str {
         if self.is_empty() {
             "Empty"
-        } else if self.members.values().all(|member| member.is_reconciled(self.epoch)) {
+        } else if self.is_reconciled() {
             "Stable"
         } else {
             "Reconciling"
@@ -66,9 +56,9 @@ impl ConsumerGroup {
             epoch: member.epoch,
             client_id: member.client_id.clone(),
             client_host: member.client_host.clone(),
-            names: member.subscribed.names.iter().cloned().collect(),
-            pattern: member.subscribed.pattern.clone(),
-            assigned: by_topic(member.assigned.keys().chain(member.revoking.keys()), catalog),
+            names: member.own.subscribed.names.iter().cloned().collect(),
+            pattern: member.own.subscribed.pattern.clone(),
+            assigned: by_topic(member.held(), catalog),
             target: by_topic(&member.target, catalog),
             protocol: if member.is_classic() { GroupType::Classic } else { GroupType::Consumer },
         };

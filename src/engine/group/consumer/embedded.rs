@@ -52,7 +52,7 @@ pub(super) fn assignment(
 }
 
 /// Encodes an assignment in the version of the member's own metadata.
-pub(super) fn encode_assignment(topics: &[TopicParts], protocols: &[(String, Bytes)]) -> Bytes {
+pub(in crate::group) fn encode_assignment(topics: &[TopicParts], protocols: &[(String, Bytes)]) -> Bytes {
     let version = protocols.first().and_then(|(_, metadata)| Reader::new(metadata).i16()).unwrap_or(0).clamp(0, NEWEST);
     let count = |count: usize| i32::try_from(count).unwrap_or(i32::MAX).to_be_bytes();
     let mut out = version.to_be_bytes().to_vec();

@@ -4,12 +4,12 @@
 
 use std::sync::Arc;
 
-use super::liveness::Presence;
-use super::member::{ConsumerMember, MemberProtocol, Subscribed};
-use super::{ConsumerGroup, ConsumerPolicy, Draft, HeartbeatError, Migration, StepContext, embedded};
+use super::member::{ConsumerMember, MemberProtocol, Subscribed, Subscriber};
+use super::{ConsumerGroup, ConsumerPolicy, Draft, Migration, embedded};
+use crate::group::epochs::{FIRST_EPOCH, HeartbeatError, StepContext};
 use crate::group::roster::Members;
-use crate::group::{CONSUMER, Group, GroupConfig, GroupRow, RowState};
-use crate::{Now, PartitionId, Refusal, SortedSet};
+use crate::group::{CONSUMER, Group, GroupConfig, RowState};
+use crate::{PartitionId, Refusal, SortedSet};
 
 impl<'a> Draft<'a> {
     /// Converts a classic group. Its parked requests get REBALANCE_IN_PROGRESS, and its members then join again.
@@ -33,12 +33,9 @@ impl<'a> Draft<'a> {
             return Err(refused("there are more than groups.consumer_max_size"));
         }
         let members = converted(classic, context).ok_or_else(|| refused("they use a custom assignor or format"))?;
-        let mut draft = ConsumerGroup::new(classic.generation.max(1), context.now).draft(context);
+        let mut draft = ConsumerGroup::new(classic.generation.max(FIRST_EPOCH), context.now).draft(context);
         draft.replies = classic.release_parked(Refusal::RebalanceInProgress).replies;
-        for member in members {
-            draft.group.presences.update(&member.id, |presence| *presence = Presence::fresh(&member, context.now));
-            draft.group.put(member);
-        }
+        draft.group.adopt_all(members, context.now);
         Ok(draft)
     }
 }
@@ -61,8 +58,10 @@ fn converted(classic: &Group, context: StepContext<'_>) -> Option<Vec<ConsumerMe
             client_host: member.client_host.clone(),
             session_timeout_ms: member.session_timeout_ms,
             rebalance_timeout_ms: member.rebalance_timeout_ms,
-            protocol: MemberProtocol::Classic { protocols: member.protocols.clone() },
-            subscribed: Arc::new(Subscribed { names: subscription.names, ..Subscribed::default() }),
+            own: Subscriber {
+                protocol: MemberProtocol::Classic { protocols: member.protocols.clone() },
+                subscribed: Arc::new(Subscribed { names: subscription.names, ..Subscribed::default() }),
+            },
             epoch,
             previous_epoch: epoch,
             target,
@@ -95,15 +94,5 @@ impl ConsumerGroup {
         let members: Members = (0..).zip(self.members.values()).map(classic).collect();
         let state = RowState::Stable { leader, protocol: Arc::from(""), members: Arc::new(members) };
         Some(Group::restored(self.classic_row(state), context.now))
-    }
-
-    /// Returns the classic group that a JoinGroup finds in place of this one if it has no members.
-    pub(crate) fn vacated(&self, now: Now) -> Option<Group> {
-        let state = RowState::Empty { since_ms: self.empty_since_ms };
-        self.is_empty().then(|| Group::restored(self.classic_row(state), now))
-    }
-
-    pub(super) fn classic_row(&self, state: RowState) -> GroupRow {
-        GroupRow { generation: self.epoch, protocol_type: Some(Arc::from(CONSUMER)), state }
     }
 }

@@ -2,7 +2,7 @@
 
 use regex_lite::{Regex, RegexBuilder};
 
-use super::HeartbeatError;
+use crate::group::epochs::HeartbeatError;
 use crate::{Refusal, TopicName};
 
 /// Matching takes time in proportion to a name's length times the compiled size, which this limits.

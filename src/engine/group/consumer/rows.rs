@@ -1,9 +1,4 @@
-//! The stored format of a group of the consumer protocol (G-581, G-582).
-//!
-//! Each member has a row of its own, so a heartbeat writes only what it changed. The group's own row is that of an empty
-//! classic group with the group epoch as its generation, and a *head* among the member rows says that it is more. An
-//! earlier release therefore opens the directory and finds the group's offsets. If it uses the group, the head no longer
-//! fits, and the member rows are dropped.
+//! The stored format of a group of the consumer protocol. `epochs/rows.rs` explains its head.
 //!
 //! ```text
 //! head (member id ""): version u8 = 1 · kind u8 = 0 · group epoch i32
@@ -16,14 +11,13 @@
 
 use std::sync::Arc;
 
-use super::liveness::Presence;
-use super::member::{ConsumerMember, Held, MemberProtocol, Subscribed};
+use super::member::{ConsumerMember, MemberProtocol, Subscribed, Subscriber};
 use super::{Assignor, ConsumerGroup};
 use crate::catalog::Catalog;
 use crate::fields::{Reader, Writer};
+use crate::group::GroupRow;
+use crate::group::epochs::{Held, RowChanges};
 use crate::group::row::{protocols, put_protocols};
-use crate::group::{GroupRow, RowState};
-use crate::shared_map::SharedMap;
 use crate::{InstanceId, MemberId, Now, PartitionId, SortedSet, TopicName};
 
 const VERSION: u8 = 1;
@@ -42,56 +36,40 @@ enum Content {
 }
 
 impl ConsumerGroup {
-    /// Returns the group's own row. While it has members, an earlier release must not expire its offsets.
-    pub fn row(&self) -> GroupRow {
-        self.classic_row(RowState::Empty { since_ms: if self.is_empty() { self.empty_since_ms } else { i64::MAX } })
-    }
-
-    /// Returns the member rows to write (`Some`) or delete (`None`) when `before` becomes `after`. Either is `None` if
-    /// the group is not of this type then.
-    pub(crate) fn changed_rows(before: Option<&Self>, after: Option<&Self>) -> Vec<(MemberId, Option<Vec<u8>>)> {
-        let mut rows = Vec::new();
+    /// Either is `None` if the group is not of this type then.
+    pub(crate) fn changed_rows(before: Option<&Self>, after: Option<&Self>) -> RowChanges {
+        let mut rows = Self::changed_members(before, after, encode);
         let epoch = after.map(Self::epoch);
         if before.map(Self::epoch) != epoch {
             let head = |epoch: i32| Writer::versioned(VERSION).u8(HEAD).i32(epoch).finish();
             rows.push((MemberId::from(""), epoch.map(head)));
         }
-        let none = SharedMap::default();
-        let [old, new] = [before, after].map(|group| group.map_or(&none, |group| &group.members));
-        rows.extend(old.unshared(new).filter(|(id, _)| !new.contains_key(id)).map(|(id, _)| (id.clone(), None)));
-        let changed = new.unshared(old).filter(|(id, member)| !old.get(id).is_some_and(|old| Arc::ptr_eq(old, member)));
-        rows.extend(changed.map(|(id, member)| (id.clone(), Some(encode(member)))));
         rows
     }
 
-    /// Restores a group with fresh timers. Returns `None` if no head fits `row`, which is then a classic group.
-    pub(crate) fn from_rows(row: &GroupRow, members: &[MemberRow], catalog: &Catalog, now: Now) -> Option<Self> {
-        let RowState::Empty { since_ms } = row.state else { return None };
-        if !members.contains(&MemberRow(Content::Head { epoch: row.generation })) {
-            return None;
-        }
-        let mut group = Self { empty_since_ms: since_ms, ..Self::new(row.generation, now) };
-        let mut subscriptions: SortedSet<Arc<Subscribed>> = SortedSet::new();
-        for MemberRow(content) in members {
+    /// Restores a group with fresh timers. Returns `None` if no head fits `row`.
+    pub(crate) fn from_rows(row: &GroupRow, rows: &[MemberRow], catalog: &Catalog, now: Now) -> Option<Self> {
+        let head = MemberRow(Content::Head { epoch: row.generation });
+        let mut group = Self::of_row(row, now).filter(|_| rows.contains(&head))?;
+        let mut members = Vec::new();
+        for MemberRow(content) in rows {
             let Content::Member(member) = content else { continue };
             let mut member = ConsumerMember::clone(member);
-            if member.subscribed.pattern.is_some() {
+            if member.own.subscribed.pattern.is_some() {
                 // The pattern is matched again at the member's next heartbeat. Until then it keeps its target.
                 let topics = member.target.iter().filter_map(|part| Some(catalog.part(*part)?.0.name.clone()));
-                Arc::make_mut(&mut member.subscribed).matched = topics.collect();
+                Arc::make_mut(&mut member.own.subscribed).matched = topics.collect();
             }
-            member.subscribed = subscriptions.get(&member.subscribed).cloned().unwrap_or(member.subscribed);
-            subscriptions.insert(Arc::clone(&member.subscribed));
-            group.presences.update(&member.id, |presence| *presence = Presence::fresh(&member, now));
-            group.insert(member);
+            members.push(member);
         }
+        group.adopt_all(members, now);
         Some(group)
     }
 }
 
 fn encode(member: &ConsumerMember) -> Vec<u8> {
     let mut out = Writer::versioned(VERSION);
-    match &member.protocol {
+    match &member.own.protocol {
         MemberProtocol::Consumer { assignor } => {
             out.u8(CONSUMER_MEMBER).optional_text(assignor.map(Assignor::name));
         }
@@ -99,11 +77,11 @@ fn encode(member: &ConsumerMember) -> Vec<u8> {
     }
     out.optional_text(member.instance.as_ref().map(InstanceId::as_str)).optional_text(member.rack.as_deref());
     out.text(&member.client_id).text(&member.client_host);
-    out.i32(member.session_timeout_ms).i32(member.rebalance_timeout_ms).count(member.subscribed.names.len());
-    for name in &member.subscribed.names {
+    out.i32(member.session_timeout_ms).i32(member.rebalance_timeout_ms).count(member.own.subscribed.names.len());
+    for name in &member.own.subscribed.names {
         out.text(name.as_str());
     }
-    out.optional_text(member.subscribed.pattern.as_deref()).i32(member.epoch).i32(member.previous_epoch);
+    out.optional_text(member.own.subscribed.pattern.as_deref()).i32(member.epoch).i32(member.previous_epoch);
     for held in [&member.assigned, &member.revoking] {
         out.count(held.len());
         for (part, epoch) in held {
@@ -150,18 +128,20 @@ impl MemberRow {
 fn member(id: MemberId, protocol: MemberProtocol, reader: &mut Reader<'_>) -> Option<Content> {
     Some(Content::Member(Box::new(ConsumerMember {
         id,
-        protocol,
         instance: reader.optional_text()?.map(InstanceId::from),
         rack: reader.optional_text()?.map(str::to_owned),
         client_id: reader.text()?.to_owned(),
         client_host: reader.text()?.to_owned(),
         session_timeout_ms: reader.i32()?,
         rebalance_timeout_ms: reader.i32()?,
-        subscribed: Arc::new(Subscribed {
-            names: (0..reader.count()?).map(|_| reader.text().map(TopicName::from)).collect::<Option<_>>()?,
-            pattern: reader.optional_text()?.map(Arc::from),
-            matched: SortedSet::new(),
-        }),
+        own: Subscriber {
+            protocol,
+            subscribed: Arc::new(Subscribed {
+                names: (0..reader.count()?).map(|_| reader.text().map(TopicName::from)).collect::<Option<_>>()?,
+                pattern: reader.optional_text()?.map(Arc::from),
+                matched: SortedSet::new(),
+            }),
+        },
         epoch: reader.i32()?,
         previous_epoch: reader.i32()?,
         assigned: held(reader)?,
@@ -170,6 +150,6 @@ fn member(id: MemberId, protocol: MemberProtocol, reader: &mut Reader<'_>) -> Op
     })))
 }
 
-fn held(reader: &mut Reader<'_>) -> Option<Held> {
+fn held(reader: &mut Reader<'_>) -> Option<Held<PartitionId>> {
     (0..reader.count()?).map(|_| Some((PartitionId(reader.i64()?), reader.i32()?))).collect()
 }

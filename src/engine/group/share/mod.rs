@@ -20,7 +20,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::consumer::{HeartbeatError, HeartbeatReply, MAX_NAMES, TopicParts};
+use super::consumer::{HeartbeatReply, MAX_NAMES, TopicParts};
+use super::epochs::HeartbeatError;
 use super::roster::{member_bytes, names_bytes};
 use super::{Deadlines, Departure, DepartureReason, GroupDescription, GroupSettings, Member, MemberDescription};
 use crate::catalog::{Catalog, Topic};

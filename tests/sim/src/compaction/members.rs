@@ -6,6 +6,7 @@ use std::sync::Arc;
 use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::group::consumer::{HeartbeatOutcome, HeartbeatReply, HeartbeatRequest, MatchedTopics};
+use oncelog_engine::group::epochs::Sender;
 use oncelog_engine::{MemberClaim, Offset, PartitionId, Refusal, ReplyTo};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::requests::at;
@@ -130,7 +131,8 @@ impl Members {
             }
             None if !self.is_calm && member.epoch > 0 && dice.once_in(20) => {
                 *member = Member::default();
-                let leave = HeartbeatRequest { epoch: -1, ..member.heartbeat(number, harness) };
+                let mut leave = member.heartbeat(number, harness);
+                leave.sender.epoch = -1;
                 (Command::ConsumerHeartbeat(GROUP.into(), Arc::new(leave)), Asked::Leave)
             }
             None => (
@@ -210,13 +212,15 @@ impl Member {
         let owned = self.assigned.iter().map(|part| harness.catalog.part(*part).unwrap());
         let is_full = !std::mem::take(&mut self.is_informed);
         HeartbeatRequest {
-            member: format!("m{number}").into(),
-            epoch: self.epoch,
-            instance: None,
-            rack: None,
-            client_id: "member".to_owned(),
-            client_host: "/127.0.0.1".to_owned(),
-            rebalance_timeout_ms: is_full.then_some(600_000),
+            sender: Sender {
+                member: format!("m{number}").into(),
+                epoch: self.epoch,
+                instance: None,
+                rack: None,
+                client_id: "member".to_owned(),
+                client_host: "/127.0.0.1".to_owned(),
+                rebalance_timeout_ms: is_full.then_some(600_000),
+            },
             names: (is_full && number == 0).then(|| TOPICS.map(Into::into).into()),
             pattern: (is_full && number > 0).then(|| ".*".into()),
             assignor: None,

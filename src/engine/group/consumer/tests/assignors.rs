@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::super::Assignor;
-use super::super::member::{ConsumerMember, Subscribed};
+use super::super::member::{ConsumerMember, Subscribed, Subscriber};
 use super::*;
 
 /// Members with these subscriptions, of which equal ones are shared as in a group.
@@ -15,7 +15,8 @@ fn members(subscriptions: &[&str]) -> Vec<ConsumerMember> {
     };
     let each =
         subscriptions.iter().map(|names| Arc::clone(shared.entry(names).or_insert_with(|| Arc::new(member(names)))));
-    each.map(|subscribed| ConsumerMember { subscribed, ..ConsumerMember::new("m".into()) }).collect()
+    let own = each.map(|subscribed| Subscriber { subscribed, ..Subscriber::default() });
+    own.map(|own| ConsumerMember { own, ..ConsumerMember::new("m".into()) }).collect()
 }
 
 /// Sets the targets, and returns how many partitions their previous members lost.
@@ -78,10 +79,10 @@ fn any_subscriptions_get_a_complete_and_lasting_assignment() {
             for (topic, part) in
                 bench.state.catalog().iter().flat_map(|topic| topic.parts.iter().map(move |part| (topic, part)))
             {
-                let subscribers = || members.iter().filter(|member| member.subscribed.covers(&topic.name));
+                let subscribers = || members.iter().filter(|member| member.own.subscribed.covers(&topic.name));
                 let owners: Vec<_> = members.iter().filter(|member| member.target.contains(part)).collect();
                 assert_eq!(owners.len(), subscribers().count().min(1), "G-553, seed {seed}");
-                assert!(owners.iter().all(|owner| owner.subscribed.covers(&topic.name)), "G-553, seed {seed}");
+                assert!(owners.iter().all(|owner| owner.own.subscribed.covers(&topic.name)), "G-553, seed {seed}");
                 let is_even = subscribers().all(|other| owners[0].target.len() <= other.target.len() + 1);
                 assert!(is_even || assignor == Assignor::Range, "G-552, seed {seed}");
             }

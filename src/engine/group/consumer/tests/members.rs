@@ -24,7 +24,7 @@ fn stable() -> Bench {
 }
 
 fn of_instance(request: HeartbeatRequest) -> HeartbeatRequest {
-    HeartbeatRequest { instance: Some("i".into()), ..request }
+    request.with(|sender| sender.instance = Some("i".into()))
 }
 
 fn by_pattern(member: &str, pattern: &str) -> HeartbeatRequest {
@@ -37,9 +37,9 @@ fn bad_heartbeats_are_refused() {
     let too_many = (0..=super::super::MAX_NAMES).map(|number| format!("t{number}")).collect::<Vec<_>>().join(" ");
     for (request, expected, rule) in [
         (joining("", "t"), "InvalidRequest", "G-512"),
-        (HeartbeatRequest { instance: Some("".into()), ..new() }, "InvalidRequest", "G-512"),
-        (HeartbeatRequest { rack: Some(String::new()), ..new() }, "InvalidRequest", "G-512"),
-        (HeartbeatRequest { rebalance_timeout_ms: None, ..new() }, "InvalidRequest", "G-512"),
+        (new().with(|sender| sender.instance = Some("".into())), "InvalidRequest", "G-512"),
+        (new().with(|sender| sender.rack = Some(String::new())), "InvalidRequest", "G-512"),
+        (new().with(|sender| sender.rebalance_timeout_ms = None), "InvalidRequest", "G-512"),
         (HeartbeatRequest { owned: None, ..new() }, "InvalidRequest", "G-512"),
         (HeartbeatRequest { owned: Some(vec![(TopicId([1; 16]), vec![0])]), ..new() }, "InvalidRequest", "G-512"),
         (HeartbeatRequest { names: None, ..new() }, "InvalidRequest", "G-512"),

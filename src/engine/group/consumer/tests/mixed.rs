@@ -186,7 +186,7 @@ fn it_becomes_classic_only_after_every_member_has_the_group_epoch() {
 #[test]
 fn a_static_member_changes_its_protocol_and_keeps_its_partitions() {
     let mut bench = classic(|join, _| join.instance = Some("i".into()));
-    let request = |request| HeartbeatRequest { instance: Some("i".into()), ..request };
+    let request = |request: HeartbeatRequest| request.with(|sender| sender.instance = Some("i".into()));
     assert_eq!(bench.says(request(joining("new", "t"))), "1: t0 t1", "G-516");
     assert_eq!(bench.beats("old", 1), "UnknownMemberId");
     assert_eq!(bench.says(request(beat("new", -2))), "-2");

@@ -16,6 +16,7 @@ use crate::coordinator::groups::GroupEffects;
 use crate::coordinator::recover::LoadedRows;
 use crate::coordinator::rows::{RowKey, RowValue};
 use crate::coordinator::{CoordinatorState, Timer};
+use crate::group::epochs::Sender;
 use crate::group::{
     AnyGroup, DepartureReason, GroupConfig, GroupReply, GroupRow, JoinRequest, JoinVersion, SyncRequest,
 };
@@ -70,13 +71,15 @@ fn claim(member: &str, generation: i32) -> MemberClaim {
 /// A heartbeat that changes nothing.
 fn beat(member: &str, epoch: i32) -> HeartbeatRequest {
     HeartbeatRequest {
-        member: member.into(),
-        epoch,
-        instance: None,
-        rack: None,
-        client_id: "client".to_owned(),
-        client_host: "/host".to_owned(),
-        rebalance_timeout_ms: None,
+        sender: Sender {
+            member: member.into(),
+            epoch,
+            instance: None,
+            rack: None,
+            client_id: "client".to_owned(),
+            client_host: "/host".to_owned(),
+            rebalance_timeout_ms: None,
+        },
         names: None,
         pattern: None,
         assignor: None,
@@ -88,10 +91,16 @@ fn beat(member: &str, epoch: i32) -> HeartbeatRequest {
 
 fn joining(member: &str, names: &str) -> HeartbeatRequest {
     HeartbeatRequest {
-        rebalance_timeout_ms: Some(REBALANCE_MS),
         names: Some(names.split_whitespace().map(Into::into).collect()),
         owned: Some(Vec::new()),
-        ..beat(member, 0)
+        ..beat(member, 0).with(|sender| sender.rebalance_timeout_ms = Some(REBALANCE_MS))
+    }
+}
+
+impl HeartbeatRequest {
+    fn with(mut self, change: impl FnOnce(&mut Sender)) -> Self {
+        change(&mut self.sender);
+        self
     }
 }
 

@@ -79,11 +79,14 @@ impl Client {
             (Some(_), _) => bench.owning(&self.consuming, beat(id, epoch)),
             (None, Kind::Pattern) => {
                 let (pattern, assignor) = (Some(self.names.replace(' ', "|").into()), Some("range".to_owned()));
-                bench.owning(&self.consuming, HeartbeatRequest { epoch, pattern, assignor, ..joining(id, "") })
+                bench.owning(
+                    &self.consuming,
+                    HeartbeatRequest { pattern, assignor, ..joining(id, "").with(|sender| sender.epoch = epoch) },
+                )
             }
-            (None, _) => bench.owning(&self.consuming, HeartbeatRequest { epoch, ..joining(id, self.names) }),
+            (None, _) => bench.owning(&self.consuming, joining(id, self.names).with(|sender| sender.epoch = epoch)),
         };
-        let reply = bench.send(HeartbeatRequest { instance: self.claim.instance.clone(), ..request });
+        let reply = bench.send(request.with(|sender| sender.instance = self.claim.instance.clone()));
         self.reported = (!loses_reply).then(|| self.consuming.clone());
         if loses_reply {
             return Ok(());
@@ -157,7 +160,7 @@ impl Client {
             });
         } else {
             let epoch = if instance.is_some() { -2 } else { -1 };
-            let left = bench.send(HeartbeatRequest { instance, ..beat(member.as_str(), epoch) });
+            let left = bench.send(beat(member.as_str(), epoch).with(|sender| sender.instance = instance));
             assert!(left.is_err() || left.is_ok_and(|left| left.epoch == epoch));
         }
     }

@@ -4,41 +4,28 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::member::ConsumerMember;
-use super::{ConsumerGroup, ConsumerStep, Draft, StepContext};
+use super::{Draft, EpochGroup, EpochMember, EpochStep, Kind, StepContext};
 use crate::group::{Deadlines, Departure, DepartureReason};
 use crate::shared_map::SharedMap;
 use crate::{MemberId, Now};
 
 /// What is known of a member only in memory. Times are monotonic milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct Presence {
+pub(in crate::group) struct Presence<Notes> {
     session_until_ms: i64,
     revoke_until_ms: Option<i64>,
-    pub(super) owed: Option<Owed>,
-    /// The revision of topics and ACLs that the member's pattern was matched against.
-    pub(super) matched_at: Option<u64>,
-    /// The [viewer](super::HeartbeatRequest::viewer) of that match.
-    pub(super) viewer: Option<Arc<str>>,
+    pub(in crate::group) owed: Option<Owed>,
+    pub(in crate::group) notes: Notes,
 }
 
 /// The request that a classic member owes, and its deadline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Owed {
+pub(in crate::group) enum Owed {
     Join { until_ms: i64 },
     Sync { until_ms: i64 },
 }
 
-impl Presence {
-    /// Starts the timers of a member that was loaded or converted (G-582).
-    pub(super) fn fresh(member: &ConsumerMember, now: Now) -> Self {
-        Self {
-            session_until_ms: after(now, member.session_timeout_ms),
-            revoke_until_ms: (!member.revoking.is_empty()).then(|| after(now, member.rebalance_timeout_ms)),
-            ..Self::default()
-        }
-    }
-
+impl<Notes> Presence<Notes> {
     /// Returns the earliest deadline, and what it means to miss it.
     fn deadline(&self) -> (i64, DepartureReason) {
         let owed = self.owed.map(|owed| match owed {
@@ -53,18 +40,18 @@ impl Presence {
 
 /// The presence of each member.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct Presences {
-    by_id: SharedMap<MemberId, Presence>,
+pub(in crate::group) struct Presences<Notes: Clone + Eq> {
+    by_id: SharedMap<MemberId, Presence<Notes>>,
     deadlines: Deadlines,
 }
 
-impl Presences {
-    pub(super) fn get(&self, id: &MemberId) -> Option<&Presence> {
+impl<Notes: Clone + Eq + Default> Presences<Notes> {
+    pub(in crate::group) fn get(&self, id: &MemberId) -> Option<&Presence<Notes>> {
         self.by_id.get(id)
     }
 
     /// Changes a member's presence, and creates it if necessary.
-    pub(super) fn update(&mut self, id: &MemberId, change: impl FnOnce(&mut Presence)) {
+    pub(in crate::group) fn update(&mut self, id: &MemberId, change: impl FnOnce(&mut Presence<Notes>)) {
         let mut presence = self.get(id).cloned().unwrap_or_default();
         change(&mut presence);
         if self.get(id) != Some(&presence) {
@@ -73,24 +60,33 @@ impl Presences {
         }
     }
 
-    pub(super) fn remove(&mut self, id: &MemberId) {
+    pub(in crate::group) fn remove(&mut self, id: &MemberId) {
         self.deadlines.remove(id);
         self.by_id.remove(id);
     }
 }
 
-pub(super) fn after(now: Now, timeout_ms: i32) -> i64 {
+pub(in crate::group) fn after(now: Now, timeout_ms: i32) -> i64 {
     now.mono_ms.saturating_add(i64::from(timeout_ms))
 }
 
-impl ConsumerGroup {
+impl<K: Kind> EpochGroup<K> {
+    /// Adds a member that was loaded or converted, and starts its timers (G-582).
+    pub(in crate::group) fn adopt(&mut self, member: EpochMember<K>, now: Now) {
+        self.presences.update(&member.id, |presence| {
+            presence.session_until_ms = after(now, member.session_timeout_ms);
+            presence.revoke_until_ms = (!member.revoking.is_empty()).then(|| after(now, member.rebalance_timeout_ms));
+        });
+        self.put(member);
+    }
+
     /// Returns the earliest deadline of the group's timers, in monotonic milliseconds.
     pub fn deadline(&self) -> Option<i64> {
         self.presences.deadlines.first()
     }
 
     /// Removes the members that have missed a deadline, or returns `None`.
-    pub fn expire(&self, context: StepContext<'_>) -> Option<ConsumerStep> {
+    pub fn expire(&self, context: StepContext<'_>) -> Option<EpochStep> {
         let mut draft = self.draft(context);
         for (id, presence) in self.presences.by_id.iter() {
             let (until_ms, reason) = presence.deadline();
@@ -98,24 +94,24 @@ impl ConsumerGroup {
                 draft.remove(id, reason);
             }
         }
-        (!draft.departures.is_empty()).then(|| draft.finish_removals())
+        (!draft.departures.is_empty()).then(|| K::finish_removals(draft))
     }
 }
 
-impl Draft<'_> {
-    pub(super) fn renew_session(&mut self, id: &MemberId, session_timeout_ms: i32) {
+impl<K: Kind> Draft<'_, K> {
+    pub(in crate::group) fn renew_session(&mut self, id: &MemberId, session_timeout_ms: i32) {
         let until_ms = after(self.context.now, session_timeout_ms);
         self.group.presences.update(id, |presence| presence.session_until_ms = until_ms);
     }
 
-    /// Starts or stops the time that the member has to give up partitions.
-    pub(super) fn time_revocation(&mut self, member: &ConsumerMember, is_revoking: bool) {
+    /// Starts or stops the time that the member has to give up items.
+    pub(in crate::group) fn time_revocation(&mut self, member: &EpochMember<K>, is_revoking: bool) {
         let until_ms = after(self.context.now, member.rebalance_timeout_ms);
         self.group.presences.update(&member.id, |presence| presence.revoke_until_ms = is_revoking.then_some(until_ms));
     }
 
-    /// Removes a member, which frees its partitions. The caller must raise the epoch.
-    pub(super) fn remove(&mut self, id: &MemberId, reason: DepartureReason) {
+    /// Removes a member, which frees its items. The caller must raise the epoch.
+    pub(in crate::group) fn remove(&mut self, id: &MemberId, reason: DepartureReason) {
         let now = self.context.now;
         let session_until_ms = self.group.presences.get(id).map_or(now.mono_ms, |presence| presence.session_until_ms);
         let Some(member) = self.group.take(id) else { return };
@@ -129,14 +125,5 @@ impl Draft<'_> {
         if self.group.is_empty() {
             self.group.empty_since_ms = now.wall_ms;
         }
-    }
-
-    /// Ends a step that may have removed members. A group that becomes classic keeps its epoch, because its members
-    /// have that as their generation.
-    pub(super) fn finish_removals(mut self) -> ConsumerStep {
-        if !self.departures.is_empty() && !self.group.can_downgrade(self.context.policy) {
-            self.raise_epoch_within_memory();
-        }
-        self.finish()
     }
 }
