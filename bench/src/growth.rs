@@ -23,11 +23,12 @@ const SETTINGS: [&str; 7] = [
 ];
 
 /// Each kind with its usual size. The work returns the part whose CPU time counts, after preparing for it.
-const KINDS: [(&str, usize, Work); 11] = [
+const KINDS: [(&str, usize, Work); 12] = [
     ("topics", 1_000, logs::topics),
     ("partitions", 300, logs::partitions),
     ("groups", 1_000, groups::groups),
     ("members", 100, groups::members),
+    ("stream threads", 100, groups::stream_threads),
     ("classic members", 100, groups::classic_members),
     ("patterns", 100, groups::patterns),
     ("offsets", 10_000, groups::offsets),

@@ -45,6 +45,8 @@ pub(crate) enum Load {
     Patterns,
     /// Many groups wait for a topic, which is then created with many partitions.
     LateTopic,
+    Topologies,
+    StreamThreads,
     ShareMembers,
     ShareSessions,
     ShareOffsets,
@@ -85,6 +87,8 @@ impl Load {
             Self::Subscriptions => groups::subscriptions(host),
             Self::Patterns => groups::patterns(host),
             Self::LateTopic => groups::late_topic(host),
+            Self::Topologies => groups::topologies(host),
+            Self::StreamThreads => groups::stream_threads(host),
             Self::ShareMembers => groups::share_members(host),
             Self::ShareSessions => groups::share_sessions(host),
             Self::ShareOffsets => groups::share_offsets(host),

@@ -50,6 +50,7 @@ pub(crate) const fn row(api: Api) -> Row {
         Api::ListGroups => on(&[&[Groups], &[LongGroups]]),
         Api::ConsumerGroupHeartbeat => on(&[&[Subscriptions], &[Consumers], &[LateTopic]]),
         Api::ConsumerGroupDescribe => on(&[&[LongTopics, Patterns]]),
+        Api::StreamsGroupHeartbeat | Api::StreamsGroupDescribe => on(&[&[Topologies], &[StreamThreads]]),
         Api::InitProducerId | Api::ListTransactions => on(&[&[Ids], &[LongIds]]),
         Api::AddPartitionsToTxn => Row { version: Some(3), ..on(&[&[Partitions, Transactions]]) },
         Api::EndTxn => on(&[&[Markers], &[Partitions, Markers]]),

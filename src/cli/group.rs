@@ -5,10 +5,13 @@ use super::names::{self, GroupName};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
-use oncelog_client::{ClientError, Cluster, Configured, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin};
+use oncelog_client::{
+    ClientError, Cluster, Configured, HeldTask, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin,
+};
 use oncelog_engine::group::GroupType;
 use oncelog_engine::group::share::letters::TOPIC_CONFIG;
-use oncelog_engine::{SortedMap, SortedSet};
+use oncelog_engine::group::streams::Role;
+use oncelog_engine::{SortedMap, SortedSet, sort_by_key};
 
 use super::broker::{BrokerArgs, explain};
 use super::configure::Changes;
@@ -32,7 +35,7 @@ pub(crate) enum GroupCommand {
     /// List all groups (default)
     #[command(alias = "ls")]
     List,
-    /// Show a group's type, its own settings, its members, committed offsets and lag
+    /// Show a group's type, its own settings, its members, tasks, committed offsets and lag
     #[command(alias = "describe")]
     Show {
         #[command(flatten)]
@@ -127,8 +130,11 @@ impl Group {
             return json(&output);
         }
         let own = output.settings.iter().flatten().map(|row| (row.name.as_str(), row.value.as_str()));
-        let facts =
-            [("state", &*output.state), ("assignor", &output.assignor), ("type", output.kind)].into_iter().chain(own);
+        let not_ready = output.not_ready.as_deref().map(|why| ("not ready", why));
+        let facts = [("state", &*output.state), ("assignor", &output.assignor), ("type", output.kind)]
+            .into_iter()
+            .chain(not_ready)
+            .chain(own);
         let mut text = table(&facts.map(|(name, value)| vec![cell(name), cell(value)]).collect::<Vec<_>>());
         let member = |item: &MemberRow| {
             let parts: Vec<String> = item.partitions.iter().map(|item| escape(item)).collect();
@@ -139,6 +145,10 @@ impl Group {
         } else {
             let head = ["MEMBER", "CLIENT", "HOST", "PARTITIONS"];
             text = text + "\n" + &with_header(&head, output.members.iter().map(member));
+        }
+        if let Some(tasks) = output.tasks.as_ref().filter(|tasks| !tasks.is_empty()) {
+            let cells = |row: &TaskRow| vec![cell(&row.task), row.role.to_owned(), cell(&row.client), or_dash(row.lag)];
+            text = text + "\n" + &with_header(&["TASK", "ROLE", "CLIENT", "LAG"], tasks.iter().map(cells));
         }
         if output.offsets.is_empty() {
             return Ok(text + "\nit has committed no offsets\n");
@@ -166,7 +176,9 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
     };
     let offsets = match group.kind {
         GroupType::Share => share_offsets(cluster, name, settings.as_deref()).await?,
-        GroupType::Classic | GroupType::Consumer => committed_offsets(cluster, name, &group.members).await?,
+        GroupType::Classic | GroupType::Consumer | GroupType::Streams => {
+            committed_offsets(cluster, name, &group.members).await?
+        }
     };
     let is_own = |setting: &Setting| setting.source == SettingOrigin::Topic;
     let member = |item: oncelog_client::MemberDetails| MemberRow {
@@ -182,8 +194,27 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
         members: group.members.into_iter().map(member).collect(),
         kind: group.kind.name(),
         settings: settings.map(|all| all.into_iter().filter(is_own).map(SettingRow::of).collect()),
+        tasks: group.streams.as_ref().map(|streams| task_rows(&streams.tasks, &offsets)),
+        not_ready: group.streams.and_then(|streams| streams.not_ready),
         offsets,
     })
+}
+
+fn task_rows(tasks: &[HeldTask], offsets: &[OffsetRow]) -> Vec<TaskRow> {
+    let lags: SortedMap<_, _> = offsets.iter().map(|row| ((row.topic.as_str(), row.partition), row.lag)).collect();
+    let mut tasks: Vec<&HeldTask> = tasks.iter().collect();
+    sort_by_key(&mut tasks, |task| (task.subtopology.len(), &task.subtopology, task.partition, task.role));
+    let row = |task: &HeldTask| TaskRow {
+        task: format!("{}_{}", task.subtopology, task.partition),
+        role: task.role.name(),
+        member: task.member.clone(),
+        client: task.client.clone(),
+        lag: match task.role {
+            Role::Active => task.inputs.iter().map(|part| *lags.get(&(&*part.topic, part.index))?).sum(),
+            Role::Standby => task.changelog_lag,
+        },
+    };
+    tasks.into_iter().map(row).collect()
 }
 
 async fn committed_offsets(
@@ -286,7 +317,22 @@ struct GroupOutput {
     /// Those that are set for this group, or `None` if the broker does not describe them.
     settings: Option<Vec<SettingRow>>,
     members: Vec<MemberRow>,
+    /// These two are only for a streams group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tasks: Option<Vec<TaskRow>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    not_ready: Option<String>,
     offsets: Vec<OffsetRow>,
+}
+
+/// The `lag` of an active task is that in its inputs, and that of a standby is that in its changelogs.
+#[derive(Serialize)]
+struct TaskRow {
+    task: String,
+    role: &'static str,
+    member: String,
+    client: String,
+    lag: Option<i64>,
 }
 
 #[derive(Serialize)]

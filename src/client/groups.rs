@@ -8,6 +8,7 @@ use kafka_protocol::messages::{
 use oncelog_engine::group::GroupType;
 use oncelog_engine::{SortedMap, sort_by};
 
+use super::StreamsDetails;
 use super::cluster::{Recipient, text};
 use super::membership::assigned;
 use super::{ClientError, Cluster, PartitionName};
@@ -23,7 +24,7 @@ pub struct GroupOverview {
     pub state: String,
     /// For example `consumer` or `connect`. It is empty for a group that only stores offsets.
     pub protocol_type: String,
-    /// Such as `classic`, `consumer` or `share`.
+    /// Such as `classic`, `consumer`, `share` or `streams`.
     pub kind: String,
 }
 
@@ -35,6 +36,7 @@ pub struct GroupDetails {
     pub members: Vec<MemberDetails>,
     /// A share group has start offsets instead of committed ones.
     pub kind: GroupType,
+    pub streams: Option<StreamsDetails>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,7 +81,10 @@ impl Cluster {
         let Some(group) = response.groups.first().filter(|group| group.group_state.as_str() != "Dead") else {
             return match self.describe_consumer_group(name).await {
                 Err(not_found) if not_found.code() == Some(GROUP_ID_NOT_FOUND) => {
-                    self.describe_share_group(name).await?.ok_or(not_found)
+                    match self.describe_streams_group(name).await? {
+                        Some(group) => Ok(group),
+                        None => self.describe_share_group(name).await?.ok_or(not_found),
+                    }
                 }
                 described => described,
             };
@@ -99,6 +104,7 @@ impl Cluster {
             assignor: group.protocol_data.to_string(),
             members,
             kind: GroupType::Classic,
+            streams: None,
         })
     }
 
@@ -128,6 +134,7 @@ impl Cluster {
             assignor: group.assignor_name.to_string(),
             members,
             kind: GroupType::Consumer,
+            streams: None,
         })
     }
 

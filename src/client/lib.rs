@@ -21,6 +21,7 @@ mod records;
 pub mod redrive;
 mod security;
 mod share_groups;
+mod streams_groups;
 mod topics;
 
 pub use cluster::{Bootstrap, Cluster, PartitionName, Recipient};
@@ -33,6 +34,7 @@ pub use producer::Producer;
 pub use reader::{Isolation, OffsetSpec, PartitionRead, ReadSessions, decompress};
 pub use security::{Login, Security};
 pub use share_groups::ShareStart;
+pub use streams_groups::{HeldTask, StreamsDetails};
 pub use topics::{Partition, Setting, SettingOrigin, Topic};
 
 pub use oncelog_engine::batch::build::Record;

@@ -57,6 +57,7 @@ impl Cluster {
             assignor,
             members: group.members.iter().map(describe).collect(),
             kind: GroupType::Share,
+            streams: None,
         }))
     }
 

@@ -1,7 +1,7 @@
 //! The settings of groups, as the engine takes them.
 
 use oncelog_engine::group::consumer::{Assignor, ConsumerPolicy, Migration};
-use oncelog_engine::group::{Bound, GroupConfig, GroupTuning};
+use oncelog_engine::group::{Bound, GroupConfig, GroupTuning, GroupType, StreamsTuning};
 
 use super::{Groups, MigrationPolicy};
 
@@ -25,6 +25,15 @@ impl Groups {
                 delivery_limit: self.share_delivery_count_limit,
                 max_record_locks: self.share_partition_max_record_locks,
                 max_share_sessions: self.share_max_sessions,
+                streams: StreamsTuning {
+                    session_timeout_ms: self.streams_session_timeout_ms,
+                    heartbeat_interval_ms: self.streams_heartbeat_interval_ms,
+                    standbys: self.streams_standby_replicas,
+                    initial_rebalance_delay_ms: self.streams_initial_rebalance_delay_ms,
+                    task_offset_interval_ms: self.streams_task_offset_interval_ms,
+                    recovery_lag: self.streams_acceptable_recovery_lag,
+                    max_size: self.streams_max_size,
+                },
                 bounds: self.bounds(),
             },
         }
@@ -37,7 +46,7 @@ impl Groups {
         })
     }
 
-    fn bounds(&self) -> [Bound; 7] {
+    fn bounds(&self) -> [Bound; 10] {
         [
             Bound {
                 key: "consumer.session.timeout.ms",
@@ -74,11 +83,23 @@ impl Groups {
                 min: self.share_min_partition_max_record_locks,
                 max: self.share_max_partition_max_record_locks,
             },
+            Bound {
+                key: "streams.session.timeout.ms",
+                min: self.streams_min_session_timeout_ms,
+                max: self.streams_max_session_timeout_ms,
+            },
+            Bound {
+                key: "streams.heartbeat.interval.ms",
+                min: self.streams_min_heartbeat_interval_ms,
+                max: self.streams_max_heartbeat_interval_ms,
+            },
+            Bound { key: "streams.num.standby.replicas", min: 0, max: self.streams_max_standby_replicas },
         ]
     }
 
-    pub fn offers_consumer_protocol(&self) -> bool {
-        self.protocols.iter().any(|protocol| protocol == "consumer")
+    /// Whether members may use this `group.protocol`.
+    pub fn offers(&self, protocol: GroupType) -> bool {
+        self.protocols.iter().any(|offered| offered == protocol.name())
     }
 
     /// An empty list of assignors counts as the default.

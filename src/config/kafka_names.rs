@@ -50,6 +50,7 @@ const LENIENT: &[&str] = &[
     "group.consumer.m",
     "group.coordinator.",
     "group.share.",
+    "group.streams.",
     "log.cleaner.dedupe.",
     "log.cleaner.io.",
     "max.connection.creation.",

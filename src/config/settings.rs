@@ -285,7 +285,7 @@ settings! {
     [groups: Groups] {
         max_groups: usize = 1_000_000, count("groups", 1, INT), "maximum number of consumer groups";
         protocols: Vec<String>, Words(&["classic", "consumer", "share", "streams"]),
-            kafka "group.coordinator.rebalance.protocols", "without consumer, group.protocol=consumer is refused; the other words have no effect";
+            kafka "group.coordinator.rebalance.protocols", "without consumer or streams, that group.protocol is refused; the other words have no effect";
         min_session_timeout_ms: i32, ms(1, INT), kafka "group.min.session.timeout.ms",
             "minimum session.timeout.ms that a consumer may request";
         max_session_timeout_ms: i32, ms(1, INT), kafka "group.max.session.timeout.ms",
@@ -324,6 +324,20 @@ settings! {
             "maximum number of members in a share group; default: groups.max_size, up to 1000";
         share_max_sessions: usize, count("sessions", 1, 100_000), kafka "group.share.max.share.sessions",
             "maximum number of members of all share groups that fetch at a time";
+        streams_session_timeout_ms: Option<i32>, ms(1_000, 3_600_000), kafka "group.streams.session.timeout.ms",
+            "session timeout in a streams group; default: groups.consumer_session_timeout_ms";
+        streams_heartbeat_interval_ms: Option<i32>, ms(100, 1_200_000), kafka "group.streams.heartbeat.interval.ms",
+            "heartbeat interval in a stable streams group; default: groups.consumer_heartbeat_interval_ms";
+        streams_standby_replicas: u8, count("standbys", 0, 8), kafka "group.streams.num.standby.replicas",
+            "standbys of each stateful task";
+        streams_initial_rebalance_delay_ms: Option<i32>, ms(0, INT), kafka "group.streams.initial.rebalance.delay.ms",
+            "delay of an empty streams group's first assignment; default: groups.initial_rebalance_delay_ms";
+        streams_task_offset_interval_ms: i32, ms(1_000, 3_600_000), kafka "group.streams.task.offset.interval.ms",
+            "interval at which members report their positions in changelogs";
+        streams_acceptable_recovery_lag: i64, count("records", 0, i64::MAX), kafka "group.streams.acceptable.recovery.lag",
+            "lag at which members count a task as caught up";
+        streams_max_size: Option<usize>, count("members", 1, INT), kafka "group.streams.max.size",
+            "maximum number of members in a streams group; default: groups.max_size";
         consumer_min_session_timeout_ms: i32, ms(1_000, 3_600_000), kafka "group.consumer.min.session.timeout.ms",
             "lowest consumer.session.timeout.ms that a group's config may have";
         consumer_max_session_timeout_ms: i32, ms(1_000, 3_600_000), kafka "group.consumer.max.session.timeout.ms",
@@ -352,6 +366,16 @@ settings! {
             "lowest share.partition.max.record.locks that a group's config may have";
         share_max_partition_max_record_locks: i32, count("records", 100, 10_000), kafka "group.share.max.partition.max.record.locks",
             "highest share.partition.max.record.locks that a group's config may have";
+        streams_min_session_timeout_ms: i32, ms(1_000, 3_600_000), kafka "group.streams.min.session.timeout.ms",
+            "lowest streams.session.timeout.ms that a group's config may have";
+        streams_max_session_timeout_ms: i32, ms(1_000, 3_600_000), kafka "group.streams.max.session.timeout.ms",
+            "highest streams.session.timeout.ms that a group's config may have";
+        streams_min_heartbeat_interval_ms: i32, ms(100, 1_200_000), kafka "group.streams.min.heartbeat.interval.ms",
+            "lowest streams.heartbeat.interval.ms that a group's config may have";
+        streams_max_heartbeat_interval_ms: i32, ms(100, 1_200_000), kafka "group.streams.max.heartbeat.interval.ms",
+            "highest streams.heartbeat.interval.ms that a group's config may have";
+        streams_max_standby_replicas: i32, count("standbys", 0, 8), kafka "group.streams.max.standby.replicas",
+            "highest streams.num.standby.replicas that a group's config may have";
         // The offsets of an empty group expire after this time (O-642).
         offsets_retention_minutes: i32, count("minutes", 1, INT), kafka "offsets.retention.minutes",
             "retention of an empty group's offsets";

@@ -80,7 +80,7 @@ macro_rules! from_value {
 
 from_value! {
     bool => |value| value.to_bool(),
-    i16 | i32 | i64 | u32 | u64 | usize => |value| whole(value)?.try_into().ok(),
+    u8 | i16 | i32 | i64 | u32 | u64 | usize => |value| whole(value)?.try_into().ok(),
     String | PathBuf => |value| value.as_str().map(Self::from),
     Vec<String> => |value| syntax::list(value, ',').ok(),
     Vec<(String, usize)> => |value| syntax::address_limits(value).ok(),

@@ -77,6 +77,12 @@ pub enum Bug {
     PendingBatchNotRepeated,
     /// A partition goes to its next member while the previous one is still revoking it.
     RevokedPartitionReassigned,
+    /// A task goes to its next member while the previous one is still revoking it.
+    RevokedTaskReassigned,
+    /// A thread gets a task that another thread of its process still has as a standby.
+    TaskTwiceInProcess,
+    /// An offset is fenced by the task of the first subtopology, whichever reads its topic.
+    OffsetFencedByPartitionNumber,
     /// What a member is assigned within a group epoch is not stored.
     AssignmentNotStored,
     /// Compaction removes an expired tombstone that is the log's last record.

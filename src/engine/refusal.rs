@@ -95,6 +95,7 @@ pub enum Refusal {
     ShareSessionNotFound,
     InvalidShareSessionEpoch,
     InvalidRegularExpression,
+    StreamsInvalidTopology,
     ShareSessionLimitReached,
 }
 

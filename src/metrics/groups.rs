@@ -69,7 +69,7 @@ pub(super) struct Groups {
 /// The longest group id that becomes a label value. Clients can choose ids of any length.
 const NAME_BYTES: usize = 200;
 
-fn is_label(group: &GroupId) -> bool {
+pub(super) fn is_label(group: &GroupId) -> bool {
     let name = group.as_str();
     name.len() <= NAME_BYTES && name != OTHER && !name.chars().any(char::is_control)
 }

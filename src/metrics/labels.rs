@@ -107,6 +107,7 @@ labels! {
         Classic = "classic",
         Consumer = "consumer",
         Share = "share",
+        Streams = "streams",
     }
 
     /// A kind of state that counts against `memory.state_bytes`.
@@ -286,6 +287,8 @@ labels! {
         CompletingRebalance = "completing_rebalance",
         Stable = "stable",
         Reconciling = "reconciling",
+        Assigning = "assigning",
+        NotReady = "not_ready",
     }
 
     /// The offset up to which a group's lag is counted.

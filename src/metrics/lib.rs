@@ -37,6 +37,7 @@ mod rounds;
 mod security;
 mod series;
 mod storage;
+mod streams;
 mod topics;
 mod traffic;
 mod transactions;
@@ -72,6 +73,7 @@ use rounds::Rounds;
 use security::Security;
 use series::{Counters, Gauges, Registrar};
 use storage::Storage;
+use streams::Streams;
 use topics::{ByTopic, OTHER};
 use traffic::Traffic;
 use transactions::{Producers, Transactions};
@@ -126,6 +128,7 @@ pub struct Metrics {
     topics: IntGauge,
     partitions: IntGauge,
     groups: Groups,
+    streams: Streams,
     fetches: Fetches,
     rounds: Rounds,
     storage: Storage,
@@ -176,6 +179,7 @@ impl Metrics {
             topics: registrar.int_gauge("topics", "Number of topics")?,
             partitions: registrar.int_gauge("partitions", "Number of partitions of all topics")?,
             groups: Groups::new(&registrar, dropped)?,
+            streams: Streams::new(&registrar)?,
             fetches: Fetches::new(&registrar)?,
             rounds: Rounds::new(&registrar)?,
             storage: Storage::new(&registrar)?,
@@ -275,7 +279,8 @@ impl Metrics {
 
     /// Encodes all metrics in the Prometheus text format ([`CONTENT_TYPE`]).
     pub fn render(&self) -> Result<Vec<u8>, Error> {
-        let mut families = self.lag.with_lock(|| self.groups.with_lock(|| self.registry.gather()));
+        let gather = || self.streams.with_lock(|| self.registry.gather());
+        let mut families = self.lag.with_lock(|| self.groups.with_lock(gather));
         if self.hides_state.load(Ordering::Acquire) {
             families.retain(|family| family.get_field_type() != MetricType::GAUGE || is_always_valid(family.name()));
         }

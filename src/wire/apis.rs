@@ -154,6 +154,8 @@ apis! {
     ShareGroupDescribe = 77: listed 1, served 1..=1, flexible 0, Exclusive;
     ShareFetch = 78: listed 1, served 1..=2, flexible 0, Exclusive;
     ShareAcknowledge = 79: listed 1, served 1..=2, flexible 0, Exclusive;
+    StreamsGroupHeartbeat = 88: listed 0, served 0..=1, flexible 0, Exclusive;
+    StreamsGroupDescribe = 89: listed 0, served 0..=1, flexible 0, Exclusive;
     DescribeShareGroupOffsets = 90: listed 0, served 0..=1, flexible 0, Exclusive;
     AlterShareGroupOffsets = 91: listed 0, served 0..=0, flexible 0, Exclusive;
     DeleteShareGroupOffsets = 92: listed 0, served 0..=0, flexible 0, Exclusive;

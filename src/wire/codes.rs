@@ -106,6 +106,7 @@ pub const fn code(refusal: Refusal) -> i16 {
         Refusal::ShareSessionNotFound => 122,
         Refusal::InvalidShareSessionEpoch => 123,
         Refusal::InvalidRegularExpression => 128,
+        Refusal::StreamsInvalidTopology => 130,
         Refusal::ShareSessionLimitReached => 133,
     }
 }

@@ -17,6 +17,7 @@ pub mod sasl;
 pub mod share;
 pub mod skim;
 pub mod staged_offsets;
+pub mod streams;
 pub mod transactions;
 pub mod unacked;
 

@@ -61,6 +61,7 @@ mod sessions;
 mod share_groups;
 mod sign_in;
 mod smoke;
+mod streams_groups;
 mod tool_markers;
 mod tracing;
 mod txn_rules;

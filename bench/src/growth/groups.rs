@@ -6,6 +6,7 @@ use super::logs::create;
 use super::{Measured, all_right, names};
 use crate::child::Server;
 use crate::raw::batch::Batch;
+use crate::raw::streams::{self, StreamThread};
 use crate::raw::{Client, text};
 
 /// Each group commits an offset. All are then listed, described and deleted.
@@ -101,6 +102,30 @@ pub(super) fn members(server: &Server, count: usize) -> Measured<'_> {
             consumers.push(Consumer::join(&mut client, &format!("new-{number}"), None));
             rounds(&mut client, &mut consumers);
             names.iter().zip(&mut epochs).for_each(|(name, epoch)| *epoch = share_beat(&mut client, "s", name, *epoch));
+        }
+    })
+}
+
+/// A streams group with two tasks and a standby for each member gets ten more, and all move to their targets.
+pub(super) fn stream_threads(server: &Server, count: usize) -> Measured<'_> {
+    const GROUP_RESOURCE: i8 = 32;
+    let mut client = server.connect();
+    assert_eq!(client.create_topic("t", i32::try_from(count).unwrap()), 0);
+    assert_eq!(client.alter_keys((GROUP_RESOURCE, "g"), &[("streams.num.standby.replicas", 0, Some("1"))]), 0);
+    let join = |client: &mut Client, name: &str| {
+        let mut thread = StreamThread { request: streams::join("g", name, streams::counting("t")) };
+        thread.beat(client);
+        thread
+    };
+    let rounds = |client: &mut Client, threads: &mut [StreamThread]| {
+        (0..3).for_each(|_| threads.iter_mut().for_each(|thread| drop(thread.beat(client))));
+    };
+    let mut threads: Vec<_> = names(count).iter().map(|name| join(&mut client, name)).collect();
+    rounds(&mut client, &mut threads);
+    Box::new(move || {
+        for number in 0..10 {
+            threads.push(join(&mut client, &format!("new-{number}")));
+            rounds(&mut client, &mut threads);
         }
     })
 }

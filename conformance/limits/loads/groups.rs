@@ -4,6 +4,7 @@ use kafka_protocol::messages::*;
 
 use super::{POLICY_VIOLATION, first_error, name, topics, until_refused};
 use crate::host::Host;
+use crate::raw::streams;
 use crate::raw::txn::Member;
 use crate::raw::{Client, text};
 
@@ -104,6 +105,24 @@ pub(super) fn late_topic(host: &Host) {
         .enumerate()
         .map(|(group, epoch)| client.call(1, &join(group).with_member_epoch(*epoch)).error_code);
     assert_eq!(codes.max(), Some(POLICY_VIOLATION));
+}
+
+/// Each group has a topology of 2,000 sources, which do not exist.
+pub(super) fn topologies(host: &Host) {
+    until_refused(host, 4, |client, number| {
+        let subtopology = |at| streams::reading(&format!("{at}"), &name(at, 90));
+        client.call(1, &streams::join(&name(number, 0), "m", (0..2_000).map(subtopology).collect())).error_code
+    });
+}
+
+/// The threads of one group each have a process and an endpoint, and so get all endpoints with each join.
+pub(super) fn stream_threads(host: &Host) {
+    let (topic, ..) = &topics(host, 100)[0];
+    until_refused(host, 4, |client, number| {
+        let mut join = streams::join(&name(0, 0), &name(number, 0), vec![streams::reading("0", topic)]);
+        join.endpoint = Some(oncelog_wire::streams::Endpoint { host: name(number, 8_000), port: 1 });
+        client.call(1, &join).error_code
+    });
 }
 
 fn share_join(client: &mut Client, group: usize, member: usize) -> i16 {

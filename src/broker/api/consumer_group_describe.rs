@@ -17,7 +17,7 @@ use super::large_responses::{ListResponse, TOO_LARGE};
 use super::rights::{Rights, split};
 
 /// The coordinator describes this many groups in a turn.
-const GROUPS_AT_ONCE: usize = 8;
+pub(super) const GROUPS_AT_ONCE: usize = 8;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: ConsumerGroupDescribeRequest = call.decode()?;
@@ -58,7 +58,7 @@ fn authorized(rights: Rights<'_>, group: ConsumerDescription) -> Result<Consumer
     Ok(group)
 }
 
-fn message(id: &GroupId, refusal: Refusal) -> Option<StrBytes> {
+pub(super) fn message(id: &GroupId, refusal: Refusal) -> Option<StrBytes> {
     let text = if refusal == Refusal::GroupIdNotFound {
         // A longer message could exceed the limit for strings.
         format!("Group {:.255} not found, or it is of another type.", id.as_str())
@@ -96,7 +96,7 @@ fn member(member: ConsumerMemberDescription) -> Member {
         .with_target_assignment(assignment(member.target))
         .with_member_type(match member.protocol {
             GroupType::Classic => 0,
-            GroupType::Consumer | GroupType::Share => 1,
+            GroupType::Consumer | GroupType::Share | GroupType::Streams => 1,
         })
 }
 

@@ -7,6 +7,7 @@ use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeart
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
+use oncelog_engine::group::GroupType;
 use oncelog_engine::group::consumer::{HeartbeatReply, HeartbeatRequest, TopicParts};
 use oncelog_engine::group::epochs::Sender;
 use oncelog_engine::{GroupId, Refusal, TopicId, TopicName};
@@ -19,7 +20,7 @@ const UNCHANGED: i32 = -1;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: ConsumerGroupHeartbeatRequest = call.decode()?;
-    if !ctx.config.groups.offers_consumer_protocol() {
+    if !ctx.config.groups.offers(GroupType::Consumer) {
         let message =
             "group.protocol=consumer is switched off by groups.protocols (group.coordinator.rebalance.protocols).";
         return refuse(ctx, call, Refusal::UnsupportedVersion, Some(message.to_owned()));

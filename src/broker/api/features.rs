@@ -9,9 +9,9 @@ pub(super) struct Feature {
     pub(super) level: i16,
 }
 
-/// The features that apply to this broker. An unsupported protocol (`streams.version`)
-/// and multi-node features (`kraft.version`, `eligible.leader.replicas.version`) are omitted.
-pub(super) fn features(transaction_version: i16) -> [Feature; 4] {
+/// The features that apply to this broker. Multi-node features
+/// (`kraft.version`, `eligible.leader.replicas.version`) are omitted.
+pub(super) fn features(transaction_version: i16) -> [Feature; 5] {
     [
         // Level 1 stands for the consumer protocol of KIP-848.
         Feature { name: "group.version", lowest: 0, highest: 1, level: 1 },
@@ -19,6 +19,8 @@ pub(super) fn features(transaction_version: i16) -> [Feature; 4] {
         Feature { name: "metadata.version", lowest: 7, highest: 30, level: 30 },
         // Level 1 stands for the share groups of KIP-932.
         Feature { name: "share.version", lowest: 0, highest: 1, level: 1 },
+        // Level 1 stands for the streams groups of KIP-1071.
+        Feature { name: "streams.version", lowest: 0, highest: 1, level: 1 },
         // At level 2, clients that know KIP-890 use it.
         Feature { name: "transaction.version", lowest: 0, highest: transaction_version, level: transaction_version },
     ]

@@ -23,7 +23,7 @@ const MAX_WAITING: usize = 2;
 const UNCOUNTED: [Api; 2] = [Api::Fetch, Api::ShareFetch];
 
 /// The APIs whose response can be as large as a kind of state.
-pub(super) const REPORTS: [Api; 17] = [
+pub(super) const REPORTS: [Api; 18] = [
     Api::DescribeGroups,
     Api::ListGroups,
     Api::DescribeAcls,
@@ -40,6 +40,7 @@ pub(super) const REPORTS: [Api; 17] = [
     Api::ListConfigResources,
     Api::DescribeTopicPartitions,
     Api::ShareGroupDescribe,
+    Api::StreamsGroupDescribe,
     Api::DescribeShareGroupOffsets,
 ];
 

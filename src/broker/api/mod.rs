@@ -68,6 +68,8 @@ pub mod service;
 mod share_fetch;
 mod share_groups;
 mod share_offsets;
+mod streams_group_describe;
+mod streams_group_heartbeat;
 mod sync_group;
 mod throttle;
 mod topic_keys;
@@ -262,6 +264,8 @@ async fn dispatch(ctx: &Ctx, call: &Call) -> HandlerResult {
         Api::UnregisterBroker => unregister_broker::handle(ctx, call).await,
         Api::ListConfigResources => list_config_resources::handle(ctx, call).await,
         Api::DescribeTopicPartitions => describe_topic_partitions::handle(ctx, call),
+        Api::StreamsGroupHeartbeat => Box::pin(streams_group_heartbeat::handle(ctx, call)).await,
+        Api::StreamsGroupDescribe => Box::pin(streams_group_describe::handle(ctx, call)).await,
         Api::ShareGroupHeartbeat => share_groups::heartbeat(ctx, call).await,
         Api::ShareGroupDescribe => share_groups::describe(ctx, call).await,
         Api::ShareFetch | Api::ShareAcknowledge => Box::pin(share_fetch::handle(ctx, call)).await,

@@ -16,6 +16,7 @@ use kafka_protocol::messages::{
 
 use oncelog_wire::Api;
 use oncelog_wire::share::ShareResponse;
+use oncelog_wire::streams::StreamsGroupHeartbeatResponse;
 
 use super::service::Handled;
 use super::{Call, Close, Ctx, HandlerResult};
@@ -75,6 +76,10 @@ fn builder(api: Api) -> Option<BuildResponse> {
         Api::DescribeGroups => groups::describe_groups,
         Api::ConsumerGroupDescribe => groups::consumer_group_describe,
         Api::ConsumerGroupHeartbeat => top_level!(ConsumerGroupHeartbeatResponse::default()),
+        Api::StreamsGroupHeartbeat => {
+            |call, code| call.encode(&StreamsGroupHeartbeatResponse::refused(code, None)).map(Some)
+        }
+        Api::StreamsGroupDescribe => groups::streams_group_describe,
         Api::ShareGroupHeartbeat => top_level!(ShareGroupHeartbeatResponse::default()),
         Api::ShareFetch | Api::ShareAcknowledge => |call, error_code| {
             let response = ShareResponse { error_code, ..ShareResponse::default() };

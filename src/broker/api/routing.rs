@@ -59,6 +59,8 @@ pub(crate) const fn route(api: Api) -> Route {
         | Api::DeleteGroups
         | Api::ConsumerGroupHeartbeat
         | Api::ConsumerGroupDescribe
+        | Api::StreamsGroupHeartbeat
+        | Api::StreamsGroupDescribe
         | Api::ShareGroupHeartbeat
         | Api::AlterShareGroupOffsets
         | Api::DeleteShareGroupOffsets => Route::NotCoordinator,

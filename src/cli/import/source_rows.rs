@@ -235,7 +235,7 @@ impl Group {
             rows.put(key, Some(value));
         }
         if self.protocol_type != SHARE && !self.positions.is_empty() {
-            // Kafka Streams has a protocol of its own there, and uses that of consumers here.
+            // A streams group is stored as an empty classic one, which its first member converts with its topology.
             let protocol_type = Some(self.protocol_type.replace("streams", "consumer")).filter(|it| !it.is_empty());
             let state = RowState::Empty { since_ms: at_wall_ms };
             let row = GroupRow { generation: 0, protocol_type: protocol_type.map(Arc::from), state };

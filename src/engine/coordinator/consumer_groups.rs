@@ -1,10 +1,12 @@
-//! Groups of the consumer protocol (KIP-848): runs the steps of `engine::group::consumer`, and keeps their rows.
+//! Groups of the consumer protocol (KIP-848): runs the steps of `engine::group::consumer`, and keeps their rows. Streams
+//! groups share that.
 
 use super::CoordinatorState;
 use super::groups::{GROUPS_ARE_FULL, GroupEffects};
 use super::rows::{RowKey, RowValue};
 use crate::group::consumer::{ConsumerDescription, ConsumerGroup, HeartbeatOutcome, HeartbeatRequest, MemberRow};
-use crate::group::epochs::{EpochStep, HeartbeatError, StepContext};
+use crate::group::epochs::{EpochStep, HeartbeatError, RowChanges, StepContext};
+use crate::group::streams::StreamsGroup;
 use crate::group::{AnyGroup, Group, GroupConfig, GroupRow, GroupSettings, GroupStep, commit_to_unknown};
 use crate::known_bugs::{Bug, is_in};
 use crate::{GroupId, MemberClaim, Now, Refusal, SortedMap};
@@ -37,12 +39,13 @@ impl CoordinatorState {
 
     /// Checks that there is room for what a member's request brings, or for the new partitions of its topics.
     pub(super) fn admit_member(&mut self, id: &GroupId, step: &EpochStep) -> Result<(), Refusal> {
-        match self.consumer_group(id).zip(step.next.consumer()) {
-            Some((before, after)) if after.stated_bytes() <= before.stated_bytes() => {
-                self.admit_assignment(id, after.bytes().saturating_sub(before.bytes()))
+        let before = self.groups.get(id);
+        match before.and_then(AnyGroup::stated_bytes).zip(step.next.stated_bytes()) {
+            Some((stated_before, stated)) if stated <= stated_before => {
+                self.admit_assignment(id, step.next.bytes().saturating_sub(before.map_or(0, AnyGroup::bytes)))
             }
             None if step.next.classic().is_some()
-                && step.next.member_count() <= self.groups.get(id).map_or(0, AnyGroup::member_count) =>
+                && step.next.member_count() <= before.map_or(0, AnyGroup::member_count) =>
             {
                 Ok(())
             }
@@ -50,7 +53,7 @@ impl CoordinatorState {
         }
     }
 
-    /// Applies the step of a classic member's request if there is room for it.
+    /// Applies the step of a member's request if there is room for it.
     pub(super) fn admit_epoch_step(&mut self, id: &GroupId, step: EpochStep) -> Result<GroupEffects, Refusal> {
         self.admit_member(id, &step).map(|()| self.apply_epoch_step(id, step))
     }
@@ -63,14 +66,14 @@ impl CoordinatorState {
         Ok(self.consumer_group(id).ok_or(Refusal::GroupIdNotFound)?.describe(&self.catalog, self.policy))
     }
 
-    /// Checks the member that an OffsetFetch names. A classic group does not check it (O-627, O-628).
+    /// Checks the member that an OffsetFetch names.
     pub fn may_fetch_offsets(&self, id: &GroupId, claim: &MemberClaim) -> Result<(), Refusal> {
-        self.consumer_group(id).map_or(Ok(()), |group| group.may_fetch(claim))
+        self.groups.get(id).map_or(Ok(()), |group| group.may_fetch(claim))
     }
 
     /// Checks that the member may use a version of OffsetCommit that cannot report a stale member epoch (O-610).
     pub fn may_commit_without_epochs(&self, id: &GroupId, claim: &MemberClaim) -> Result<(), Refusal> {
-        let has_epoch = self.consumer_group(id).is_some_and(|group| group.has_member_epoch(claim));
+        let has_epoch = self.groups.get(id).is_some_and(|group| group.has_member_epoch(claim));
         if has_epoch { Err(Refusal::UnsupportedVersion) } else { Ok(()) }
     }
 
@@ -89,20 +92,16 @@ impl CoordinatorState {
     }
 
     pub(super) fn apply_epoch_step(&mut self, id: &GroupId, step: EpochStep) -> GroupEffects {
-        let row = match &step.next {
-            AnyGroup::Classic(group) => Some(GroupRow::clone(group.row())),
-            AnyGroup::Consumer(group) => {
-                Some(group.row()).filter(|row| self.consumer_group(id).is_none_or(|before| before.row() != *row))
-            }
-            AnyGroup::Share(_) => None,
-        };
-        if let Some(row) = row {
+        let before = self.groups.get(id).filter(|before| before.group_type() == step.next.group_type());
+        let is_new =
+            |row: &GroupRow| step.next.classic().is_some() || before.and_then(AnyGroup::row).as_ref() != Some(row);
+        if let Some(row) = step.next.row().filter(is_new) {
             self.rows.put(RowKey::Group(id.clone()), Some(RowValue::Group(row.encode())));
         }
         if !is_in(Bug::AssignmentNotStored)
-            || self.consumer_group(id).map(ConsumerGroup::epoch) != step.next.consumer().map(ConsumerGroup::epoch)
+            || self.groups.get(id).map(AnyGroup::generation) != Some(step.next.generation())
         {
-            self.put_member_rows(id, step.next.consumer());
+            self.put_member_rows(id, Some(&step.next));
         }
         self.groups.put(id.clone(), step.next);
         let departures = step.departures.into_iter().map(|departure| (id.clone(), departure)).collect();
@@ -119,13 +118,19 @@ impl CoordinatorState {
     }
 
     /// Writes the member rows that differ between the present group and `next`.
-    pub(super) fn put_member_rows(&mut self, id: &GroupId, next: Option<&ConsumerGroup>) {
-        for (member, body) in ConsumerGroup::changed_rows(self.consumer_group(id), next) {
+    pub(super) fn put_member_rows(&mut self, id: &GroupId, next: Option<&AnyGroup>) {
+        let before = self.groups.get(id);
+        let mut rows =
+            ConsumerGroup::changed_rows(before.and_then(AnyGroup::consumer), next.and_then(AnyGroup::consumer));
+        rows.extend(StreamsGroup::changed_rows(before.and_then(AnyGroup::streams), next.and_then(AnyGroup::streams)));
+        // After a conversion, a new row may have the key of an old one.
+        let (deleted, written): (RowChanges, RowChanges) = rows.into_iter().partition(|(_, body)| body.is_none());
+        for (member, body) in deleted.into_iter().chain(written) {
             self.rows.put(RowKey::Member(id.clone(), member), body.map(RowValue::Member));
         }
     }
 
-    /// Restores the groups of both types, and deletes the member rows that an earlier release has left behind.
+    /// Restores the groups of all types, and deletes the member rows that an earlier release has left behind.
     pub(super) fn load_groups(
         &mut self,
         groups: Vec<(GroupId, GroupRow)>,
@@ -138,11 +143,13 @@ impl CoordinatorState {
             unused.entry(id).or_default().push(member);
         }
         for (id, row) in groups {
-            let group = match unused.get(&id).and_then(|rows| ConsumerGroup::from_rows(&row, rows, &self.catalog, now))
-            {
+            let rows = unused.get(&id).map_or(&[][..], Vec::as_slice);
+            let of_streams = || StreamsGroup::from_rows(&row, rows.iter().filter_map(MemberRow::streams), now);
+            let of_consumers = ConsumerGroup::from_rows(&row, rows, &self.catalog, now).map(AnyGroup::Consumer);
+            let group = match of_consumers.or_else(|| of_streams().map(AnyGroup::Streams)) {
                 Some(group) => {
                     unused.remove(&id);
-                    AnyGroup::Consumer(group)
+                    group
                 }
                 None => AnyGroup::Classic(Group::from_row(row, config, now)),
             };

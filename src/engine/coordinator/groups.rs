@@ -47,7 +47,7 @@ impl GroupTopics {
         };
         let assigned = match group.share() {
             Some(_) => AssignmentMode::Shared,
-            None if group.protocol_type() == CONSUMER => AssignmentMode::ByGroup,
+            None if group.protocol_type() == CONSUMER || group.streams().is_some() => AssignmentMode::ByGroup,
             None => AssignmentMode::ByMember,
         };
         Self { topics, has_members: !group.is_empty(), assigned }
@@ -69,20 +69,20 @@ impl CoordinatorState {
         config: &GroupConfig,
         now: Now,
     ) -> GroupEffects {
+        let refused = |refusal| GroupEffects::reply(reply, JoinReply::refused(refusal, join.member.clone()));
         if id.is_empty() {
-            let refused = JoinReply::refused(Refusal::InvalidGroupId, join.member.clone());
-            return GroupEffects::reply(reply, refused);
+            return refused(Refusal::InvalidGroupId);
+        }
+        if let Some(classic) = self.groups.get(id).and_then(|group| group.vacated(now)) {
+            let step = classic.join(join, reply, config, now);
+            return self.admit_group(id, step.next.bytes()).map_or_else(refused, |()| self.join_vacated(id, step));
         }
         let admitted = match self.groups.get(id) {
             Some(AnyGroup::Classic(group)) => self.admit_step(id, group.join(join, reply, config, now)),
-            Some(AnyGroup::Consumer(group)) => match group.vacated(now) {
-                Some(classic) => {
-                    let step = classic.join(join, reply, config, now);
-                    self.admit_group(id, step.next.bytes()).map(|()| self.join_vacated(id, step))
-                }
-                None => self.admit_epoch_step(id, group.join(join, reply, config, self.step_context(now))),
-            },
-            Some(AnyGroup::Share(_)) => {
+            Some(AnyGroup::Consumer(group)) => {
+                self.admit_epoch_step(id, group.join(join, reply, config, self.step_context(now)))
+            }
+            Some(AnyGroup::Share(_) | AnyGroup::Streams(_)) => {
                 Ok(GroupEffects::reply(reply, JoinReply::refused(Refusal::InconsistentGroupProtocol, "".into())))
             }
             None => match join_unknown(join, reply, config, now) {
@@ -90,7 +90,7 @@ impl CoordinatorState {
                 Err(answer) => Ok(GroupEffects::reply(reply, answer)),
             },
         };
-        admitted.unwrap_or_else(|refusal| GroupEffects::reply(reply, JoinReply::refused(refusal, join.member.clone())))
+        admitted.unwrap_or_else(refused)
     }
 
     /// Applies a step that brings members, metadata or assignments, if there is room for them.
@@ -110,7 +110,7 @@ impl CoordinatorState {
             Some(AnyGroup::Consumer(group)) => {
                 self.admit_epoch_step(id, group.sync(sync, reply, self.step_context(now)))
             }
-            Some(AnyGroup::Share(_)) | None => Err(unknown),
+            Some(AnyGroup::Share(_) | AnyGroup::Streams(_)) | None => Err(unknown),
         };
         admitted.unwrap_or_else(|refusal| GroupEffects::reply(reply, SyncReply::refused(refusal)))
     }
@@ -123,7 +123,9 @@ impl CoordinatorState {
                 let admitted = self.admit_epoch_step(id, group.classic_heartbeat(claim, reply, self.step_context(now)));
                 admitted.unwrap_or_else(|refusal| GroupEffects::reply(reply, GroupReply::Heartbeat(Err(refusal))))
             }
-            Some(AnyGroup::Share(_)) | None => GroupEffects::reply(reply, GroupReply::Heartbeat(Err(unknown))),
+            Some(AnyGroup::Share(_) | AnyGroup::Streams(_)) | None => {
+                GroupEffects::reply(reply, GroupReply::Heartbeat(Err(unknown)))
+            }
         }
     }
 
@@ -132,6 +134,9 @@ impl CoordinatorState {
         match self.groups.get(id) {
             Some(AnyGroup::Classic(group)) => self.apply_step(id, group.leave(leaving, reply, now)),
             Some(AnyGroup::Consumer(group)) => {
+                self.apply_epoch_step(id, group.leave(leaving, reply, self.step_context(now)))
+            }
+            Some(AnyGroup::Streams(group)) => {
                 self.apply_epoch_step(id, group.leave(leaving, reply, self.step_context(now)))
             }
             Some(AnyGroup::Share(_)) | None => {
@@ -149,6 +154,9 @@ impl CoordinatorState {
         let effects = match self.groups.get(id) {
             Some(AnyGroup::Classic(group)) => group.expire(now).map(|step| self.apply_step(id, step)),
             Some(AnyGroup::Consumer(group)) => {
+                group.expire(self.step_context(now)).map(|step| self.apply_epoch_step(id, step))
+            }
+            Some(AnyGroup::Streams(group)) => {
                 group.expire(self.step_context(now)).map(|step| self.apply_epoch_step(id, step))
             }
             Some(AnyGroup::Share(group)) => Some(self.apply_share_step(id, group.expire(now))),

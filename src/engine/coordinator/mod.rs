@@ -24,6 +24,7 @@ pub mod share_fetches;
 pub mod share_groups;
 mod share_ranges;
 mod share_wakeups;
+mod streams_groups;
 mod subscriptions;
 mod timers;
 pub mod topics;
@@ -67,7 +68,7 @@ pub(crate) const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// |---|---|
 /// | A transaction from InitProducerId to its last marker | [`transactions`] |
 /// | Timeouts whose commit may still come, and lost commits | [`unfinished`] |
-/// | Group membership | [`groups`], `consumer_groups` |
+/// | Group membership | [`groups`], `consumer_groups`, `streams_groups` |
 /// | Share groups | [`share_groups`], [`share_fetches`], [`dead_letters`], `share_ranges`, `share_wakeups` |
 /// | Configs of groups | `group_configs` |
 /// | Committed offsets | [`offsets`] |

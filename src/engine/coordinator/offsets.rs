@@ -10,6 +10,7 @@ use super::rows::{RowKey, RowValue};
 use super::share_groups::ShareProgress;
 use crate::group::share::Window;
 use crate::group::share::letters::{REDRIVE_SUFFIX, takes_letters};
+use crate::group::streams::StreamsGroup;
 use crate::group::{AnyGroup, GroupConfig, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
 use crate::txn::ConsumerOffset;
 use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, SortedMap, SortedSet, TransactionalId};
@@ -73,6 +74,8 @@ pub struct GroupProgress {
     /// Whether it began three generations within the last minute.
     pub keeps_rebalancing: bool,
     pub reads: GroupTopics,
+    /// The group itself, if it has tasks.
+    pub streams: Option<StreamsGroup>,
     /// Its committed offsets, as consumers see them.
     pub offsets: SortedMap<PartitionId, VisibleOffset>,
     /// The open transactions that have staged newer offsets.
@@ -105,6 +108,10 @@ impl CoordinatorState {
         match self.groups.get(id) {
             Some(AnyGroup::Consumer(group)) => {
                 group.may_commit(claim, offsets.iter().map(|(part, _)| *part))?;
+                self.admit_offsets(id, offsets)?;
+            }
+            Some(AnyGroup::Streams(group)) => {
+                group.may_commit(claim, offsets.iter().map(|(part, _)| *part), self.catalog())?;
                 self.admit_offsets(id, offsets)?;
             }
             Some(AnyGroup::Classic(group)) => {
@@ -264,6 +271,7 @@ impl CoordinatorState {
                 generation: group.generation(),
                 keeps_rebalancing: group.keeps_rebalancing(now),
                 reads: GroupTopics::of(group),
+                streams: group.streams().map(|group| group.seen_with(self.catalog())),
                 offsets: offsets
                     .chain(self.windows_of(id).map(|(part, window)| (part, self.start_of(id, window, broker))))
                     .filter(|(part, _)| self.has_part(*part))

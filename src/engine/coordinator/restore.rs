@@ -102,6 +102,7 @@ impl CoordinatorState {
         let next = match group {
             AnyGroup::Classic(group) => AnyGroup::Classic(group.without_members(now)),
             AnyGroup::Consumer(group) => AnyGroup::Consumer(group.without_members(now)),
+            AnyGroup::Streams(group) => AnyGroup::Streams(group.without_members(now)),
             // Its members are not stored, so it has none at startup.
             AnyGroup::Share(_) => return 0,
         };

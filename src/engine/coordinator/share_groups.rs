@@ -67,7 +67,7 @@ impl CoordinatorState {
         // A member of a group that a restart has forgotten is told to join again.
         let (reply, step) = match self.groups.get(id) {
             Some(AnyGroup::Share(group)) => group.heartbeat(request, context)?,
-            Some(AnyGroup::Classic(_) | AnyGroup::Consumer(_)) => {
+            Some(AnyGroup::Classic(_) | AnyGroup::Consumer(_) | AnyGroup::Streams(_)) => {
                 return Err(HeartbeatError::new(Refusal::GroupIdNotFound, "A group of another type has this id."));
             }
             None => ShareGroup::new(now).heartbeat(request, context)?,

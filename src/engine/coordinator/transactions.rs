@@ -200,7 +200,9 @@ impl CoordinatorState {
     ) -> Result<(), Refusal> {
         self.may_stage(claimed, group_id)?;
         let new = match self.groups.get(group_id) {
-            Some(group) => group.may_stage(claim, offsets.iter().map(|(part, _)| *part)).map(|()| None)?,
+            Some(group) => {
+                group.may_stage(claim, offsets.iter().map(|(part, _)| *part), self.catalog()).map(|()| None)?
+            }
             None => Some(commit_to_unknown(claim, false, now)?),
         };
         let staged = offsets.iter().map(|(_, position)| staged_bytes(claimed.id, group_id, position));

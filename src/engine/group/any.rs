@@ -3,7 +3,8 @@
 use super::consumer::{ConsumerGroup, ConsumerPolicy};
 use super::offsets::claims_nothing;
 use super::share::{SHARE, ShareGroup};
-use super::{CONSUMER, Group, GroupDescription, GroupListing, OffsetAge, Subscription};
+use super::streams::{STREAMS, StreamsGroup};
+use super::{CONSUMER, Group, GroupDescription, GroupListing, GroupRow, OffsetAge, Subscription};
 use crate::catalog::Catalog;
 use crate::{MemberClaim, Now, PartitionId, Refusal, TopicName};
 
@@ -12,6 +13,7 @@ pub enum AnyGroup {
     Classic(Group),
     Consumer(ConsumerGroup),
     Share(ShareGroup),
+    Streams(StreamsGroup),
 }
 
 /// The types that ListGroups reports.
@@ -20,16 +22,18 @@ pub enum GroupType {
     Classic,
     Consumer,
     Share,
+    Streams,
 }
 
 impl GroupType {
-    pub const ALL: [Self; 3] = [Self::Classic, Self::Consumer, Self::Share];
+    pub const ALL: [Self; 4] = [Self::Classic, Self::Consumer, Self::Share, Self::Streams];
 
     pub fn name(self) -> &'static str {
         match self {
             Self::Classic => "classic",
             Self::Consumer => "consumer",
             Self::Share => "share",
+            Self::Streams => "streams",
         }
     }
 }
@@ -41,6 +45,7 @@ macro_rules! of_any {
             AnyGroup::Classic($group) => $call,
             AnyGroup::Consumer($group) => $call,
             AnyGroup::Share($group) => $call,
+            AnyGroup::Streams($group) => $call,
         }
     };
 }
@@ -50,7 +55,7 @@ impl AnyGroup {
     pub fn classic(&self) -> Option<&Group> {
         match self {
             Self::Classic(group) => Some(group),
-            Self::Consumer(_) | Self::Share(_) => None,
+            Self::Consumer(_) | Self::Share(_) | Self::Streams(_) => None,
         }
     }
 
@@ -61,16 +66,43 @@ impl AnyGroup {
 
     pub fn consumer(&self) -> Option<&ConsumerGroup> {
         match self {
-            Self::Classic(_) | Self::Share(_) => None,
+            Self::Classic(_) | Self::Share(_) | Self::Streams(_) => None,
             Self::Consumer(group) => Some(group),
         }
     }
 
     pub fn share(&self) -> Option<&ShareGroup> {
         match self {
-            Self::Classic(_) | Self::Consumer(_) => None,
+            Self::Classic(_) | Self::Consumer(_) | Self::Streams(_) => None,
             Self::Share(group) => Some(group),
         }
+    }
+
+    pub fn streams(&self) -> Option<&StreamsGroup> {
+        match self {
+            Self::Classic(_) | Self::Consumer(_) | Self::Share(_) => None,
+            Self::Streams(group) => Some(group),
+        }
+    }
+
+    /// The part of [`Self::bytes`] that the members have sent, if they have epochs.
+    pub(crate) fn stated_bytes(&self) -> Option<usize> {
+        self.consumer().map(ConsumerGroup::stated_bytes).or_else(|| self.streams().map(StreamsGroup::stated_bytes))
+    }
+
+    /// Returns its row in the table of groups, which a share group lacks.
+    pub(crate) fn row(&self) -> Option<GroupRow> {
+        match self {
+            Self::Classic(group) => Some(GroupRow::clone(group.row())),
+            Self::Consumer(group) => Some(group.row()),
+            Self::Streams(group) => Some(group.row()),
+            Self::Share(_) => None,
+        }
+    }
+
+    /// Returns the classic group that a JoinGroup finds in place of an empty one whose members had epochs.
+    pub(crate) fn vacated(&self, now: Now) -> Option<Group> {
+        self.consumer().map_or_else(|| self.streams()?.vacated(now), |group| group.vacated(now))
     }
 
     pub fn group_type(&self) -> GroupType {
@@ -78,6 +110,7 @@ impl AnyGroup {
             Self::Classic(_) => GroupType::Classic,
             Self::Consumer(_) => GroupType::Consumer,
             Self::Share(_) => GroupType::Share,
+            Self::Streams(_) => GroupType::Streams,
         }
     }
 
@@ -97,6 +130,7 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.keeps_rebalancing(now),
             Self::Consumer(group) => group.keeps_rebalancing(now),
+            Self::Streams(group) => group.keeps_rebalancing(now),
             Self::Share(_) => false,
         }
     }
@@ -112,6 +146,7 @@ impl AnyGroup {
             Self::Classic(group) => group.generation(),
             Self::Consumer(group) => group.epoch(),
             Self::Share(group) => group.epoch(),
+            Self::Streams(group) => group.epoch(),
         }
     }
 
@@ -120,6 +155,7 @@ impl AnyGroup {
             Self::Classic(group) => group.protocol_type(),
             Self::Consumer(_) => CONSUMER,
             Self::Share(_) => SHARE,
+            Self::Streams(_) => STREAMS,
         }
     }
 
@@ -133,6 +169,7 @@ impl AnyGroup {
             Self::Classic(group) => group.describe(),
             Self::Consumer(group) => group.describe_as_classic(catalog, policy),
             Self::Share(group) => group.describe_as_classic(),
+            Self::Streams(group) => group.seen_with(catalog).describe_as_classic(catalog),
         }
     }
 
@@ -141,6 +178,7 @@ impl AnyGroup {
             Self::Classic(group) => group.subscription(),
             Self::Consumer(group) => Subscription::Topics(group.subscribed_topics()),
             Self::Share(group) => Subscription::Topics(group.subscribed_topics()),
+            Self::Streams(group) => Subscription::Topics(group.subscribed_topics()),
         }
     }
 }
@@ -152,13 +190,30 @@ impl AnyGroup {
         &self,
         claim: &MemberClaim,
         parts: impl Iterator<Item = PartitionId>,
+        catalog: &Catalog,
     ) -> Result<(), Refusal> {
         match self {
             Self::Classic(group) => group.may_stage(claim),
-            Self::Consumer(_) if claims_nothing(claim) => Ok(()),
+            Self::Consumer(_) | Self::Streams(_) if claims_nothing(claim) => Ok(()),
             Self::Consumer(group) => group.may_commit(claim, parts),
+            Self::Streams(group) => group.may_commit(claim, parts, catalog),
             Self::Share(_) => Err(Refusal::GroupIdNotFound),
         }
+    }
+
+    /// Checks the member that an OffsetFetch names. A classic group does not check it (O-627, O-628).
+    pub(crate) fn may_fetch(&self, claim: &MemberClaim) -> Result<(), Refusal> {
+        match self {
+            Self::Classic(_) | Self::Share(_) => Ok(()),
+            Self::Consumer(group) => group.may_fetch(claim),
+            Self::Streams(group) => group.may_fetch(claim),
+        }
+    }
+
+    /// Whether the claim is that of a member with an epoch of its own.
+    pub(crate) fn has_member_epoch(&self, claim: &MemberClaim) -> bool {
+        self.consumer().is_some_and(|group| group.has_member_epoch(claim))
+            || self.streams().is_some_and(|group| group.has_member_epoch(claim))
     }
 
     /// Whether the group has members and the request has no group metadata. Nothing then stops a consumer from
@@ -171,6 +226,7 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.is_offset_expired(topic, offset, retention_ms, now),
             Self::Consumer(group) => group.is_offset_expired(topic, offset, retention_ms, now),
+            Self::Streams(group) => group.is_offset_expired(topic, offset, retention_ms, now),
             Self::Share(_) => false,
         }
     }
@@ -188,7 +244,7 @@ impl AnyGroup {
     pub(crate) fn may_delete_offsets(&self) -> Result<(), Refusal> {
         match self {
             Self::Classic(group) => group.may_delete_offsets(),
-            Self::Consumer(_) => Ok(()),
+            Self::Consumer(_) | Self::Streams(_) => Ok(()),
             Self::Share(_) => Err(Refusal::GroupIdNotFound),
         }
     }

@@ -59,8 +59,9 @@ impl MemberDescription {
     }
 }
 
-/// The states of both types of group.
-pub const STATE_NAMES: [&str; 5] = ["Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Reconciling"];
+/// The states of all types of group.
+pub const STATE_NAMES: [&str; 7] =
+    ["Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Reconciling", "Assigning", "NotReady"];
 
 /// Whether the oldest of the three newest rebalances began within the last minute.
 pub(super) fn are_frequent([oldest, ..]: [Option<i64>; 3], now: Now) -> bool {

@@ -1,5 +1,5 @@
 //! Classic consumer groups: members, generations and assignments. [`consumer`] has the groups of KIP-848,
-//! [`share`] those of KIP-932, and [`AnyGroup`] is any of the three.
+//! [`share`] those of KIP-932, [`streams`] those of KIP-1071, and [`AnyGroup`] is any of them.
 //!
 //! ```text
 //!             a member joins                        all joined, or time is up
@@ -34,6 +34,7 @@ mod roster;
 mod row;
 mod settings;
 pub mod share;
+pub mod streams;
 mod sync;
 #[cfg(test)]
 mod tests;
@@ -54,7 +55,7 @@ pub use messages::{
 pub use offsets::{OffsetAge, Subscription, commit_to_unknown};
 pub use roster::Member;
 pub use row::{GroupRow, RowState};
-pub use settings::{Bound, GroupOverrides, GroupSettings, GroupTuning, OffsetReset};
+pub use settings::{Bound, GroupOverrides, GroupSettings, GroupTuning, OffsetReset, StreamsSettings, StreamsTuning};
 
 use deadlines::Deadlines;
 use roster::{MemberSet, Roster};

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 
 use super::GroupConfig;
 use super::share::letters::{COPY_CONFIG, LetterConfig, TOPIC_CONFIG};
+use super::streams::ASSIGNOR;
 use crate::catalog::{AlterOp, Alteration, CatalogError, ConfigEntry, ConfigSource, ConfigType, ConfigValue, Synonym};
 use crate::fetch::Isolation;
 use crate::{Refusal, SortedMap};
@@ -23,6 +24,32 @@ pub struct GroupSettings {
     /// The most records between a partition's start offset and its last record in flight.
     pub max_record_locks: i32,
     pub may_renew: bool,
+    pub streams: StreamsSettings,
+}
+
+/// The values in effect for a streams group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StreamsSettings {
+    pub session_timeout_ms: i32,
+    pub heartbeat_interval_ms: i32,
+    pub standbys: u8,
+    pub initial_rebalance_delay_ms: i32,
+    /// These two are only passed on to the members.
+    pub task_offset_interval_ms: i32,
+    pub recovery_lag: i64,
+    pub max_size: usize,
+}
+
+/// The broker's defaults for streams groups.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StreamsTuning {
+    pub session_timeout_ms: Option<i32>,
+    pub heartbeat_interval_ms: Option<i32>,
+    pub standbys: u8,
+    pub initial_rebalance_delay_ms: Option<i32>,
+    pub task_offset_interval_ms: i32,
+    pub recovery_lag: i64,
+    pub max_size: Option<usize>,
 }
 
 /// The broker's defaults and limits for groups of the newer types. Where one is `None`, that of other groups applies.
@@ -37,7 +64,8 @@ pub struct GroupTuning {
     pub max_record_locks: i32,
     /// In all share groups together.
     pub max_share_sessions: usize,
-    pub bounds: [Bound; 7],
+    pub streams: StreamsTuning,
+    pub bounds: [Bound; 10],
 }
 
 /// Narrows what a group's config may be set to. A value that is stored already stays in effect.
@@ -59,7 +87,16 @@ impl GroupTuning {
         delivery_limit: 5,
         max_record_locks: 2_000,
         max_share_sessions: 2_000,
-        bounds: [Bound { key: "", min: 0, max: 0 }; 7],
+        streams: StreamsTuning {
+            session_timeout_ms: None,
+            heartbeat_interval_ms: None,
+            standbys: 0,
+            initial_rebalance_delay_ms: None,
+            task_offset_interval_ms: 60_000,
+            recovery_lag: 10_000,
+            max_size: None,
+        },
+        bounds: [Bound { key: "", min: 0, max: 0 }; 10],
     };
 
     fn check(&self, name: &str, value: &str) -> Result<(), String> {
@@ -99,19 +136,20 @@ struct Key {
 
 const SESSION_MS: RangeInclusive<i32> = 1_000..=3_600_000;
 const HEARTBEAT_MS: RangeInclusive<i32> = 100..=1_200_000;
+const MAX_STANDBYS: u8 = 8;
 /// The longest name of a topic.
 const MAX_TOPIC_BYTES: usize = 249;
 const MAX_VALUE_BYTES: usize = 64;
 
 /// A key whose value is a number in a range, and goes to one field of [`GroupSettings`].
 macro_rules! number {
-    ($name:literal => $field:ident in $range:expr; $doc:literal) => {
+    ($name:literal => $($field:ident).+ in $range:expr; $doc:literal) => {
         Key {
             name: $name,
             kind: ConfigType::Int,
             doc: $doc,
-            set: |all, text| within(text, $range).map(|number| all.$field = number),
-            default: |all| all.$field.to_string(),
+            set: |all, text| within(text, $range).map(|number| all.$($field).+ = number),
+            default: |all| all.$($field).+.to_string(),
         }
     };
 }
@@ -121,13 +159,13 @@ const fn assignment_interval(name: &'static str) -> Key {
     Key {
         name,
         kind: ConfigType::Int,
-        doc: "No effect: partitions are assigned at once. From 0 ms, or -1.",
+        doc: "No effect: partitions and tasks are assigned at once. From 0 ms, or -1.",
         set: |_, text| within(text, -1..=i32::MAX).map(drop),
         default: |_| "0".to_owned(),
     }
 }
 
-const KEYS: [Key; 14] = [
+const KEYS: [Key; 25] = [
     assignment_interval("consumer.assignment.interval.ms"),
     number!("consumer.heartbeat.interval.ms" => consumer_heartbeat_interval_ms in HEARTBEAT_MS;
         "How often members with group.protocol=consumer send a heartbeat, from 100 to 1200000 ms."),
@@ -179,12 +217,57 @@ const KEYS: [Key; 14] = [
     },
     number!("share.session.timeout.ms" => share_session_timeout_ms in SESSION_MS;
         "How long a member of a share group may be silent, from 1000 to 3600000 ms."),
+    Key {
+        kind: ConfigType::Long,
+        ..number!("streams.acceptable.recovery.lag" => streams.recovery_lag in 0..=i64::MAX;
+            "The lag in records at which members count a task as caught up, from 0.")
+    },
+    assignment_interval("streams.assignment.interval.ms"),
+    Key {
+        name: "streams.assignor.name",
+        kind: ConfigType::String,
+        doc: "The assignor of tasks: sticky.",
+        set: |_, text| (text == ASSIGNOR).then_some(()),
+        default: |_| ASSIGNOR.to_owned(),
+    },
+    Key {
+        name: "streams.assignor.offload.enable",
+        kind: ConfigType::Boolean,
+        doc: "No effect: tasks are assigned at once. true or false.",
+        set: |_, text| text.to_lowercase().parse::<bool>().ok().map(drop),
+        default: |_| "false".to_owned(),
+    },
+    number!("streams.heartbeat.interval.ms" => streams.heartbeat_interval_ms in HEARTBEAT_MS;
+        "How often the members of a stable streams group send a heartbeat, from 100 to 1200000 ms."),
+    number!("streams.initial.rebalance.delay.ms" => streams.initial_rebalance_delay_ms in 0..=i32::MAX;
+        "How long an empty streams group waits for more members before it assigns tasks, from 0 ms."),
+    number!("streams.num.standby.replicas" => streams.standbys in 0..=MAX_STANDBYS;
+        "How many other processes keep a copy of each stateful task, from 0 to 8."),
+    Key {
+        name: "streams.num.warmup.replicas",
+        kind: ConfigType::Int,
+        doc: "No effect: there are no warm-up tasks. From 0.",
+        set: |_, text| within(text, 0..=i32::MAX).map(drop),
+        default: |_| "0".to_owned(),
+    },
+    Key {
+        name: "streams.rack.aware.assignment.tags",
+        kind: ConfigType::List,
+        doc: "No effect: standbys are placed by process alone.",
+        set: |_, _| Some(()),
+        default: |_| String::new(),
+    },
+    number!("streams.session.timeout.ms" => streams.session_timeout_ms in SESSION_MS;
+        "How long a member of a streams group may be silent, from 1000 to 3600000 ms."),
+    number!("streams.task.offset.interval.ms" => streams.task_offset_interval_ms in SESSION_MS;
+        "How often members report their positions in changelogs, from 1000 to 3600000 ms."),
 ];
 
 impl GroupSettings {
     /// Returns the values of a group without configs.
     pub fn defaults(broker: &GroupConfig) -> Self {
         let tuning = &broker.tuning;
+        let streams = &tuning.streams;
         Self {
             consumer_session_timeout_ms: broker.consumer_session_timeout_ms,
             consumer_heartbeat_interval_ms: broker.consumer_heartbeat_interval_ms,
@@ -198,6 +281,17 @@ impl GroupSettings {
             delivery_limit: tuning.delivery_limit,
             max_record_locks: tuning.max_record_locks,
             may_renew: true,
+            streams: StreamsSettings {
+                session_timeout_ms: streams.session_timeout_ms.unwrap_or(broker.consumer_session_timeout_ms),
+                heartbeat_interval_ms: streams.heartbeat_interval_ms.unwrap_or(broker.consumer_heartbeat_interval_ms),
+                standbys: streams.standbys,
+                initial_rebalance_delay_ms: streams
+                    .initial_rebalance_delay_ms
+                    .unwrap_or(broker.initial_rebalance_delay_ms),
+                task_offset_interval_ms: streams.task_offset_interval_ms,
+                recovery_lag: streams.recovery_lag,
+                max_size: streams.max_size.unwrap_or(broker.max_size),
+            },
         }
     }
 }
@@ -254,6 +348,7 @@ impl GroupOverrides {
         let cut = |interval_ms: i32, session_ms: i32| interval_ms.min(session_ms.div_euclid(3).max(1));
         all.consumer_heartbeat_interval_ms = cut(all.consumer_heartbeat_interval_ms, all.consumer_session_timeout_ms);
         all.share_heartbeat_interval_ms = cut(all.share_heartbeat_interval_ms, all.share_session_timeout_ms);
+        all.streams.heartbeat_interval_ms = cut(all.streams.heartbeat_interval_ms, all.streams.session_timeout_ms);
         all
     }
 

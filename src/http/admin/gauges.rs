@@ -178,10 +178,15 @@ impl Ops {
             GroupState::CompletingRebalance,
             GroupState::Stable,
             GroupState::Reconciling,
+            GroupState::Assigning,
+            GroupState::NotReady,
         ];
         let counts: Vec<(GroupState, u64)> = states.into_iter().zip(gauges.groups).collect();
         metrics.set_groups(&counts, gauges.members);
         metrics.set_group_types(&gauges.group_types);
+        if let Err(error) = metrics.set_streams_groups(&gauges.streams) {
+            tracing::error!(%error, "the metrics of streams groups cannot be set");
+        }
         metrics.set_owed_letters(gauges.owed_letters);
         metrics.set_state_bytes(&gauges.state_bytes, to_u64(self.config.memory.state_bytes));
     }

@@ -20,6 +20,7 @@ use oncelog_runtime::messages::ShareDetails;
 use super::parameters::Listing;
 use super::routes::{FILTERED, ReadRoute, get, read};
 use super::share_groups::{Queue, QueueJson};
+use super::streams_groups::{self, StreamsJson};
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
 use crate::admin::lags::{behind, lag_of};
@@ -49,6 +50,9 @@ pub(super) const READS: &[ReadRoute] = &[
 #[serde(rename_all = "lowercase")]
 enum Diagnosis {
     Dropping,
+    /// A streams group has members and no tasks.
+    #[serde(rename = "not_ready")]
+    NotReady,
     /// The group only keeps the position of a redrive.
     Redrive,
     Stopped,
@@ -85,7 +89,7 @@ type Lags = SortedMap<PartitionId, (Option<LogEnds>, Lag)>;
 struct GroupJson<Members> {
     group_id: String,
     state: &'static str,
-    /// `share`, or the members' `group.protocol`: `classic` or `consumer`.
+    /// `share`, or the members' `group.protocol`: `classic`, `consumer` or `streams`.
     group_type: &'static str,
     protocol: String,
     assignor: String,
@@ -104,6 +108,8 @@ struct GroupDetail<'a> {
     offsets: Vec<OffsetJson<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     share: Option<QueueJson>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    streams: Option<StreamsJson<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     denied: Vec<&'static str>,
 }
@@ -210,10 +216,12 @@ impl Console {
         let mut offsets: Vec<_> = offsets.collect();
         sort_by_key(&mut offsets, |row| (row.topic, row.partition));
         let is_dropping = details.as_ref().is_some_and(|details| self.is_dropping(details, &catalog, caller));
+        let lag_of = |part| lags.get(&part).and_then(|(_, lag)| lag.readable());
         self.reply(GroupDetail {
             group: summary(&group, &lags, &catalog, members, is_dropping),
             offsets,
             share: details.as_ref().map(|details| self.describe_queue(id, details, &catalog, caller)),
+            streams: group.streams.as_ref().map(|own| streams_groups::describe(own, &lag_of, &catalog, caller)),
             denied: caller.denied(ResourceType::Group, id),
         })
     }
@@ -386,7 +394,9 @@ fn diagnose(group: &GroupProgress, lags: &Lags) -> Diagnosis {
         let is_beyond = group.offsets.get(part).map(|commit| commit.offset) > ends.map(|ends| ends.last_stable);
         !is_beyond && lag.is_held && lag.readable() == Some(0) && lag.lag_high_watermark > lag.lag_stable
     };
-    if !group.reads.has_members && group.id.as_str().ends_with(REDRIVE_SUFFIX) {
+    if group.streams.as_ref().is_some_and(|own| own.not_ready().is_some()) {
+        Diagnosis::NotReady
+    } else if !group.reads.has_members && group.id.as_str().ends_with(REDRIVE_SUFFIX) {
         Diagnosis::Redrive
     } else if !group.reads.has_members && any(|lag| lag.readable() > Some(0)) {
         Diagnosis::Stopped

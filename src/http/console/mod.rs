@@ -26,6 +26,7 @@ mod send;
 mod share_groups;
 mod sign_in;
 pub(super) mod stream;
+mod streams_groups;
 mod topic_changes;
 mod topics;
 mod transactions;

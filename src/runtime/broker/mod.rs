@@ -15,6 +15,7 @@ mod quotas;
 mod readiness;
 pub mod response_memory;
 pub mod share_groups;
+mod streams_groups;
 
 use std::sync::Arc;
 

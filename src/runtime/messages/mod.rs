@@ -25,6 +25,7 @@ use oncelog_engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetLooku
 use oncelog_engine::coordinator::rows::{PartitionRow, RecoveryPoint};
 use oncelog_engine::coordinator::unfinished::Numbered;
 use oncelog_engine::group::consumer::{ConsumerDescription, HeartbeatOutcome, HeartbeatRequest};
+use oncelog_engine::group::streams::{StreamsGroup, StreamsOutcome, StreamsRequest, TaskCounts};
 use oncelog_engine::group::{GroupDescription, GroupListing, GroupReply, JoinRequest, LeavingMember, SyncRequest};
 use oncelog_engine::partition::{AdminMarker, ProducerState, TxnProtocol};
 use oncelog_engine::quota::QuotaError;
@@ -218,6 +219,8 @@ pub enum Command {
     Leave(GroupId, Vec<LeavingMember>),
     /// ConsumerGroupHeartbeat.
     ConsumerHeartbeat(GroupId, Arc<HeartbeatRequest>),
+    /// StreamsGroupHeartbeat.
+    StreamsHeartbeat(GroupId, Arc<StreamsRequest>),
     Share(Box<ShareCommand>),
     /// OffsetCommit.
     CommitOffsets(CommitOffsets),
@@ -296,6 +299,8 @@ pub enum StateQuery {
     Groups(Vec<GroupId>),
     /// ConsumerGroupDescribe.
     ConsumerGroups(Vec<GroupId>),
+    /// StreamsGroupDescribe.
+    StreamsGroups(Vec<GroupId>),
     /// The members and offsets of these groups.
     Progress(Vec<GroupId>),
     /// ListGroups, unfiltered.
@@ -353,6 +358,9 @@ pub enum Reply {
     ConsumerHeartbeat(Box<HeartbeatOutcome>),
     /// ConsumerGroupDescribe, in request order.
     ConsumerGroups(Vec<Result<ConsumerDescription, Refusal>>),
+    StreamsHeartbeat(Box<StreamsOutcome>),
+    /// StreamsGroupDescribe, in request order.
+    StreamsGroups(Vec<Result<StreamsGroup, Refusal>>),
     Share(Box<ShareReply>),
     Configs(Vec<ConfigEntry>),
     GroupIds(Vec<GroupId>),
@@ -439,9 +447,11 @@ pub struct CoordinatorGauges {
     /// Transactional ids with few epochs left.
     pub exhausted_soon: u64,
     /// Groups by state, in the order of `STATE_NAMES`.
-    pub groups: [u64; 5],
+    pub groups: [u64; 7],
     /// Groups by type, in the order of `GroupType::ALL`.
-    pub group_types: [u64; 3],
+    pub group_types: [u64; 4],
+    /// The streams groups that have members.
+    pub streams: Vec<(GroupId, TaskCounts)>,
     /// Records of share groups whose dead letters are not written yet.
     pub owed_letters: u64,
     /// The members of all groups.

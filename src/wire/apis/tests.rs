@@ -4,7 +4,8 @@ use kafka_protocol::messages::ApiKey;
 /// Header versions and names match an independent codec for every API and version (V-102, V-103).
 #[test]
 fn the_table_agrees_with_the_codec() {
-    for &api in Api::ALL {
+    // The codec lacks streams groups, which `conformance/replay` compares with Kafka's responses.
+    for &api in Api::ALL.iter().filter(|api| !api.name().starts_with("Streams")) {
         let key = ApiKey::try_from(api.key()).expect("a key the codec knows");
         assert_eq!(format!("{key:?}"), api.name());
         assert_eq!(Api::from_key(api.key()), Some(api));

@@ -133,5 +133,6 @@ const ALL: &[Refusal] = &{
         TelemetryTooLarge,
         TransactionAbortable,
         InvalidRegularExpression,
+        StreamsInvalidTopology,
     ]
 };

@@ -1,6 +1,7 @@
 //! The shapes of request bodies: every field in its order, with the versions that have it.
 
 mod share;
+mod streams;
 mod tools;
 
 use crate::apis::Api;
@@ -176,6 +177,8 @@ pub const fn of(api: Api) -> &'static Shape {
         Api::ShareGroupDescribe => &share::SHARE_GROUP_DESCRIBE,
         Api::ShareFetch => &share::SHARE_FETCH,
         Api::ShareAcknowledge => &share::SHARE_ACKNOWLEDGE,
+        Api::StreamsGroupHeartbeat => &streams::STREAMS_GROUP_HEARTBEAT,
+        Api::StreamsGroupDescribe => &streams::STREAMS_GROUP_DESCRIBE,
         Api::DescribeShareGroupOffsets => &share::DESCRIBE_SHARE_GROUP_OFFSETS,
         Api::AlterShareGroupOffsets => &share::ALTER_SHARE_GROUP_OFFSETS,
         Api::DeleteShareGroupOffsets => &share::DELETE_SHARE_GROUP_OFFSETS,

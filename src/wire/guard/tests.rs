@@ -3,6 +3,7 @@ use super::shapes::{Kind, Shape, of};
 use super::{BodySize, MAX_DECODED_BYTES, Malformed, STRUCT_BYTES, TEXT_BYTES, check, earlier};
 use crate::Api;
 use crate::cursor::{Cursor, Width};
+use crate::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
@@ -98,6 +99,8 @@ fn codec(api: Api, version: i16, body: &Bytes) -> Result<Decoded, String> {
         Api::ShareGroupDescribe => decode_as::<ShareGroupDescribeRequest>(version, body),
         Api::ShareFetch => decode_share::<ShareFetchRequest>(body, 24, if version == 2 { 2 } else { 0 }),
         Api::ShareAcknowledge => decode_share::<ShareAcknowledgeRequest>(body, 4, usize::from(version == 2)),
+        Api::StreamsGroupHeartbeat => decode_as::<StreamsGroupHeartbeatRequest>(version, body),
+        Api::StreamsGroupDescribe => decode_as::<StreamsGroupDescribeRequest>(version, body),
         Api::DescribeShareGroupOffsets => decode_as::<DescribeShareGroupOffsetsRequest>(0, body),
         Api::AlterShareGroupOffsets => decode_as::<AlterShareGroupOffsetsRequest>(version, body),
         Api::DeleteShareGroupOffsets => decode_as::<DeleteShareGroupOffsetsRequest>(version, body),

@@ -66,7 +66,7 @@ fn unknown_tags_of_a_header_are_skipped() {
 
 #[test]
 fn response_headers_are_read_by_an_independent_codec() {
-    for &api in Api::ALL {
+    for &api in Api::ALL.iter().filter(|api| !api.name().starts_with("Streams")) {
         let range = api.versions();
         for version in range.lowest..=range.highest {
             let mut bytes = response(api, version, 77, 3).unwrap();

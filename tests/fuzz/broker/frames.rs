@@ -1,7 +1,7 @@
 //! Fuzzes framing, the guard and the codec for every API and version.
 
 use bytes::Bytes;
-use kafka_protocol::messages::{self, ProduceRequest};
+use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::protocol::{Decodable, Message, Request};
 use oncelog_broker::api::service::Incoming;
 use oncelog_wire::Malformed;
@@ -96,6 +96,12 @@ fn decode<M: Decodable>(version: i16, mut body: Bytes) -> Result<usize, String> 
     M::decode(&mut body, version).map(|_| length - body.len()).map_err(|error| error.to_string())
 }
 
+/// The codec's messages, and our own.
+mod messages {
+    pub(super) use kafka_protocol::messages::*;
+    pub(super) use oncelog_wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
+}
+
 pub(crate) fn codec(api: Api) -> Codec {
     macro_rules! table {
         ($($api:ident $message:ident,)+) => {
@@ -138,6 +144,7 @@ pub(crate) fn codec(api: Api) -> Codec {
         ListConfigResources ListConfigResourcesRequest, DescribeTopicPartitions DescribeTopicPartitionsRequest,
         ShareGroupHeartbeat ShareGroupHeartbeatRequest, ShareGroupDescribe ShareGroupDescribeRequest,
         ShareFetch ShareFetchRequest, ShareAcknowledge ShareAcknowledgeRequest,
+        StreamsGroupHeartbeat StreamsGroupHeartbeatRequest, StreamsGroupDescribe StreamsGroupDescribeRequest,
         DescribeShareGroupOffsets DescribeShareGroupOffsetsRequest,
         AlterShareGroupOffsets AlterShareGroupOffsetsRequest, DeleteShareGroupOffsets DeleteShareGroupOffsetsRequest,
     }

@@ -20,8 +20,8 @@ use kafka_protocol::messages::{
     TxnOffsetCommitRequest, UnregisterBrokerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
 };
 use kafka_protocol::protocol::Encodable;
-use oncelog_wire::Api;
 use oncelog_wire::guard::earlier::is_rewritten;
+use oncelog_wire::{Api, streams};
 
 /// The kind of a request's first count or length, with the valid body bytes that precede it.
 pub(super) enum Weak {
@@ -106,6 +106,8 @@ pub(super) fn default_body(api: Api, version: i16) -> Vec<u8> {
         Api::ShareGroupDescribe => encoded::<ShareGroupDescribeRequest>(version),
         Api::ShareFetch => [share_front(api, version), &[1, 1, 0]].concat(),
         Api::ShareAcknowledge => [share_front(api, version), &[1, 0]].concat(),
+        Api::StreamsGroupHeartbeat => encoded::<streams::StreamsGroupHeartbeatRequest>(version),
+        Api::StreamsGroupDescribe => encoded::<streams::StreamsGroupDescribeRequest>(version),
         Api::DescribeShareGroupOffsets => encoded::<DescribeShareGroupOffsetsRequest>(0),
         Api::AlterShareGroupOffsets => encoded::<AlterShareGroupOffsetsRequest>(version),
         Api::DeleteShareGroupOffsets => encoded::<DeleteShareGroupOffsetsRequest>(version),
@@ -168,8 +170,10 @@ pub(super) fn weak_spot(api: Api, version: i16) -> Weak {
         | Api::DescribeQuorum
         | Api::ConsumerGroupDescribe
         | Api::ShareGroupDescribe
+        | Api::StreamsGroupDescribe
         | Api::DescribeShareGroupOffsets
         | Api::DescribeTopicPartitions => vec![],
+        Api::StreamsGroupHeartbeat => vec![text, text, &[0; 8], null, null, &[0; 4], &[0xff]],
         Api::ShareGroupHeartbeat => vec![text, text, &[0; 4], null],
         Api::ShareFetch | Api::ShareAcknowledge => vec![share_front(api, version)],
         Api::ListConfigResources if version >= 1 => vec![],

@@ -56,6 +56,13 @@ pub const OF_GROUPS: [(Bug, &str); 11] = [
     (Bug::LastRecordRemoved, "last-record-removed"),
 ];
 
+/// The bugs that the threads of a streams group show.
+pub const OF_STREAMS: [(Bug, &str); 3] = [
+    (Bug::RevokedTaskReassigned, "revoked-task-reassigned"),
+    (Bug::TaskTwiceInProcess, "task-twice-in-process"),
+    (Bug::OffsetFencedByPartitionNumber, "offset-fenced-by-partition-number"),
+];
+
 /// The bugs that a consumer shows whose topic hides aborted batches.
 pub const OF_HIDING: [(Bug, &str); 3] = [
     (Bug::AbortHidesLaterBatches, "abort-hides-later-batches"),

@@ -1,11 +1,12 @@
-//! Compacts one partition under transactions, retention, disk faults and crashes, while a share group and a consumer
-//! group read it.
+//! Compacts one partition under transactions, retention, disk faults and crashes, while a share group, a consumer
+//! group and a streams group read it.
 //!
 //! A consumer follows the log and is never behind the cleaner, so it sees every committed record. What it has seen is the
 //! *truth*, with which the compacted log is compared.
 
 mod letters;
 mod members;
+mod threads;
 mod workers;
 mod writer;
 
@@ -39,6 +40,7 @@ use crate::swarm::JOURNAL_BYTES;
 use crate::vfs;
 use letters::Letters;
 use members::Members;
+use threads::Threads;
 use workers::Workers;
 use writer::{ABORTED, Writer};
 
@@ -67,6 +69,8 @@ pub struct Totals {
     pub bulk_bytes: usize,
     /// How often a partition went from one member of the consumer group to another.
     pub handovers: u64,
+    /// How often an active task went from one thread to another.
+    pub task_moves: u64,
 }
 
 /// The key and value at each offset.
@@ -84,6 +88,7 @@ struct World<'a> {
     /// In a third of the runs the share group has no dead-letter topic.
     letters: Option<Letters>,
     members: Members,
+    threads: Threads,
     truth: Records,
     /// The offset that the following consumer has reached.
     followed: Offset,
@@ -126,6 +131,7 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
     let letters = (!dice.once_in(3)).then(|| Letters::new(&mut harness));
     let letter_topic = if letters.is_some() { letters::TOPIC } else { "" };
     let (workers, members) = (Workers::new(&mut harness, part, letter_topic), Members::new(&mut harness));
+    let threads = Threads::new(&mut harness);
     let (truth, promised) = (Records::new(), Vec::new());
     let mut world = World {
         harness,
@@ -138,6 +144,7 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
         workers,
         letters,
         members,
+        threads,
         truth,
         followed: 0,
         unfiltered: 0,
@@ -170,7 +177,8 @@ fn check_not_aborted(batch: &ReadBatch) {
 impl World<'_> {
     fn step(&mut self, trims: u64) {
         let (harness, part) = (&mut self.harness, self.part);
-        match self.dice.roll(22) {
+        match self.dice.roll(24) {
+            22 | 23 => self.threads.act(harness, &mut self.dice),
             18..=21 => self.carry_letters(),
             0 | 1 if !harness.inbox.is_empty() || harness.is_due() => harness.turn_coordinator(),
             2 | 3 if !harness.parts[&part].mailbox.is_empty() => harness.turn_part(part),
@@ -217,6 +225,7 @@ impl World<'_> {
     fn collect(&mut self) {
         self.workers.collect(&mut self.harness, self.totals);
         self.members.collect(&mut self.harness, self.totals);
+        self.threads.collect(&mut self.harness, self.totals);
     }
 
     fn check_groups(&mut self) {
@@ -231,6 +240,7 @@ impl World<'_> {
     /// Lets the share group finish all records, and the consumer group share out all partitions.
     fn finish_groups(&mut self) {
         (self.workers.is_calm, self.members.is_calm) = (true, true);
+        self.threads.is_calm = true;
         for _ in 0..CALM_ROUNDS {
             if let Some(letters) = &mut self.letters {
                 letters.is_calm = true;
@@ -238,14 +248,16 @@ impl World<'_> {
             }
             self.workers.act(&mut self.harness, &self.truth, &mut self.dice);
             self.members.act(&mut self.harness, &mut self.dice);
+            self.threads.act(&mut self.harness, &mut self.dice);
             self.harness.run_for(10);
             self.collect();
-            if self.workers.start(&self.harness) == Some(self.followed) && self.members.own_all(&self.harness) {
+            let are_shared_out = self.members.own_all(&self.harness) && self.threads.have_all(&self.harness);
+            if self.workers.start(&self.harness) == Some(self.followed) && are_shared_out {
                 return;
             }
         }
         panic!(
-            "P6: the share group is at {:?} of {}, or partitions have no owner",
+            "P6: the share group is at {:?} of {}, or partitions or tasks have no owner",
             self.workers.start(&self.harness),
             self.followed
         );
@@ -445,8 +457,10 @@ impl World<'_> {
         self.writers.iter_mut().for_each(Writer::disconnect);
         self.workers.disconnect();
         self.members.disconnect(&self.harness);
+        self.threads.disconnect();
         if marks || restores(self) > restores_before {
             self.members.must_join_again();
+            self.threads.must_join_again();
             self.totals.restores += 1;
         }
         invariants::nothing_hangs(&self.harness);

@@ -16,7 +16,7 @@ use std::thread::{available_parallelism, scope};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use oncelog_engine::known_bugs::Bug;
-use oncelog_sim::bugs::{ALL, OF_FAILURES, OF_GROUPS, OF_HIDING};
+use oncelog_sim::bugs::{ALL, OF_FAILURES, OF_GROUPS, OF_HIDING, OF_STREAMS};
 use oncelog_sim::compaction;
 use oncelog_sim::damage;
 use oncelog_sim::points;
@@ -132,13 +132,13 @@ fn compaction_and_groups_survive_crashes() {
             || removed_records > 0 && letters > 0 && ![crashes_in_swaps, scrubs, redeliveries, handovers].contains(&0),
         "{totals:?}"
     );
-    assert!(seeds < 30 || totals.hidden_batches > 0, "{totals:?}");
+    assert!(seeds < 30 || totals.hidden_batches > 0 && totals.task_moves > 0, "{totals:?}");
 }
 
 #[test]
 fn every_known_bug_of_groups_and_compaction_is_seen() {
     let play = |seed, bug| violation_of(bug, || compaction::run(Mode::Node, seed, &mut compaction::Totals::default()));
-    for (bug, name) in OF_GROUPS.into_iter().chain(OF_HIDING) {
+    for (bug, name) in OF_GROUPS.into_iter().chain(OF_HIDING).chain(OF_STREAMS) {
         let found = (1..=200).find_map(|seed| Some((seed, play(seed, Some(bug))?)));
         let (seed, violation) = found.unwrap_or_else(|| panic!("{name} is put back and not seen"));
         say(&format!("{name}: seed {seed}: {:.120}", violation.lines().nth(1).unwrap_or_default()));

@@ -6,6 +6,7 @@ use kafka_protocol::protocol::{Decodable, Request};
 use oncelog_engine::SortedSet;
 use oncelog_wire::Api;
 use oncelog_wire::guard::samples::sample;
+use oncelog_wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
 
 use super::{can_be_refused, refused};
 use crate::api::Close;
@@ -54,7 +55,7 @@ async fn every_api_carries_the_code_in_every_version() {
         IncrementalAlterConfigsRequest OffsetDeleteRequest DescribeClusterRequest DescribeProducersRequest
         DescribeTransactionsRequest ListTransactionsRequest ConsumerGroupHeartbeatRequest ConsumerGroupDescribeRequest
         ShareGroupHeartbeatRequest ShareFetchRequest ShareAcknowledgeRequest AlterShareGroupOffsetsRequest
-        DeleteShareGroupOffsetsRequest);
+        DeleteShareGroupOffsetsRequest StreamsGroupHeartbeatRequest StreamsGroupDescribeRequest);
     let refused: SortedSet<Api> = Api::ALL.iter().copied().filter(|api| can_be_refused(*api)).collect();
     assert_eq!(checked, refused, "all that can be refused, and no others");
 }

@@ -7,13 +7,13 @@ use oncelog_engine::access::Operation::{
     Alter, AlterConfigs, ClusterAction, Create, Delete, Describe, DescribeConfigs, IdempotentWrite, Read, Write,
 };
 use oncelog_engine::access::ResourceType;
-use oncelog_wire::Api;
+use oncelog_wire::{Api, streams};
 
 use super::{Rights, Verdict, denied};
 use crate::api::topic_keys::Named;
 use crate::api::{
     Call, Close, Ctx, HandlerResult, add_partitions_to_txn, delete_topics, find_coordinator, offset_fetch,
-    offset_for_leader_epoch, produce, share_fetch, share_offsets, sync_group,
+    offset_for_leader_epoch, produce, share_fetch, share_offsets, streams_group_heartbeat, sync_group,
 };
 
 /// Decodes a request and checks it.
@@ -163,6 +163,15 @@ pub(super) fn needs(api: Api) -> RequiredRights {
         .and_each(all!(OffsetDeleteRequest.topics, |may, topic| may.topic(Read, &topic.name))),
         Api::DescribeGroups => each(all!(DescribeGroupsRequest.groups, |may, group| may.group(Describe, group))),
         Api::DeleteGroups => each(all!(DeleteGroupsRequest.groups_names, |may, group| may.group(Delete, group))),
+
+        Api::StreamsGroupHeartbeat => whole(
+            |may| may.call.decode().map(|request| streams_group_heartbeat::authorize(may, &request)),
+            denied::as_usual::<streams::StreamsGroupHeartbeatResponse>,
+        ),
+        Api::StreamsGroupDescribe => each(|may| {
+            let request: streams::StreamsGroupDescribeRequest = may.call.decode()?;
+            Ok(request.group_ids.iter().try_for_each(|group| may.group(Describe, group)))
+        }),
 
         Api::ShareGroupHeartbeat => whole(
             of!(ShareGroupHeartbeatRequest, |may, request| {

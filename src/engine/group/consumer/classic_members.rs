@@ -13,11 +13,8 @@ use super::{ConsumerGroup, Draft};
 use crate::catalog::Catalog;
 use crate::group::epochs::{EpochStep, Kind, Owed, StepContext, after};
 use crate::group::join::check_session;
-use crate::group::{
-    CONSUMER, DepartureReason, GroupConfig, GroupReply, JoinReply, JoinRequest, JoinVersion, LeaveReply, LeavingMember,
-    SyncReply, SyncRequest,
-};
-use crate::{InstanceId, MemberClaim, MemberId, Refusal, ReplyTo, SortedMap, SortedSet};
+use crate::group::{CONSUMER, GroupConfig, GroupReply, JoinReply, JoinRequest, JoinVersion, SyncReply, SyncRequest};
+use crate::{MemberClaim, MemberId, Refusal, ReplyTo, SortedSet};
 
 impl ConsumerGroup {
     /// Handles JoinGroup. The member is never the leader, so it goes on to SyncGroup at once.
@@ -54,29 +51,6 @@ impl ConsumerGroup {
         });
         draft.replies.push((reply, GroupReply::Heartbeat(result)));
         draft.finish()
-    }
-
-    /// Handles LeaveGroup, with which an administrator can remove members of either protocol (G-457).
-    pub fn leave(&self, leaving: &[LeavingMember], reply: ReplyTo, context: StepContext<'_>) -> EpochStep {
-        let mut draft = self.draft(context);
-        let mut left = Vec::new();
-        // A request may list very many instance ids, so the members are not searched for each.
-        let holders: SortedMap<&InstanceId, &MemberId> =
-            self.members.values().filter_map(|member| Some((member.instance.as_ref()?, &member.id))).collect();
-        for entry in leaving {
-            let id = entry.instance.as_ref().map_or(Some(&entry.member), |instance| holders.get(instance).copied());
-            let found = match id.filter(|id| draft.group.members.contains_key(id)) {
-                None => Err(Refusal::UnknownMemberId),
-                Some(id) if entry.member.is_empty() || *id == entry.member => Ok(id.clone()),
-                Some(_) => Err(Refusal::FencedInstanceId),
-            };
-            if let Ok(id) = &found {
-                draft.remove(id, DepartureReason::Left(entry.reason.clone()));
-            }
-            left.push(LeaveReply { leaving: entry.clone(), refusal: found.err() });
-        }
-        draft.replies.push((reply, GroupReply::Left(left)));
-        Subscriber::finish_removals(draft)
     }
 
     /// Whether all other classic members support one of the protocols, so that the group can become classic again.

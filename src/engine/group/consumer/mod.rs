@@ -14,7 +14,7 @@ mod pattern;
 mod reconcile;
 mod rows;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use std::sync::Arc;
 
@@ -32,6 +32,7 @@ pub(super) use member::by_topic;
 pub use member::{Match, Subscriber, TopicParts};
 pub use pattern::Pattern;
 pub use rows::MemberRow;
+pub(super) use rows::wrapped;
 
 use member::{ConsumerMember, MemberProtocol, Subscribed};
 

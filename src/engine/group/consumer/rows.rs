@@ -18,12 +18,15 @@ use crate::fields::{Reader, Writer};
 use crate::group::GroupRow;
 use crate::group::epochs::{Held, RowChanges};
 use crate::group::row::{protocols, put_protocols};
+use crate::group::streams::StreamsRow;
 use crate::{InstanceId, MemberId, Now, PartitionId, SortedSet, TopicName};
 
 const VERSION: u8 = 1;
 const HEAD: u8 = 0;
 const CONSUMER_MEMBER: u8 = 1;
 const CLASSIC_MEMBER: u8 = 2;
+/// The fields after a member's protocols, if all are empty. No real member has them so, because it has a host.
+const EMPTY_FIELDS: [u8; 43] = [0; 43];
 
 /// A decoded row of a member, or the head.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,6 +36,7 @@ pub struct MemberRow(Content);
 enum Content {
     Head { epoch: i32 },
     Member(Box<ConsumerMember>),
+    Streams(MemberId, StreamsRow),
 }
 
 impl ConsumerGroup {
@@ -95,6 +99,13 @@ fn encode(member: &ConsumerMember) -> Vec<u8> {
     out.finish()
 }
 
+/// Wraps the row of a streams group so that earlier releases can read it.
+pub(in crate::group) fn wrapped(body: Vec<u8>) -> Vec<u8> {
+    let mut out = Writer::versioned(VERSION);
+    put_protocols(out.u8(CLASSIC_MEMBER), &[(String::new(), body.into())]);
+    out.raw(&EMPTY_FIELDS).finish()
+}
+
 impl MemberRow {
     /// Returns `None` if the bytes are damaged.
     pub fn decode(id: MemberId, bytes: &[u8]) -> Option<Self> {
@@ -109,7 +120,11 @@ impl MemberRow {
                 member(id, MemberProtocol::Consumer { assignor }, &mut reader)?
             }
             (VERSION, CLASSIC_MEMBER, false) => {
-                member(id, MemberProtocol::Classic { protocols: protocols(&mut reader)? }, &mut reader)?
+                let protocols = protocols(&mut reader)?;
+                if let ([(_, body)], true) = (protocols.as_slice(), reader.rest() == EMPTY_FIELDS) {
+                    return StreamsRow::decode(id.as_str(), body).map(|row| Self(Content::Streams(id, row)));
+                }
+                member(id, MemberProtocol::Classic { protocols }, &mut reader)?
             }
             _ => return None,
         };
@@ -121,6 +136,14 @@ impl MemberRow {
         match &self.0 {
             Content::Head { .. } => MemberId::from(""),
             Content::Member(member) => member.id.clone(),
+            Content::Streams(id, _) => id.clone(),
+        }
+    }
+
+    pub(crate) fn streams(&self) -> Option<&StreamsRow> {
+        match &self.0 {
+            Content::Streams(_, row) => Some(row),
+            Content::Head { .. } | Content::Member(_) => None,
         }
     }
 }

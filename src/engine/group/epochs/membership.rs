@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::{AWAY, Draft, EpochGroup, EpochMember, Kind};
-use crate::group::{AnyGroup, DepartureReason};
-use crate::{InstanceId, MemberId, Now, Refusal, SortedSet};
+use super::{AWAY, Draft, EpochGroup, EpochMember, EpochStep, Kind, StepContext};
+use crate::group::{AnyGroup, DepartureReason, GroupReply, LeaveReply, LeavingMember};
+use crate::{InstanceId, MemberId, Now, Refusal, ReplyTo, SortedMap, SortedSet};
 
 pub(in crate::group) const JOIN: i32 = 0;
 pub(in crate::group) const LEAVE: i32 = -1;
@@ -91,6 +91,29 @@ impl Sender {
 }
 
 impl<K: Kind> EpochGroup<K> {
+    /// Handles LeaveGroup, with which an administrator can remove members of any protocol (G-457).
+    pub fn leave(&self, leaving: &[LeavingMember], reply: ReplyTo, context: StepContext<'_>) -> EpochStep {
+        let mut draft = self.draft(context);
+        let mut left = Vec::new();
+        // A request may list very many instance ids, so the members are not searched for each.
+        let holders: SortedMap<&InstanceId, &MemberId> =
+            self.members.values().filter_map(|member| Some((member.instance.as_ref()?, &member.id))).collect();
+        for entry in leaving {
+            let id = entry.instance.as_ref().map_or(Some(&entry.member), |instance| holders.get(instance).copied());
+            let found = match id.filter(|id| draft.group.members.contains_key(id)) {
+                None => Err(Refusal::UnknownMemberId),
+                Some(id) if entry.member.is_empty() || *id == entry.member => Ok(id.clone()),
+                Some(_) => Err(Refusal::FencedInstanceId),
+            };
+            if let Ok(id) = &found {
+                draft.remove(id, DepartureReason::Left(entry.reason.clone()));
+            }
+            left.push(LeaveReply { leaving: entry.clone(), refusal: found.err() });
+        }
+        draft.replies.push((reply, GroupReply::Left(left)));
+        K::finish_removals(draft)
+    }
+
     /// Returns the group that a heartbeat finds in place of none, or of one of another type. A join converts a group
     /// without members. Its epochs go on, so that a commit from before is never taken for a later one (G-513, G-808).
     pub(in crate::group) fn in_place_of(other: Option<&AnyGroup>, epoch: i32, now: Now) -> Result<Self, Refusal> {

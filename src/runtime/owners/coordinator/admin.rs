@@ -347,6 +347,9 @@ impl Coordinator {
             StateQuery::ConsumerGroups(ids) => {
                 Reply::ConsumerGroups(ids.iter().map(|id| self.state.describe_consumer_group(id)).collect())
             }
+            StateQuery::StreamsGroups(ids) => {
+                Reply::StreamsGroups(ids.iter().map(|id| self.state.describe_streams_group(id)).collect())
+            }
             StateQuery::Progress(ids) => Reply::Progress(self.state.group_progress(ids, &self.settings.groups, now)),
             StateQuery::AllGroups => self.list_groups(),
             StateQuery::GroupConfigs(id, keys) => {
@@ -400,7 +403,8 @@ impl Coordinator {
         gauges.state_bytes = StateKind::ALL.map(|kind| count(self.state.state_bytes(kind)));
         gauges.owed_letters = self.state.owed_letters().unsigned_abs();
         gauges.pending_offsets = count(self.state.pending_offsets());
-        for (_, group) in self.state.groups.iter() {
+        for (id, group) in self.state.groups.iter() {
+            gauges.streams.extend(group.streams().filter(|it| !it.is_empty()).map(|it| (id.clone(), it.counts())));
             let gauge = STATE_NAMES.iter().zip(gauges.groups.iter_mut()).find(|(name, _)| **name == group.state_name());
             if let Some((_, gauge)) = gauge {
                 *gauge = gauge.saturating_add(1);

@@ -44,6 +44,7 @@ impl Coordinator {
             Command::Heartbeat(id, claim) => effects.reply_group(self.state.heartbeat(id, claim, to, now)),
             Command::Leave(id, leaving) => effects.reply_group(self.state.leave(id, leaving, to, now)),
             Command::ConsumerHeartbeat(id, request) => self.consumer_heartbeat(to, id, request, now, effects),
+            Command::StreamsHeartbeat(id, request) => self.streams_heartbeat(to, id, request, now, effects),
             Command::Share(command) => self.share(to, command, now, effects),
             Command::CommitOffsets(commit) => effects.reply_result(to, self.commit_offsets(commit, now)),
             Command::FetchOffsets { group, member, parts, require_stable } => {

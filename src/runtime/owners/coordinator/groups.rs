@@ -4,6 +4,7 @@ use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::groups::GroupEffects;
 use oncelog_engine::group::GroupReply;
 use oncelog_engine::group::consumer::HeartbeatRequest;
+use oncelog_engine::group::streams::StreamsRequest;
 use oncelog_engine::group::{AnyGroup, Group};
 use oncelog_engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo};
 
@@ -23,6 +24,19 @@ impl Coordinator {
     ) {
         let (outcome, others) = self.state.consumer_heartbeat(id, request, &self.settings.groups, now);
         effects.reply(to, Reply::ConsumerHeartbeat(Box::new(outcome)));
+        effects.reply_group(others);
+    }
+
+    pub(super) fn streams_heartbeat(
+        &mut self,
+        to: ReplyTo,
+        id: &GroupId,
+        request: &StreamsRequest,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        let (outcome, others) = self.state.streams_heartbeat(id, request, &self.settings.groups, now);
+        effects.reply(to, Reply::StreamsHeartbeat(Box::new(outcome)));
         effects.reply_group(others);
     }
 

@@ -321,6 +321,7 @@ fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
         | Command::Heartbeat(..)
         | Command::Leave(..)
         | Command::ConsumerHeartbeat(..)
+        | Command::StreamsHeartbeat(..)
         | Command::Share(_)
         | Command::CommitOffsets(_)
         | Command::FetchOffsets { .. }

@@ -6,6 +6,7 @@ pub mod data;
 pub mod groups;
 pub mod http;
 pub mod secure;
+pub mod streams;
 pub mod txn;
 pub mod versioned;
 

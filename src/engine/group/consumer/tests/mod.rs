@@ -22,10 +22,10 @@ use crate::group::{
 };
 use crate::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TopicId};
 
-const SESSION_MS: i32 = 45_000;
+pub(in crate::group) const SESSION_MS: i32 = 45_000;
 const REBALANCE_MS: i32 = 20_000;
 
-const CONFIG: GroupConfig = GroupConfig {
+pub(in crate::group) const CONFIG: GroupConfig = GroupConfig {
     min_session_timeout_ms: 6_000,
     max_session_timeout_ms: 1_800_000,
     initial_rebalance_delay_ms: 0,
@@ -36,10 +36,10 @@ const CONFIG: GroupConfig = GroupConfig {
 };
 
 /// A SplitMix64 generator, so that a seed determines the whole history.
-struct Rng(u64);
+pub(in crate::group) struct Rng(pub(in crate::group) u64);
 
 impl Rng {
-    fn roll(&mut self, sides: usize) -> usize {
+    pub(in crate::group) fn roll(&mut self, sides: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let z = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -48,23 +48,23 @@ impl Rng {
 }
 
 /// A coordinator with the group `g`.
-struct Bench {
-    state: CoordinatorState,
-    stored: SortedMap<RowKey, RowValue>,
+pub(in crate::group) struct Bench {
+    pub(in crate::group) state: CoordinatorState,
+    pub(in crate::group) stored: SortedMap<RowKey, RowValue>,
     ms: i64,
     topics_made: u8,
     /// The rows that the last request wrote or deleted.
-    written: usize,
+    pub(in crate::group) written: usize,
     requests: u64,
     replies: SortedMap<ReplyTo, GroupReply>,
     departures: Vec<(String, DepartureReason)>,
 }
 
-fn group() -> GroupId {
+pub(in crate::group) fn group() -> GroupId {
     "g".into()
 }
 
-fn claim(member: &str, generation: i32) -> MemberClaim {
+pub(in crate::group) fn claim(member: &str, generation: i32) -> MemberClaim {
     MemberClaim { generation, member: member.into(), instance: None }
 }
 
@@ -89,7 +89,7 @@ fn beat(member: &str, epoch: i32) -> HeartbeatRequest {
     }
 }
 
-fn joining(member: &str, names: &str) -> HeartbeatRequest {
+pub(in crate::group) fn joining(member: &str, names: &str) -> HeartbeatRequest {
     HeartbeatRequest {
         names: Some(names.split_whitespace().map(Into::into).collect()),
         owned: Some(Vec::new()),
@@ -112,7 +112,7 @@ fn words(topics: &[TopicParts]) -> String {
 
 impl Bench {
     /// Starts with the topic `t`.
-    fn new(partitions: i32) -> Self {
+    pub(in crate::group) fn new(partitions: i32) -> Self {
         let mut bench = Self {
             state: CoordinatorState::load(LoadedRows::default(), &CONFIG, Now::default()),
             stored: SortedMap::new(),
@@ -127,7 +127,7 @@ impl Bench {
         bench
     }
 
-    fn now(&self) -> Now {
+    pub(in crate::group) fn now(&self) -> Now {
         Now { mono_ms: self.ms, wall_ms: 1_000_000 + self.ms }
     }
 
@@ -135,7 +135,7 @@ impl Bench {
         self.state.groups.get("g").unwrap()
     }
 
-    fn store(&mut self, effects: GroupEffects) {
+    pub(in crate::group) fn store(&mut self, effects: GroupEffects) {
         self.written = self.state.rows().changes().count();
         for (key, value) in self.state.rows().changes() {
             match value {
@@ -151,7 +151,7 @@ impl Bench {
             .extend(effects.departures.into_iter().map(|(_, gone)| (gone.member.id.to_string(), gone.reason)));
     }
 
-    fn restart(&mut self) {
+    pub(in crate::group) fn restart(&mut self) {
         let mut loaded = LoadedRows::default();
         for (key, value) in self.stored.clone() {
             match (key, value) {
@@ -166,6 +166,7 @@ impl Bench {
                 (RowKey::Offset(id, part), RowValue::Offset(offset)) => {
                     loaded.offsets.push((OffsetKey { group: id, part }, offset))
                 }
+                (RowKey::GroupConfigs(id), RowValue::GroupConfigs(configs)) => loaded.group_configs.push((id, configs)),
                 (_, _) => {}
             }
         }
@@ -178,7 +179,7 @@ impl Bench {
     }
 
     /// Lets time pass, and runs the timers.
-    fn wait(&mut self, ms: i32) {
+    pub(in crate::group) fn wait(&mut self, ms: i32) {
         self.ms += i64::from(ms);
         while self.state.due(self.ms).contains(&Timer::Group(group())) {
             let effects = self.state.expire_group(&group(), self.now());
@@ -186,7 +187,7 @@ impl Bench {
         }
     }
 
-    fn create(&mut self, name: &str, partitions: i32) {
+    pub(in crate::group) fn create(&mut self, name: &str, partitions: i32) {
         let defaults = Defaults {
             partitions: 1,
             node_id: 1,
@@ -201,18 +202,18 @@ impl Bench {
         self.store(GroupEffects::default());
     }
 
-    fn grow(&mut self, name: &str) {
+    pub(in crate::group) fn grow(&mut self, name: &str) {
         self.state.grow_topic(&self.state.deletable(name).unwrap(), 1);
         self.store(GroupEffects::default());
     }
 
-    fn delete(&mut self, name: &str) {
+    pub(in crate::group) fn delete(&mut self, name: &str) {
         self.state.delete_topics(&[self.state.deletable(name).unwrap()]);
         self.store(GroupEffects::default());
     }
 
     /// Looks up partitions that are written as "t0 t1".
-    fn parts(&self, words: &str) -> SortedSet<PartitionId> {
+    pub(in crate::group) fn parts(&self, words: &str) -> SortedSet<PartitionId> {
         let part = |word: &str| self.state.catalog().part_id(&word[..1], word[1..].parse().unwrap()).unwrap();
         words.split_whitespace().map(part).collect()
     }
@@ -247,7 +248,7 @@ impl Bench {
     }
 
     /// Returns the response as "epoch: partitions", as the epoch alone if it has no assignment, or as the error.
-    fn says(&mut self, request: HeartbeatRequest) -> String {
+    pub(in crate::group) fn says(&mut self, request: HeartbeatRequest) -> String {
         match self.send(request) {
             Ok(HeartbeatReply { epoch, assignment: Some(topics), .. }) => format!("{epoch}: {}", words(&topics)),
             Ok(HeartbeatReply { epoch, .. }) => epoch.to_string(),
@@ -261,8 +262,16 @@ impl Bench {
     }
 
     /// Checks the member as TxnOffsetCommit does.
-    fn may_stage(&self, claim: &MemberClaim, parts: &SortedSet<PartitionId>) -> Result<(), Refusal> {
-        self.state.groups.get("g").ok_or(Refusal::GroupIdNotFound)?.may_stage(claim, parts.iter().copied())
+    pub(in crate::group) fn may_stage(
+        &self,
+        claim: &MemberClaim,
+        parts: &SortedSet<PartitionId>,
+    ) -> Result<(), Refusal> {
+        self.state.groups.get("g").ok_or(Refusal::GroupIdNotFound)?.may_stage(
+            claim,
+            parts.iter().copied(),
+            self.state.catalog(),
+        )
     }
 
     fn ask(&mut self, step: impl FnOnce(&mut CoordinatorState, ReplyTo, Now) -> GroupEffects) -> ReplyTo {

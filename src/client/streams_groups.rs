@@ -1,0 +1,103 @@
+//! Describes streams groups.
+
+use oncelog_engine::SortedSet;
+use oncelog_engine::group::GroupType;
+use oncelog_engine::group::streams::{ASSIGNOR, Role, changelog_lag};
+use oncelog_wire::streams::{DescribedMember, DescribedSubtopology, StreamsGroupDescribeRequest, TaskOffset};
+
+use super::groups::{GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION};
+use super::{ClientError, Cluster, GroupDetails, MemberDetails, PartitionName, Recipient, Topic};
+
+/// What a streams group has besides its members.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StreamsDetails {
+    /// Why it has no tasks, if its broker says so.
+    pub not_ready: Option<String>,
+    pub tasks: Vec<HeldTask>,
+}
+
+/// A task that a member has in one role.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HeldTask {
+    pub subtopology: String,
+    pub partition: i32,
+    pub role: Role,
+    pub member: String,
+    pub client: String,
+    pub inputs: Vec<PartitionName>,
+    /// The records of its changelogs that the member lacks, if it reports them.
+    pub changelog_lag: Option<i64>,
+}
+
+impl Cluster {
+    /// Returns `None` if there is no such streams group, or if the broker has none at all.
+    pub(super) async fn describe_streams_group(&mut self, name: &str) -> Result<Option<GroupDetails>, ClientError> {
+        let recipient = Recipient::Group(name.to_owned());
+        if !self.serves::<StreamsGroupDescribeRequest>(&recipient).await? {
+            return Ok(None);
+        }
+        let request = StreamsGroupDescribeRequest { group_ids: vec![name.to_owned()], ..Default::default() };
+        let found = self.call(&recipient, 0..=0, &request).await?.groups.pop();
+        let Some(group) = found.filter(|group| ![GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION].contains(&group.error_code))
+        else {
+            return Ok(None);
+        };
+        let message = group.error_message.clone().map(Into::into);
+        ClientError::check_code("StreamsGroupDescribe", group.error_code, message.as_ref())?;
+        let existing: SortedSet<PartitionName> = self.topics().await?.iter().flat_map(Topic::parts).collect();
+        let subtopologies = group.topology.and_then(|topology| topology.subtopologies).unwrap_or_default();
+        let mut members = Vec::new();
+        let mut tasks = Vec::new();
+        for member in group.members {
+            let own = held_tasks(&member, &subtopologies, &existing);
+            let active = own.iter().filter(|task| task.role == Role::Active);
+            let assigned = active.flat_map(|task| task.inputs.iter().cloned()).collect();
+            members.push(MemberDetails {
+                id: member.member_id,
+                client: member.client_id,
+                host: member.client_host,
+                assigned,
+            });
+            tasks.extend(own);
+        }
+        Ok(Some(GroupDetails {
+            state: group.state,
+            assignor: ASSIGNOR.to_owned(),
+            members,
+            kind: GroupType::Streams,
+            streams: Some(StreamsDetails { not_ready: group.error_message, tasks }),
+        }))
+    }
+}
+
+fn held_tasks(
+    member: &DescribedMember,
+    subtopologies: &[DescribedSubtopology],
+    existing: &SortedSet<PartitionName>,
+) -> Vec<HeldTask> {
+    let mut all = Vec::new();
+    for (role, lists) in [(Role::Active, &member.assignment.active), (Role::Standby, &member.assignment.standby)] {
+        for list in lists {
+            let own = subtopologies.iter().filter(|subtopology| subtopology.id == list.subtopology);
+            let topics =
+                own.flat_map(|it| it.sources.iter().chain(it.repartition_sources.iter().map(|topic| &topic.name)));
+            let topics: Vec<&String> = topics.collect();
+            all.extend(list.partitions.iter().map(|&partition| {
+                let is_own = |it: &&TaskOffset| it.partition == partition && it.subtopology == list.subtopology;
+                let [offset, end] =
+                    [&member.task_offsets, &member.task_end_offsets].map(|all| Some(all.iter().find(is_own)?.offset));
+                let inputs = topics.iter().map(|topic| PartitionName::new(topic, partition));
+                HeldTask {
+                    subtopology: list.subtopology.clone(),
+                    partition,
+                    role,
+                    member: member.member_id.clone(),
+                    client: member.client_id.clone(),
+                    inputs: inputs.filter(|part| existing.contains(part)).collect(),
+                    changelog_lag: changelog_lag(offset, end),
+                }
+            }));
+        }
+    }
+    all
+}

@@ -1,0 +1,200 @@
+//! The tasks of a topology with the topics of the moment, or why it has none (G-804).
+
+use std::fmt;
+
+use super::Task;
+use super::topology::{Copartitioned, InternalTopic, Subtopology, Topology};
+use crate::catalog::{Catalog, CreateTopic};
+use crate::{SortedMap, SortedSet, TopicName};
+
+/// How many topics a reason names.
+const NAMED_TOPICS: usize = 5;
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Layout {
+    /// The partitions of each topic, as it has or must have them. It is empty if they cannot be worked out.
+    partitions: SortedMap<TopicName, i32>,
+    /// The number of tasks of each subtopology. It is empty unless the group is ready.
+    tasks: Vec<i32>,
+    pub not_ready: Option<NotReady>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NotReady {
+    MissingSources(SortedSet<TopicName>),
+    WrongPartitions(String),
+    MissingInternalTopics(SortedSet<TopicName>),
+}
+
+impl NotReady {
+    /// The values of the metric's label.
+    pub const REASONS: [&str; 3] = ["missing_source_topics", "wrong_partitions", "missing_internal_topics"];
+
+    /// Returns the code of its status in the protocol, which counts from 1.
+    pub fn number(&self) -> i8 {
+        match self {
+            Self::MissingSources(_) => 1,
+            Self::WrongPartitions(_) => 2,
+            Self::MissingInternalTopics(_) => 3,
+        }
+    }
+
+    /// Returns one of [`Self::REASONS`].
+    pub fn reason(&self) -> &'static str {
+        let [sources, partitions, internal] = Self::REASONS;
+        match self {
+            Self::MissingSources(_) => sources,
+            Self::WrongPartitions(_) => partitions,
+            Self::MissingInternalTopics(_) => internal,
+        }
+    }
+}
+
+impl fmt::Display for NotReady {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (kind, names) = match self {
+            Self::MissingSources(names) => ("Source", names),
+            Self::MissingInternalTopics(names) => ("Internal", names),
+            Self::WrongPartitions(why) => return out.write_str(why),
+        };
+        let named: Vec<&str> = names.iter().take(NAMED_TOPICS).map(TopicName::as_str).collect();
+        write!(out, "{kind} topics are missing: {}", named.join(", "))?;
+        match names.len().saturating_sub(NAMED_TOPICS) {
+            0 => out.write_str("."),
+            more => write!(out, " and {more} more."),
+        }
+    }
+}
+
+impl Layout {
+    pub(super) fn of(topology: &Topology, catalog: &Catalog) -> Self {
+        let partitions = match wanted_partitions(topology, catalog) {
+            Ok(partitions) => partitions,
+            Err(why) => return Self { not_ready: Some(why), ..Self::default() },
+        };
+        let mut layout = Self { partitions, ..Self::default() };
+        layout.not_ready = layout.check_internal_topics(catalog).err();
+        if layout.not_ready.is_none() {
+            layout.tasks = topology.subtopologies.iter().map(|it| largest_input(it, &layout.partitions)).collect();
+        }
+        layout
+    }
+
+    /// An internal topic is never grown, because that would move its keys.
+    fn check_internal_topics(&self, catalog: &Catalog) -> Result<(), NotReady> {
+        let mut missing = SortedSet::new();
+        for (name, wanted) in &self.partitions {
+            match catalog.topic(name.as_str()).map(|topic| topic.partition_count()) {
+                None => _ = missing.insert(name.clone()),
+                Some(found) if found != *wanted => {
+                    return Err(NotReady::WrongPartitions(format!(
+                        "The internal topic {name} has {found} partitions instead of {wanted}. Reset the application."
+                    )));
+                }
+                Some(_) => {}
+            }
+        }
+        if missing.is_empty() { Ok(()) } else { Err(NotReady::MissingInternalTopics(missing)) }
+    }
+
+    pub fn partitions_of(&self, topic: &TopicName) -> Option<i32> {
+        self.partitions.get(topic).copied()
+    }
+
+    pub fn tasks(&self) -> impl Iterator<Item = Task> + '_ {
+        let of =
+            |(subtopology, count): (usize, &i32)| (0..*count).map(move |partition| Task { subtopology, partition });
+        self.tasks.iter().enumerate().flat_map(of)
+    }
+
+    pub(super) fn has(&self, task: Task) -> bool {
+        self.tasks.get(task.subtopology).is_some_and(|count| (0..*count).contains(&task.partition))
+    }
+
+    /// Returns the requests that create the missing internal topics.
+    pub(super) fn creations(&self, topology: &Topology) -> Vec<CreateTopic> {
+        let Some(NotReady::MissingInternalTopics(missing)) = &self.not_ready else { return Vec::new() };
+        let internal = topology.subtopologies.iter().flat_map(|it| it.repartition_sources.iter().chain(&it.changelogs));
+        let by_name: SortedMap<&TopicName, &InternalTopic> = internal.map(|topic| (&topic.name, topic)).collect();
+        let creation = |topic: &&InternalTopic| CreateTopic {
+            partitions: self.partitions_of(&topic.name),
+            replication_factor: if topic.replication_factor == 0 { -1 } else { topic.replication_factor },
+            configs: topic.configs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect(),
+            ..CreateTopic::by_defaults(topic.name.as_str())
+        };
+        missing.iter().filter_map(|name| by_name.get(name)).map(creation).collect()
+    }
+}
+
+fn largest_input(subtopology: &Subtopology, partitions: &SortedMap<TopicName, i32>) -> i32 {
+    subtopology.inputs().filter_map(|name| partitions.get(name)).copied().max().unwrap_or(0)
+}
+
+fn wanted_partitions(topology: &Topology, catalog: &Catalog) -> Result<SortedMap<TopicName, i32>, NotReady> {
+    let mut partitions = SortedMap::new();
+    let mut missing = SortedSet::new();
+    for name in topology.subtopologies.iter().flat_map(|subtopology| &subtopology.sources) {
+        match catalog.topic(name.as_str()) {
+            Some(topic) => _ = partitions.insert(name.clone(), topic.partition_count()),
+            None => _ = missing.insert(name.clone()),
+        }
+    }
+    if !missing.is_empty() {
+        return Err(NotReady::MissingSources(missing));
+    }
+    let mut written: SortedMap<&TopicName, i32> = SortedMap::new();
+    for subtopology in topology.order.iter().filter_map(|position| topology.subtopologies.get(*position)) {
+        for topic in &subtopology.repartition_sources {
+            let count = if topic.partitions > 0 { Some(&topic.partitions) } else { written.get(&topic.name) };
+            partitions.extend(count.map(|count| (topic.name.clone(), *count)));
+        }
+        let largest = largest_input(subtopology, &partitions);
+        for sink in &subtopology.repartition_sinks {
+            let count = written.entry(sink).or_default();
+            *count = largest.max(*count);
+        }
+    }
+    // As in Kafka, what a co-partition group changes is not passed on to later topics.
+    for subtopology in &topology.subtopologies {
+        subtopology.copartitioned.iter().try_for_each(|group| copartition(subtopology, group, &mut partitions))?;
+    }
+    let mut changelogs: SortedMap<TopicName, i32> = SortedMap::new();
+    for subtopology in &topology.subtopologies {
+        let tasks = largest_input(subtopology, &partitions);
+        // A table's source can be its own changelog.
+        for changelog in subtopology.changelogs.iter().filter(|changelog| !partitions.contains_key(&changelog.name)) {
+            let count = changelogs.entry(changelog.name.clone()).or_default();
+            *count = tasks.max(*count);
+        }
+    }
+    partitions.extend(changelogs);
+    Ok(partitions)
+}
+
+/// Sources and stated counts must agree, and the other repartition topics adopt that. Otherwise the largest wins.
+fn copartition(
+    subtopology: &Subtopology,
+    group: &Copartitioned,
+    partitions: &mut SortedMap<TopicName, i32>,
+) -> Result<(), NotReady> {
+    let position = |index: &i16| usize::try_from(*index).ok();
+    let sources = group.sources.iter().filter_map(|index| subtopology.sources.get(position(index)?));
+    let internal =
+        group.repartition_sources.iter().filter_map(|index| subtopology.repartition_sources.get(position(index)?));
+    let counted = |name| Some((name, *partitions.get(name)?));
+    let stated = internal.clone().filter(|topic| topic.partitions > 0).map(|topic| &topic.name);
+    let mut fixed = sources.chain(stated).filter_map(counted);
+    let first = fixed.next();
+    if let Some((one, count)) = first
+        && let Some((other, differing)) = fixed.find(|(_, other)| *other != count)
+    {
+        return Err(NotReady::WrongPartitions(format!(
+            "The topics {one} and {other} are joined, but have {count} and {differing} partitions."
+        )));
+    }
+    let largest = || internal.clone().filter_map(|topic| partitions.get(&topic.name)).copied().max();
+    if let Some(count) = first.map(|(_, count)| count).or_else(largest) {
+        partitions.extend(internal.map(|topic| (topic.name.clone(), count)));
+    }
+    Ok(())
+}

@@ -1,0 +1,88 @@
+//! Follows the topics, and moves a member toward its target without closing a store that it will need (G-806).
+
+use std::sync::Arc;
+
+use super::{Draft, Duty, Layout, Role, StreamsGroup, StreamsMember, Task, assignor};
+use crate::group::epochs::Held;
+use crate::known_bugs::{Bug, is_in};
+use crate::{MemberId, SortedSet};
+
+impl StreamsGroup {
+    /// Returns what the member lacks and may get. No task has two active owners, or two holders in one process.
+    fn released_to(&self, member: &StreamsMember) -> SortedSet<Duty> {
+        let mut free = member.lacking();
+        for other in self.members.values().filter(|other| other.id != member.id) {
+            if free.is_empty() {
+                break;
+            }
+            let shares_directory = other.own.process == member.own.process && !is_in(Bug::TaskTwiceInProcess);
+            let revoking = other.revoking.keys().filter(|_| !is_in(Bug::RevokedTaskReassigned));
+            for duty in other.assigned.keys().chain(revoking) {
+                if shares_directory || duty.role == Role::Active {
+                    free.remove(&duty.task.in_role(Role::Active));
+                }
+                if shares_directory {
+                    free.remove(&duty.task.in_role(Role::Standby));
+                }
+            }
+        }
+        free
+    }
+
+    /// Whether each task of the layout, and no other, is in a target.
+    fn has_targets_for_layout(&self) -> bool {
+        let layout = &self.common.layout;
+        let active = || self.members.values().flat_map(|member| &member.target).filter(|it| it.role == Role::Active);
+        active().count() == layout.tasks().count() && active().all(|duty| layout.has(duty.task))
+    }
+}
+
+impl Draft<'_> {
+    /// Takes in the topics that were created, grown or deleted. Returns whether the targets must be computed again.
+    pub(super) fn follow_topics(&mut self) -> bool {
+        if self.group.assigned_at == Some(self.context.revision) {
+            return false;
+        }
+        self.group.assigned_at = Some(self.context.revision);
+        let layout = Layout::of(&self.group.common.topology, self.context.catalog);
+        if layout != *self.group.common.layout {
+            self.group.common.layout = Arc::new(layout);
+            self.raise_endpoint_epoch();
+        }
+        !self.group.has_targets_for_layout()
+    }
+
+    pub(super) fn assign(&mut self) -> bool {
+        self.follow_topics();
+        let before = self.group.members.clone();
+        let members: Vec<&StreamsMember> = before.values().map(|member| &**member).collect();
+        let application = &self.group.common;
+        let tasks: SortedSet<Task> =
+            application.layout.tasks().filter(|_| application.delayed_until_ms.is_none()).collect();
+        let stateful: Vec<Task> = tasks.iter().copied().filter(|task| self.group.is_stateful(*task)).collect();
+        let targets = assignor::assign(&members, &tasks, &stateful, application.standbys.into());
+        self.set_targets(&members, targets)
+    }
+
+    /// A client keeps a store open if one answer changes its task's role. Otherwise a store in memory would be restored
+    /// from the start.
+    pub(super) fn reconcile(&mut self, id: &MemberId, owned: Option<&SortedSet<Duty>>) {
+        let epoch = self.group.epoch;
+        let is_due = |member: &&Arc<StreamsMember>| !member.is_reconciled(epoch) && !member.is_still_revoking(owned);
+        let Some(member) = self.group.members.get(id).filter(is_due) else { return };
+        let mut member = StreamsMember::clone(member);
+        let is_promoted = |(duty, _): &(Duty, i32)| {
+            duty.role == Role::Standby && member.target.contains(&duty.task.in_role(Role::Active))
+        };
+        let (mut waiting, others): (Held<Duty>, Held<Duty>) =
+            member.assigned.clone().into_iter().partition(is_promoted);
+        member.assigned = others;
+        self.advance(&mut member, owned, StreamsGroup::released_to);
+        waiting.retain(|duty, _| !member.assigned.contains_key(&duty.task.in_role(Role::Active)));
+        let revoked = member.revoking.keys().filter(|duty| duty.role == Role::Active);
+        let demoted = revoked.map(|duty| duty.task.in_role(Role::Standby)).filter(|duty| member.target.contains(duty));
+        waiting.extend(demoted.map(|duty| (duty, member.epoch)));
+        member.assigned.extend(waiting);
+        self.group.put(member);
+    }
+}

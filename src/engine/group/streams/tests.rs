@@ -1,0 +1,342 @@
+//! Tests of streams groups through the coordinator's state, with a map in place of `meta.db`.
+
+#![allow(clippy::arithmetic_side_effects, reason = "a test that overflows has failed")]
+
+use std::sync::Arc;
+
+use super::*;
+use crate::catalog::Change;
+use crate::coordinator::rows::{RowKey, RowValue};
+use crate::group::consumer::MemberRow;
+use crate::group::consumer::tests::{Bench, CONFIG, Rng, SESSION_MS, claim, group};
+use crate::group::epochs::Sender;
+
+/// Reads a topology such as `t>r; r3+c`. In a subtopology, `t` and `u` are sources, other letters are repartition
+/// topics with an optional count, `>` begins the sinks, `+` a changelog, and `=` joins all its inputs.
+fn stated(text: &str) -> StatedTopology {
+    let internal = |word: &str| InternalTopic {
+        name: word[..1].into(),
+        partitions: word[1..].parse().unwrap_or(0),
+        replication_factor: -1,
+        configs: Vec::new(),
+    };
+    let subtopology = |(id, text): (usize, &str)| {
+        let mut built = Subtopology { id: id.to_string(), ..Subtopology::default() };
+        for word in text.replace('>', " >").replace('+', " +").split_whitespace() {
+            match &word[..1] {
+                ">" => built.repartition_sinks.push(word[1..].into()),
+                "+" => built.changelogs.push(internal(&word[1..])),
+                "t" | "u" | "_" => built.sources.push(word.into()),
+                "=" => built.copartitioned.push(Copartitioned {
+                    sources: (0..).take(built.sources.len()).collect(),
+                    repartition_sources: (0..).take(built.repartition_sources.len()).collect(),
+                }),
+                _ => built.repartition_sources.push(internal(word)),
+            }
+        }
+        built
+    };
+    StatedTopology { epoch: 0, subtopologies: text.split(';').enumerate().map(subtopology).collect() }
+}
+
+/// A heartbeat that changes nothing. The first letter of the member's name is its process.
+fn beat(member: &str, epoch: i32) -> StreamsRequest {
+    StreamsRequest {
+        sender: Sender {
+            member: member.into(),
+            epoch,
+            instance: None,
+            rack: None,
+            client_id: "client".to_owned(),
+            client_host: "/host".to_owned(),
+            rebalance_timeout_ms: Some(20_000),
+        },
+        topology: None,
+        owned: None,
+        process: Some(member[..1].into()),
+        endpoint: None,
+        tags: None,
+        offsets: None,
+        end_offsets: None,
+        endpoint_epoch: 0,
+        shuts_down: false,
+        creation: Creation::NotTried,
+    }
+}
+
+fn joining(member: &str, topology: &str) -> StreamsRequest {
+    let topology = Some(Arc::new(Topology::checked(stated(topology)).unwrap()));
+    StreamsRequest { topology, ..owning(member, 0, "") }
+}
+
+/// Tasks are written as `0_1`, and standbys as `(0_1)`.
+fn owning(member: &str, epoch: i32, tasks: &str) -> StreamsRequest {
+    let mut owned = OwnedTasks::default();
+    for word in tasks.split_whitespace() {
+        let (subtopology, partition) = word.trim_matches(['(', ')']).split_once('_').unwrap();
+        let list = if word.starts_with('(') { &mut owned.standby } else { &mut owned.active };
+        list.push(TaskIds { subtopology: subtopology.to_owned(), partitions: vec![partition.parse().unwrap()] });
+    }
+    StreamsRequest { owned: Some(owned), ..beat(member, epoch) }
+}
+
+fn words(lists: &TaskLists) -> String {
+    let names = |all: &[TaskIds]| -> Vec<String> {
+        all.iter().flat_map(|ids| ids.partitions.iter().map(|at| format!("{}_{at}", ids.subtopology))).collect()
+    };
+    let standbys = names(&lists.standby).into_iter().map(|name| format!("({name})"));
+    names(&lists.active).into_iter().chain(standbys).collect::<Vec<_>>().join(" ")
+}
+
+impl Bench {
+    /// Creates the internal topics, as the broker does.
+    fn reply_to(&mut self, request: StreamsRequest) -> Result<StreamsReply, Refusal> {
+        let (outcome, effects) = self.state.streams_heartbeat(&group(), &request, &CONFIG, self.now());
+        self.store(effects);
+        assert!(
+            self.written == 0 || matches!(outcome, StreamsOutcome::Answered(_)),
+            "only an answer changes the group"
+        );
+        match outcome {
+            StreamsOutcome::Answered(reply) => Ok(reply),
+            StreamsOutcome::Refused(error) => Err(error.refusal),
+            StreamsOutcome::NeedsTopics(topics) => {
+                topics.iter().for_each(|topic| self.create(&topic.name, topic.partitions.unwrap()));
+                self.reply_to(StreamsRequest { creation: Creation::Tried(None), ..request })
+            }
+        }
+    }
+
+    /// Returns the response as "epoch: tasks [statuses]", or the error.
+    fn tells(&mut self, request: StreamsRequest) -> String {
+        self.reply_to(request).map_or_else(
+            |refusal| format!("{refusal:?}"),
+            |reply| {
+                let tasks = reply.tasks.map(|lists| format!(": {}", words(&lists))).unwrap_or_default();
+                let codes: Vec<i8> = reply.statuses.iter().map(|status| status.code).collect();
+                format!(
+                    "{}{tasks}{}",
+                    reply.epoch,
+                    if codes.is_empty() { String::new() } else { format!(" {codes:?}") }
+                )
+            },
+        )
+    }
+
+    fn set(&mut self, key: &str, value: &str) {
+        let change = Change::Keys(vec![(key.to_owned(), 0, Some(value.to_owned()))]);
+        self.state.alter_group_configs(&group(), &change, &CONFIG, false).unwrap();
+        self.store(Default::default());
+    }
+
+    fn streams(&self) -> StreamsGroup {
+        self.state.describe_streams_group(&group()).unwrap()
+    }
+
+    fn commits(&self, member: &str, epoch: i32, parts: &str) -> bool {
+        self.may_stage(&claim(member, epoch), &self.parts(parts)).is_ok()
+    }
+}
+
+#[test]
+fn invalid_topologies_are_refused() {
+    for (text, why) in [
+        ("__consumer_offsets", "may not use"),
+        ("t+c3", "its tasks decide"),
+        ("t; r", "Nothing writes"),
+        ("t r>s; s>r", "cycle"),
+        ("t; t", "read twice"),
+        ("t; >r", "reads no topic"),
+    ] {
+        let error = Topology::checked(stated(text)).unwrap_err();
+        assert!(error.contains(why), "G-803 {text}: {error}");
+    }
+    let mut beyond = stated("t =");
+    beyond.subtopologies[0].copartitioned[0].sources.push(1);
+    assert!(Topology::checked(beyond).unwrap_err().contains("co-partition"));
+}
+
+#[test]
+fn partitions_and_tasks_follow_from_the_sources() {
+    // `t` has three partitions, and `u` two.
+    for (text, expected) in [
+        ("t u+c", "3 tasks, c3"),
+        ("s+c; r>s; u>r", "6 tasks, c2 r2 s2"),
+        ("t>r; u>r; r", "8 tasks, r3"),
+        ("t>r; r5+c", "8 tasks, c5 r5"),
+        ("t>r; u r =", "5 tasks, r2"),
+        ("t>r; u>s; r s =", "8 tasks, r3 s3"),
+        ("t>r; u>s; r s1 =", "6 tasks, r1 s1"),
+        ("t+t", "3 tasks, "),
+        ("t u =", "The topics t and u are joined, but have 3 and 2 partitions."),
+        ("t>r; u r5 =", "The topics u and r are joined, but have 2 and 5 partitions."),
+        ("t+u", "The internal topic u has 2 partitions instead of 3. Reset the application."),
+        ("t two three", "Source topics are missing: three, two."),
+    ] {
+        let mut bench = Bench::new(3);
+        bench.create("u", 2);
+        bench.reply_to(joining("a", text)).unwrap();
+        let created = bench.state.catalog().iter().filter(|topic| !["t", "u"].contains(&topic.name.as_str()));
+        let created: Vec<String> = created.map(|topic| format!("{}{}", topic.name, topic.partition_count())).collect();
+        let ready = format!("{} tasks, {}", bench.streams().counts().active, created.join(" "));
+        assert_eq!(bench.streams().not_ready().map_or(ready, ToString::to_string), expected, "G-804 {text}");
+    }
+}
+
+#[test]
+fn tasks_follow_their_topics() {
+    let mut bench = Bench::new(1);
+    assert_eq!(bench.tells(joining("a", "t u")), "2:  [1]");
+    assert_eq!(bench.reply_to(beat("a", 2)).unwrap().settings.unwrap().heartbeat_interval_ms, 5_000, "G-809");
+    bench.create("u", 1);
+    assert_eq!(bench.tells(beat("a", 2)), "3: 0_0");
+    bench.grow("u");
+    assert_eq!(bench.tells(owning("a", 3, "0_0")), "4: 0_0 0_1");
+    bench.delete("t");
+    assert_eq!(bench.tells(owning("a", 4, "0_0 0_1")), "4:  [1]");
+    assert_eq!(bench.tells(owning("a", 4, "")), "5 [1]");
+}
+
+#[test]
+fn a_task_changes_its_role_in_one_answer_and_its_offsets_are_fenced() {
+    for restarts in [false, true] {
+        let mut bench = Bench::new(2);
+        bench.set("streams.num.standby.replicas", "1");
+        for (request, expected, may_commit) in [
+            (joining("a", "t+c"), "2: 0_0 0_1", "a2 t0 t1"),
+            (joining("b", "t+c"), "3: (0_0)", "a2 t0 t1"),
+            (beat("a", 2), "2: 0_0 (0_1)", "a2 t0 t1"),
+            (owning("b", 3, "(0_0)"), "3", "a2 t0 t1"),
+            (owning("a", 2, "0_0 0_1"), "2: 0_0 (0_1)", "a2 t0 t1"),
+            (owning("a", 2, "0_0 (0_1)"), "3", "a2 t0"),
+            (beat("b", 3), "3: 0_1 (0_0)", "b3 t0 t1"),
+            (owning("b", 3, "(0_0)"), "3: 0_1 (0_0)", "b2"),
+            (beat("a", -1), "-1", "a3"),
+            (owning("b", 3, "0_1 (0_0)"), "4: 0_0 0_1", "b3 t1"),
+            (owning("b", 3, "0_1 (0_0)"), "4: 0_0 0_1", "b3 t1"),
+        ] {
+            assert_eq!(bench.tells(request), expected, "G-806");
+            if restarts {
+                let before = bench.streams().members().cloned().collect::<Vec<_>>();
+                bench.restart();
+                assert_eq!(bench.streams().members().cloned().collect::<Vec<_>>(), before, "G-811");
+            }
+            let (member, epoch) = (&may_commit[..1], may_commit[1..2].parse().unwrap());
+            let allowed: Vec<&str> =
+                ["t0", "t1"].into_iter().filter(|part| bench.commits(member, epoch, part)).collect();
+            assert_eq!(allowed.join(" "), may_commit[2..].trim(), "G-807 after {expected}");
+        }
+    }
+}
+
+#[test]
+fn only_an_empty_group_takes_another_topology_or_type() {
+    let mut bench = Bench::new(1);
+    bench.create("u", 1);
+    assert_eq!(bench.tells(joining("a", "t u")), "2: 0_0");
+    assert_eq!(bench.tells(joining("b", "t")), "InvalidRequest", "G-803");
+    assert_eq!(bench.tells(joining("b", "u t")), "3: ");
+    assert_eq!(bench.tells(owning("b", 3, "7_0")), "InvalidRequest", "G-802");
+    assert_eq!(bench.tells(StreamsRequest { shuts_down: true, ..beat("a", -1) }), "-1");
+    bench.restart();
+    assert_eq!(bench.tells(beat("b", 3)), "4: 0_0 [4]");
+    bench.wait(SESSION_MS);
+    assert_eq!(bench.tells(beat("b", 4)), "UnknownMemberId");
+    assert_eq!(bench.tells(joining("b", "t; u")), "6: 0_0 1_0", "G-803");
+    assert_eq!(bench.says(crate::group::consumer::tests::joining("h", "t")), "GroupIdNotFound", "G-808");
+    bench.tells(beat("b", -1));
+    assert_eq!(bench.says(crate::group::consumer::tests::joining("h", "t")), "8: t0", "G-808");
+    bench.restart();
+    assert_eq!(bench.tells(joining("a", "t")), "GroupIdNotFound", "G-808");
+    bench.wait(SESSION_MS);
+    assert_eq!(bench.tells(joining("a", "t")), "10: 0_0", "G-808");
+    assert_eq!(bench.stored.keys().filter(|key| matches!(key, RowKey::Member(..))).count(), 3);
+}
+
+#[test]
+fn a_static_member_keeps_its_tasks_and_endpoints_are_sent_when_they_change() {
+    let of_instance = |mut request: StreamsRequest| {
+        request.sender.instance = Some("i".into());
+        StreamsRequest { endpoint: Some(Endpoint { host: "h".to_owned(), port: 1 }), ..request }
+    };
+    let mut bench = Bench::new(1);
+    assert_eq!(bench.tells(of_instance(joining("a1", "t"))), "2: 0_0");
+    assert_eq!(bench.tells(of_instance(joining("a2", "t"))), "UnreleasedInstanceId");
+    let joined = bench.reply_to(joining("b", "t")).unwrap();
+    let served = joined.endpoints_of.as_ref().unwrap().endpoints().into_values().next().unwrap();
+    assert_eq!(served.active, [("t".into(), [0].into())].into(), "G-809");
+    let knowing = || StreamsRequest { endpoint_epoch: joined.endpoint_epoch, ..beat("b", 3) };
+    assert_eq!(bench.tells(of_instance(beat("a1", -2))), "-2");
+    assert_eq!(bench.tells(of_instance(joining("a2", "t"))), "3: 0_0");
+    assert_eq!(bench.reply_to(knowing()).unwrap().endpoints_of, None);
+    bench.restart();
+    assert!(bench.reply_to(knowing()).unwrap().endpoints_of.is_some(), "after a restart");
+}
+
+#[test]
+fn heartbeats_are_quick_while_the_first_delay_runs_or_tasks_move() {
+    let mut bench = Bench::new(2);
+    bench.set("streams.initial.rebalance.delay.ms", "3000");
+    let interval_ms =
+        |bench: &mut Bench, request| bench.reply_to(request).unwrap().settings.unwrap().heartbeat_interval_ms;
+    assert_eq!([bench.tells(joining("a", "t")), bench.tells(joining("b", "t"))], ["2:  [5]", "3:  [5]"]);
+    bench.wait(3_000);
+    assert_eq!(bench.tells(beat("a", 2)), "4: 0_0");
+    bench.wait(5_000);
+    assert_eq!(interval_ms(&mut bench, beat("a", 4)), 250);
+    assert_eq!(interval_ms(&mut bench, beat("b", 3)), 5_000);
+    assert_eq!((interval_ms(&mut bench, beat("a", 4)), bench.written), (5_000, 0));
+}
+
+#[test]
+fn a_cut_row_is_damaged() {
+    let mut bench = Bench::new(1);
+    bench.tells(joining("a", "t>r; r =+c"));
+    for (key, value) in bench.stored {
+        let (RowKey::Member(_, id), RowValue::Member(body)) = (key, value) else { continue };
+        assert!(MemberRow::decode(id.clone(), &body).is_some_and(|row| row.streams().is_some()));
+        assert!((0..body.len()).all(|length| MemberRow::decode(id.clone(), &body[..length]).is_none()));
+    }
+}
+
+/// Members come and go in random processes.
+#[test]
+fn assignments_are_complete_even_and_sticky() {
+    for seed in 0..300 {
+        let mut rng = Rng(seed);
+        let count = i32::try_from(1 + rng.roll(12)).unwrap();
+        let tasks: SortedSet<Task> =
+            (0..2).flat_map(|subtopology| (0..count).map(move |partition| Task { subtopology, partition })).collect();
+        let stateful: Vec<Task> = tasks.iter().copied().filter(|task| task.subtopology == 1).collect();
+        let standbys = rng.roll(3);
+        let mut members: Vec<StreamsMember> = Vec::new();
+        for _ in 0..12 {
+            if members.len() > 1 && rng.roll(3) == 0 {
+                members.remove(rng.roll(members.len()));
+            } else {
+                let own = StreamThread { process: rng.roll(4).to_string().into(), ..StreamThread::default() };
+                members.push(StreamsMember { own, ..StreamsMember::new("m".into()) });
+            }
+            let targets = assignor::assign(&members.iter().collect::<Vec<_>>(), &tasks, &stateful, standbys);
+            let active = |target: &SortedSet<Duty>| -> SortedSet<Duty> {
+                target.iter().filter(|duty| duty.role == Role::Active).copied().collect()
+            };
+            for (member, target) in members.iter_mut().zip(targets) {
+                let (before, after) = (active(&member.target), active(&target));
+                assert!(before.is_subset(&after) || after.is_subset(&before), "G-805, seed {seed}: a needless move");
+                member.target = target;
+            }
+            let loads: SortedSet<usize> = members.iter().map(|member| active(&member.target).len()).collect();
+            assert!(loads.last().unwrap() - loads.first().unwrap() <= 1, "G-805, seed {seed}: {loads:?}");
+            let processes: SortedSet<&str> = members.iter().map(|member| &*member.own.process).collect();
+            for task in &tasks {
+                let holders = |role| members.iter().filter(move |member| member.target.contains(&task.in_role(role)));
+                let copies = if task.subtopology == 1 { standbys.min(processes.len() - 1) } else { 0 };
+                let all = holders(Role::Active).chain(holders(Role::Standby));
+                let apart: SortedSet<&str> = all.map(|member| &*member.own.process).collect();
+                let found = (holders(Role::Active).count(), holders(Role::Standby).count(), apart.len());
+                assert_eq!(found, (1, copies, 1 + copies), "G-805, seed {seed}");
+            }
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! The shapes of the requests of streams groups. `wire/streams.rs` names their fields.
+
+use super::{BYTE, Field, INT, INTS, Kind, LONG, SHORT, Shape, TEXT, TEXTS, list, shape};
+
+pub(super) const STREAMS_GROUP_HEARTBEAT: Shape = shape(&[
+    TEXT,
+    TEXT,
+    INT,
+    INT,
+    TEXT.nullable(),
+    TEXT.nullable(),
+    INT,
+    Field::of(Kind::Maybe(&TOPOLOGY)),
+    list(&TASK_IDS).nullable(),
+    list(&TASK_IDS).nullable(),
+    list(&TASK_IDS).nullable(),
+    TEXT.nullable(),
+    Field::of(Kind::Maybe(&ENDPOINT)),
+    list(&KEY_VALUE).nullable(),
+    list(&TASK_OFFSET).nullable(),
+    list(&TASK_OFFSET).nullable(),
+    BYTE,
+]);
+const TOPOLOGY: Shape = shape(&[INT, list(&SUBTOPOLOGY)]);
+const SUBTOPOLOGY: Shape =
+    shape(&[TEXT, TEXTS, TEXTS, list(&INTERNAL_TOPIC), TEXTS, list(&INTERNAL_TOPIC), list(&COPARTITIONED)]);
+const COPARTITIONED: Shape = shape(&[SHORTS, SHORTS, SHORTS]);
+const INTERNAL_TOPIC: Shape = shape(&[TEXT, INT, SHORT, list(&KEY_VALUE)]);
+const KEY_VALUE: Shape = shape(&[TEXT, TEXT]);
+const ENDPOINT: Shape = shape(&[TEXT, SHORT]);
+const TASK_IDS: Shape = shape(&[TEXT, INTS]);
+const TASK_OFFSET: Shape = shape(&[TEXT, INT, LONG]);
+const SHORTS: Field = Field::of(Kind::FixedList(2));
+
+pub(super) const STREAMS_GROUP_DESCRIBE: Shape = shape(&[TEXTS, BYTE, BYTE.since(1)]);
