@@ -1,8 +1,8 @@
 // Commits that arrived after their timeout, and what can be done with them.
-import { change, now, useAsk } from '../api.js';
-import { html, useState } from '../html.js';
+import { ask, change, now, useAsk, useAttempt } from '../api.js';
+import { html, useEffect, useState } from '../html.js';
 import { Link } from '../router.js';
-import { Refused, Shortened, Waiting } from '../ui/bits.js';
+import { Notice, Refused, Shortened, Waiting } from '../ui/bits.js';
 import { Confirm } from '../ui/dialog.js';
 import { Table } from '../ui/table.js';
 import { Raw } from '../ui/text.js';
@@ -27,8 +27,8 @@ export function LostCommits({ id }) {
   /** @type {T.Column<T.LostCommit>[]} */
   const columns = [...COLUMNS, { head: 'Act', act: true, cell: (each) => html`<button type="button" class="quiet" onClick=${() => replay(each)}>Replay…</button> <button type="button" class="quiet" onClick=${() => dismiss(each)}>Dismiss…</button>` }];
   return html`${items.length > 0 && html`<h2 class="section">Lost commits</h2>
-      <p class="bad-text">These commits arrived after a timeout had aborted their transactions, so read_committed consumers never got their records.</p>
-      <${Table} caption="Lost commits" columns=${columns} items=${items} keyOf="number" /><${Shortened} page=${answer} />`}
+      <${Notice} kind="bad"><p>These commits arrived after a timeout had aborted their transactions, so read_committed consumers never got their records.</p></${Notice}>
+      <${Table} stack caption="Lost commits" columns=${columns} items=${items} keyOf="number" /><${Shortened} page=${answer} />`}
     ${replayed && html`<${Replay} lost=${replayed} onClose=${() => replay(null)} />`}
     ${dismissed && html`<${Confirm} title="Dismiss lost commit ${dismissed.number}?" action="Dismiss" onClose=${() => dismiss(null)} onDo=${() => change('POST', `/v1/lost-commits/${dismissed.number}/dismiss`)}>
       <p>Do this if its application has written the records again. It cannot be replayed afterwards.</p></${Confirm}>`}`;
@@ -36,9 +36,12 @@ export function LostCommits({ id }) {
 
 /** @param {{ lost: T.LostCommit, onClose: () => void }} props */
 function Replay({ lost, onClose }) {
-  const { answer, problem } = useAsk(`/v1/lost-commits/${lost.number}`);
+  const [answer, setAnswer] = useState(/** @type {T.LostCommit | null} */ (null));
+  const { problem, attempt } = useAttempt();
+  // It asks only once. useAsk would ask again after the replay, which the broker refuses.
+  useEffect(() => { attempt(async () => setAnswer(await ask(`/v1/lost-commits/${lost.number}`))); }, [lost.number]);
   return html`<${Confirm} title="Replay lost commit ${lost.number}?" action="Replay" type=${lost.has_offsets ? 'force' : undefined} onClose=${onClose} onDo=${() => change('POST', `/v1/lost-commits/${lost.number}/replay`, { force: lost.has_offsets })}>
-    ${answer ? html`<ul>${answer.partitions.map((each) => html`<li key=${place(each)}>${counted(each.records ?? 0, 'record')} in ${place(each)}, ${size(each.bytes ?? 0)}</li>`)}</ul>` : problem ? html`<${Refused} problem=${problem} />` : html`<${Waiting} />`}
-    <p>They are written again, behind all that was written since. Replay only for an application that does not write them again itself, such as Flink. Most others do, and a replay would double their records.</p>
+    ${answer ? html`<p>${answer.partitions.map((each) => html`<span key=${place(each)}><strong>${counted(each.records ?? 0, 'record')}</strong> in ${place(each)}, ${size(each.bytes ?? 0)}<br /></span>`)}</p>` : problem ? html`<${Refused} problem=${problem} />` : html`<${Waiting} />`}
+    <p>They are appended after everything that was written since. Replay them only for an application that does not write them again itself, such as Flink. Most others do, and a replay would double their records.</p>
     ${lost.has_offsets && html`<p class="bad-text">This transaction carried offsets, so its application has most likely read its input again. The offsets are not committed.</p>`}</${Confirm}>`;
 }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { textOf } from '../stage/clients.mjs';
+import { inspect } from '../stage/looks.mjs';
 import { Broker, clients, scene, within } from '../stage/stage.mjs';
 
 scene('two clicks lead to the owner; Abort frees a waiting consumer and fences the application', async (tab, report) => {
@@ -111,8 +112,11 @@ scene('a lost commit is listed and replayed; a consumer of its aborted records i
   await tab.says('.timeline', /abort asked by the timeout.* complete/);
   await assert.rejects(producer.commit());
   await tab.open('transactions', own);
+  await tab.counts('caption:text("Lost commits")', 1);
+  await inspect(tab, 'lost commits', { picture: true });
   await tab.click('Replay…');
   await tab.says('dialog', /2 records in out-0.*would double their records/s);
+  await inspect(tab, 'replay', { picture: true });
   await tab.click('Replay');
   await tab.counts('caption:text("Lost commits"), dialog', 0);
   assert.deepEqual((await own.clients.read('out')).map(({ value }) => textOf(value)), ['one', 'two']);
@@ -120,4 +124,5 @@ scene('a lost commit is listed and replayed; a consumer of its aborted records i
   await own.clients.read('out', 'read_uncommitted');
   await tab.open('topics/out', own);
   await tab.says('.notice', /has read 2 aborted records.*in the consumer, or in this topic's settings/s);
+  await inspect(tab, 'aborted records read', { picture: true });
 });
