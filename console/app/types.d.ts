@@ -58,7 +58,7 @@ export type Holder = Owner & { started_unix_ms: number, time_left_ms: number | n
 export type Sent = { topic: string, partition: number, offset: number, transactional_id: string | null, producer_epoch?: number, state?: string, time_left_ms?: number };
 
 export type Lag = { lag_stable: number | null, lag_high_watermark: number | null, left_records: number | null };
-export type Diagnosis = 'well' | 'idle' | 'held' | 'slow' | 'stopped' | 'rebalancing' | 'dropping' | 'redrive';
+export type Diagnosis = 'well' | 'idle' | 'held' | 'slow' | 'stopped' | 'rebalancing' | 'dropping' | 'not_ready' | 'redrive';
 export type Group = Lag & { group_id: string, group_type: string, diagnosis: Diagnosis, members: number, topics: string[] };
 export type Member = { member_id: string, client_id: string, address: string, partitions: [topic: string, partitions: number[]][], shared_topics: string[] };
 export type Committed = Place & Lag & {
@@ -73,7 +73,11 @@ export type Lock = Run & { member_id: string, client_id: string | null, attempt:
 export type GivenUp = Run & { attempts: number, cause: 'rejected' | 'exhausted', dropped: boolean };
 export type Queue = { locks: Lock[], given_up: GivenUp[], delivery_limit: number | null, dead_letters: { topic: string | null, copies: boolean, problem: string | null } | null };
 export type Redriven = { topic: string, records: number, targets: Record<string, number>, from_copies: number, lost: number, aborted: number, has_more: boolean };
-export type GroupDetail = Guarded & { group_id: string, group_type: string, share?: Queue, state: string, generation: number, diagnosis: Diagnosis, members: Member[], offsets: Committed[] };
+export type NotReady = { reason: 'missing_source_topics' | 'wrong_partitions' | 'missing_internal_topics', detail: string | null };
+export type TaskHolder = { member_id: string, client_id: string, changelog_lag: number | null };
+export type Task = { task: string, partition: number, topics: string[], is_stateful: boolean, lag: number | null, active: TaskHolder | null, standbys: TaskHolder[] };
+export type Streams = { not_ready: NotReady | null, tasks: Task[] };
+export type GroupDetail = Guarded & { group_id: string, group_type: string, share?: Queue, streams?: Streams, state: string, generation: number, diagnosis: Diagnosis, members: Member[], offsets: Committed[] };
 export type Moved = Place & { offset: number, before: number | null };
 export type Reader = { group_id: string, partition: number, committed_offset: number | null };
 

@@ -103,7 +103,10 @@ export const span = ({ first_offset: first, last_offset: last }) => (first === l
 export const isLong = (/** @type {number | undefined} */ held_ms) => (held_ms ?? 0) >= 1000;
 
 /** @type {Record<string, [short: string, long: string]>} */
-export const GROUP_TYPES = { classic: ['classic', 'Classic group'], consumer: ['KIP-848', 'Consumer group (KIP-848)'], share: ['share', 'Share group'] };
+export const GROUP_TYPES = { classic: ['classic', 'Classic group'], consumer: ['KIP-848', 'Consumer group (KIP-848)'], share: ['share', 'Share group'], streams: ['streams', 'Streams group (KIP-1071)'] };
+
+/** Kafka Streams puts the whole UUID of its process into a client id, which pushes the thread's number out of sight. @param {string} id */
+export const shortClient = (id) => id.replace(/(-[\da-f]{8})(?:-[\da-f]{4}){3}-[\da-f]{12}(-StreamThread-\d+)-consumer$/, '$1…$2');
 
 /** Plain labels for Kafka's state names. @type {Record<string, [word: string, meaning: string]>} */
 export const STATES = {
@@ -118,7 +121,7 @@ export const STATES = {
 /** @type {Record<string, string>} */
 export const GROUP_STATES = {
   Stable: 'running', Empty: 'no members', PreparingRebalance: 'rebalancing', CompletingRebalance: 'rebalancing',
-  Reconciling: 'rebalancing', Dead: 'gone',
+  Assigning: 'rebalancing', Reconciling: 'rebalancing', NotReady: 'not ready', Dead: 'gone',
 };
 
 /** @type {Record<string, [word: string, meaning: string]>} */

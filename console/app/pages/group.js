@@ -1,4 +1,4 @@
-// One group: first the reason for its lag, then offsets and members. Its settings are a tab, which needs no group yet.
+// One group: first the reason for its lag, then tasks, offsets and members. Its settings are a tab, which needs no group yet.
 import { change, now, useAsk, useTick } from '../api.js';
 import { html, useState } from '../html.js';
 import { may, needs } from '../rights.js';
@@ -8,7 +8,7 @@ import { Confirm } from '../ui/dialog.js';
 import { GroupLink, WaitedFor } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
-import { ago, count, counted, countOrUnknown, GROUP_STATES, GROUP_TYPES, isLong, left, place } from '../words.js';
+import { ago, count, counted, countOrUnknown, GROUP_STATES, GROUP_TYPES, isLong, left, place, shortClient } from '../words.js';
 import { Missing } from './missing.js';
 import { Queue, QUEUED } from './queue.js';
 import { Reset } from './reset.js';
@@ -23,6 +23,20 @@ function heldBack({ committed_offset: next, last_stable_offset: stable, lag_stab
   return !holder || !isLong(now() - holder.started_unix_ms) || stable === null || (next ?? 0) > stable ? 0 : (all ?? 0) - (readable ?? 0);
 }
 
+/** Why a streams group has no tasks. @type {Record<T.NotReady['reason'], [cause: string, cure: string]>} */
+const REASONS = {
+  missing_source_topics: ['a source topic is missing', 'Create what is missing. The application fails after two heartbeat intervals, so you may have to start it again.'],
+  wrong_partitions: ['topics differ in their partitions', 'Joined topics need the same number of partitions, and an internal topic as many as it has tasks. Make them equal, or reset the application.'],
+  missing_internal_topics: ['an internal topic cannot be created', 'The application waits. Its log says why, such as a missing right Create.'],
+};
+
+/** @param {{ why: T.NotReady }} props */
+function NotReady({ why: { reason, detail } }) {
+  const [cause, cure] = REASONS[reason];
+  return html`<${Notice} kind="bad"><div><p><strong>It is not ready: ${cause}.</strong> Its members get no tasks.</p>
+    <p>${detail === null ? 'The details need the right Describe on all of its topics.' : html`<${Raw} text=${detail} />`}</p><p>${cure}</p></div></${Notice}>`;
+}
+
 /** Explains why the group lags. @param {{ group: T.GroupDetail }} props */
 function Why({ group }) {
   const waits = group.offsets.flatMap((each) => {
@@ -31,10 +45,11 @@ function Why({ group }) {
   });
   const own = group.offsets.reduce((total, each) => total + (left(each) ?? 0), 0);
   const held = waits.map(({ at, done, waiting, holder }) => html`<p><strong>${at}: ${done ? 'this group has read all it may.' : `${counted(waiting, 'offset is', 'offsets are')} held back.`}</strong> ${done ? `${counted(waiting, 'offset waits', 'offsets wait')} for ` : 'They wait for '}<${WaitedFor} holder=${holder} /></p>`);
+  if (group.streams?.not_ready) return html`<${NotReady} why=${group.streams.not_ready} />`;
   if (group.diagnosis === 'redrive') return html`<${Notice}><p><strong>It needs no members.</strong> It keeps how far the dead letters of <${GroupLink} id=${group.group_id.replace(/\.redrive$/, '')} /> have been sent back${own > 0 && `; ${counted(own, 'offset has', 'offsets have')} come since`}.</p></${Notice}>`;
   if (group.diagnosis === 'dropping') return html`<${Notice} kind="bad"><p><strong>It drops records.</strong> ${counted(group.offsets.reduce((total, each) => total + (each.dropped ?? 0), 0), 'record was', 'records were')} given up without a dead letter, and so will the next be. Give it a usable dead-letter topic in its settings.</p>${held}</${Notice}>`;
   if (group.diagnosis === 'stopped') return html`<${Notice} kind="bad"><p><strong>Nobody reads.</strong> The group has no members; ${counted(own, 'offset waits', 'offsets wait')} for one.</p></${Notice}>`;
-  if (group.diagnosis === 'rebalancing') return html`<${Notice} kind="bad"><p><strong>The group keeps rebalancing.</strong> Generation ${group.generation}; nobody reads while partitions are handed out. Most often a member takes longer than its <code>max.poll.interval.ms</code>, or starts and ends in a loop.</p></${Notice}>`;
+  if (group.diagnosis === 'rebalancing') return html`<${Notice} kind="bad"><p><strong>The group keeps rebalancing.</strong> ${group.streams ? `Epoch ${group.generation}; a task does no work while it moves.` : `Generation ${group.generation}; nobody reads while partitions are handed out.`} Most often a member takes longer than its <code>max.poll.interval.ms</code>, or starts and ends in a loop.</p></${Notice}>`;
   if (group.diagnosis === 'slow') return html`<${Notice} kind="open"><p><strong>The consumers fall behind.</strong> ${counted(own, 'offset waits', 'offsets wait')} for them. No transaction holds ${waits.length > 0 ? 'these' : 'them'} back: it is the members' own work.</p>${held}</${Notice}>`;
   if (waits.length > 0) return html`<${Notice} kind="open">${held}</${Notice}>`;
   const unknown = group.offsets.filter((each) => left(each) === null && each.high_watermark !== 0).length;
@@ -53,7 +68,7 @@ const OFFSETS = [
   { head: 'Partition', wide: true, cell: partition },
   { head: 'Next offset', number: true, cell: (each) => (each.committed_offset === null ? html`<span class="dim">none yet</span>` : html`${count(each.committed_offset)}${each.pending_txn && html` <small title="Waits for the transaction of ${visible(each.pending_txn)}">pending</small>`}`), hint: 'The committed offset: where the group reads on' },
   { head: 'Lag', number: true, cell: (each) => countOrUnknown(left(each)), hint: 'Records up to the last stable offset' }, LAG_TO_END,
-  { head: 'Read by', rank: 2, cell: (each) => (each.owner === null ? html`<span class="dim">nobody</span>` : html`<${Raw} text=${each.owner} cut=${40} />`) },
+  { head: 'Read by', rank: 2, cell: (each) => (each.owner === null ? html`<span class="dim">nobody</span>` : html`<${Raw} text=${shortClient(each.owner)} cut=${60} />`) },
   { head: 'Committed', number: true, rank: 3, cell: (each) => (each.committed_unix_ms ? ago(now() - each.committed_unix_ms) : '') },
 ];
 
@@ -62,6 +77,33 @@ const STARTS = [
   { head: 'Partition', wide: true, cell: partition }, { head: 'Start offset', number: true, cell: (each) => count(each.committed_offset), hint: 'The first record that is not done' }, ...QUEUED,
   { head: 'Lag', number: true, cell: (each) => countOrUnknown(left(each)), hint: 'Offsets that the group can get and has not finished' }, LAG_TO_END,
 ];
+
+/** @param {T.TaskHolder} holder */
+const named = (holder) => html`<span title=${visible(holder.client_id)}><${Raw} text=${shortClient(holder.client_id) || 'no name'} cut=${120} /></span>`;
+
+/** @param {number | null} lag */
+const behind = (lag) => (lag === null ? 'lag not reported' : lag === 0 ? 'caught up' : `${counted(lag, 'record')} behind`);
+
+/** An active task lacks records of its changelogs only while it restores its state. @param {T.Task} task */
+const active = ({ active: holder }) => (holder ? html`<div>${named(holder)}${!!holder.changelog_lag && html` <small class="open-text">restoring, ${behind(holder.changelog_lag)}</small>`}</div>` : html`<span class="dim">nobody</span>`);
+
+/** @param {T.Task} task */
+const standbys = (task) => (task.standbys.length === 0 ? html`<span class="dim">${task.is_stateful ? 'none' : 'needs none'}</span>`
+  : html`<div>${task.standbys.map((holder) => html`<div key=${holder.member_id}>${named(holder)} <small class="dim">${behind(holder.changelog_lag)}</small></div>`)}</div>`);
+
+/** @type {T.Column<T.Task>[]} */
+const TASKS = [
+  { head: 'Task', cell: (each) => html`<span class="figure">${each.task}</span>`, hint: 'Subtopology and partition, as Kafka Streams logs them' },
+  { head: 'Reads', wide: true, cell: (each) => html`<div>${each.topics.map((topic) => html`<div key=${topic}><${Link} to=${['topics', topic]} query=${{ partition: each.partition }}>${topic}-${each.partition}</${Link}></div>`)}</div>` },
+  { head: 'Lag', number: true, cell: (each) => countOrUnknown(each.lag), hint: 'Records that the task has left to read' },
+  { head: 'Active on', wide: true, cell: active },
+  { head: 'Standbys', wide: true, cell: standbys, hint: 'Members that keep a copy of its state. A task without state needs none' },
+];
+
+/** @param {{ id: string, tasks: T.Task[] }} props */
+const Tasks = ({ id, tasks }) => tasks.length > 0 && html`<section class="tasks"><h2 class="section">Tasks</h2><${Table} stack caption="Tasks of ${id}" columns=${TASKS} items=${tasks} keyOf="task" />
+  ${tasks.some((each) => each.standbys.length > 0) ? html`<p class="scan">A standby's lag is what its client last reported, every <code>streams.task.offset.interval.ms</code>.</p>`
+    : tasks.some((each) => each.is_stateful) && html`<p class="scan">Standbys need <code>streams.num.standby.replicas</code> in <${Link} to=${['groups', id, 'settings']}>the group's settings</${Link}>, and more than one process.</p>`}</section>`;
 
 /** @param {T.Member} member */
 const readBy = (member) => [...member.partitions.map(([topic, list]) => `${topic} ${list.join(', ')}`), ...member.shared_topics.map((topic) => `all of ${topic}`)].join('; ');
@@ -93,7 +135,8 @@ export function Group({ id, tab = '' }) {
     ${!group && !problem && html`<${Waiting} />`}
     ${tab === 'settings' && (group || absent) && html`<${Settings} path=${path} group=${group} />`}
     ${tab === '' && group && html`<${Why} group=${group} />
-      <h2 class="section">Offsets</h2><${Table} stack caption="Offsets of ${id}" columns=${group.share ? STARTS : OFFSETS} items=${group.offsets} keyOf=${place} />
+      ${group.streams && html`<${Tasks} id=${id} tasks=${group.streams.tasks} />`}
+      <h2 class="section">Offsets</h2>${group.offsets.length > 0 ? html`<${Table} stack caption="Offsets of ${id}" columns=${group.share ? STARTS : OFFSETS} items=${group.offsets} keyOf=${place} />` : html`<p class="dim">None yet.</p>`}
       ${group.share && html`<${Queue} group=${group} queue=${group.share} />`}
       <h2 class="section">Members</h2>${running ? html`<${Table} stack caption="Members of ${id}" columns=${MEMBERS} items=${group.members} keyOf="member_id" />` : html`<p class="dim">None. The offsets are kept.</p>`}
       ${running && html`<p class="scan">Offsets can be reset, and the group deleted, when no member runs.</p>`}`}
@@ -103,7 +146,7 @@ export function Group({ id, tab = '' }) {
 }
 
 /** A setting of another type of group has no effect on this one. @type {Record<string, RegExp>} */
-const APPLYING = { share: /^(share|errors)\./, consumer: /^consumer\./, classic: /^consumer\./ };
+const APPLYING = { share: /^(share|errors)\./, streams: /^streams\./, consumer: /^consumer\./, classic: /^consumer\./ };
 
 /** @param {{ path: `/v1/groups/${string}`, group: T.GroupDetail | null }} props */
 function Settings({ path, group }) {

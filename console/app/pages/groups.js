@@ -14,7 +14,7 @@ import { count, countOrUnknown, GROUP_TYPES, left } from '../words.js';
 /** @type {Record<T.Diagnosis, [words: string, tone: string]>} */
 const VERDICTS = {
   well: ['keeps up', ''], idle: ['no members, nothing to read', ''], held: ['waits for a transaction', 'open-text'], slow: ['falls behind', 'open-text'], stopped: ['nobody reads', 'bad-text'], rebalancing: ['keeps rebalancing', 'bad-text'],
-  dropping: ['drops records', 'bad-text'], redrive: ['position of a redrive', ''],
+  dropping: ['drops records', 'bad-text'], not_ready: ['not ready', 'bad-text'], redrive: ['position of a redrive', ''],
 };
 
 /** @type {T.Column<T.Group>[]} */

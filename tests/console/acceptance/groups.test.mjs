@@ -1,5 +1,6 @@
-// Groups: the reason for a lag, and resetting offsets.
+// Groups: the reason for a lag, resetting offsets, and the tasks of streams groups.
 import assert from 'node:assert/strict';
+import { inspect } from '../stage/looks.mjs';
 import { broker, clients, scene, times } from '../stage/stage.mjs';
 
 await broker.endDemo();
@@ -71,4 +72,44 @@ scene('a reset is refused if the group has committed since the dry run, or runs'
   await tab.click('Cancel');
   await tab.lists('button:disabled[title^="Stop its members"]', ['Reset offsets…']);
   assert.equal(await clients.committed('workers', 'jobs'), 10);
+});
+
+scene('a streams group says why it is not ready, and then who has each task', async (tab) => {
+  // Kafka Streams names its threads like this.
+  const threads = ['0b6f3c1e-52d7-4a90-8e14-7c2a9d5f6b38', 'e41a7d92-3c08-4f5b-b6a1-90d8c47e2f15'].map((process) => `counter-${process}-StreamThread-1-consumer`);
+  clients.stream('counter', 'clicks', threads);
+  await tab.open('groups?filter=counter');
+  await tab.says('tbody tr', 'counter streams not ready 2');
+  await tab.page.getByRole('link', { name: 'counter' }).click();
+  await tab.says('.facts-line', 'Streams group (KIP-1071), not ready, 2 members');
+  await tab.says('.notice', /a source topic is missing.*missing: clicks\. Create what is missing/);
+  await inspect(tab, 'streams group not ready', { picture: true });
+
+  await clients.create('clicks', 2);
+  await clients.send('clicks', times(3, (n) => ({ value: `${n}`, partition: 1 })));
+  await tab.says('.tasks tbody tr', /^0_1 clicks-1 3 counter-\S+ needs none$/);
+  await tab.says('.tasks tbody tr', /^1_0 counter-repartition-0 0 counter-\S+ none$/);
+  await tab.page.getByRole('link', { name: 'the group\'s settings' }).click();
+  await tab.page.getByRole('row', { name: 'streams.num.standby.replicas' }).getByRole('button').click();
+  assert.deepEqual((await tab.texts('tbody code')).filter((name) => !name.startsWith('streams.')), []);
+  await tab.page.locator('dialog input').fill('1');
+  await tab.click('Save');
+  await tab.says('tbody tr', 'streams.num.standby.replicas 1 this group');
+
+  await tab.open('groups/counter');
+  const [first, second] = ['counter-0b6f3c1e…-StreamThread-1', 'counter-e41a7d92…-StreamThread-1'];
+  for (const [owner, standby] of [[first, second], [second, first]]) await tab.says('.tasks tbody tr', `${owner} ${standby} 1,200 records behind`);
+  await tab.says('.facts-line', 'running, 2 members');
+  await inspect(tab, 'streams group', { picture: true });
+  await tab.open('topics/clicks/groups');
+  await tab.says('tbody tr', 'counter streams 2 3');
+});
+
+scene('a streams group names the internal topic whose partitions do not fit', async (tab) => {
+  await clients.create('views', 2);
+  await clients.create('viewer-changelog', 3);
+  clients.stream('viewer', 'views', ['viewer-1']);
+  await tab.open('groups?filter=viewer');
+  await tab.page.getByRole('link', { name: 'viewer' }).click();
+  await tab.says('.notice', /topics differ in their partitions.*viewer-changelog.*Make them equal, or reset the application/);
 });

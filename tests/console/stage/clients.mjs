@@ -29,6 +29,7 @@ export class Clients {
 
   /** @param {string} bootstrap */
   constructor(bootstrap) {
+    this.bootstrap = bootstrap;
     this.python = start(given('CONSOLE_PYTHON'), [fileURLToPath(new URL('clients.py', import.meta.url)), bootstrap]);
     this.python.stderr.pipe(process.stderr);
     createInterface(this.python.stdout).on('line', (line) => { const answer = JSON.parse(line); this.calls[answer.number](answer); });
@@ -83,6 +84,12 @@ export class Clients {
 
   /** A member of a share group takes one batch, and keeps it locked unless it has verdicts. @param {string} group @param {string} topic @param {string} name @param {string[]} verdicts */
   work(group, topic, name, verdicts = []) { return this.call('work', group, topic, name, verdicts); }
+
+  /** Members of a streams group that count a topic's records, as far as their heartbeats go. @param {string} group @param {string} topic @param {string[]} names */
+  stream(group, topic, names) {
+    const program = fileURLToPath(new URL('../../../conformance/observe/stream_threads.py', import.meta.url));
+    start(given('CONSOLE_PYTHON'), [program, this.bootstrap, group, topic, ...names]).stderr.pipe(process.stderr);
+  }
 
   /** A read_committed member that keeps reading, and commits each record. @param {string} group @param {string} topic @returns {Promise<{ next: () => Promise<Received> }>} */
   async join(group, topic) {
