@@ -117,6 +117,20 @@ def outlast_timeouts(broker: Broker) -> Producer:
     return patient
 
 
+@contextlib.contextmanager
+def streams_groups(program: str, broker: Broker, folder: pathlib.Path):
+    """Runs a streams group whose standbys lag, and one whose source topic is missing."""
+    load.make_topic(broker.address, "clicks")
+    standbys = ["group", "set", "counter", "streams.num.standby.replicas=1", "--bootstrap", broker.address]
+    subprocess.run([program, *standbys], check=True, stdout=subprocess.DEVNULL, timeout=60)
+    threads = [sys.executable, str(HERE / "stream_threads.py"), broker.address]
+    with (
+        Process([*threads, "counter", "clicks", "counter-1", "counter-2"], folder / "counter.log"),
+        Process([*threads, "early", "missing", "early-1"], folder / "early.log"),
+    ):
+        yield
+
+
 def dashboards(given, folder):
     """Data for every query under the demonstration's load, and pictures of it."""
     wrong = 0
@@ -133,6 +147,7 @@ def dashboards(given, folder):
             with (
                 Process([*command, broker.address], folder / "demo.log") as demo,
                 Process([*command, members[1].address], folder / "cluster-demo.log"),
+                streams_groups(given.broker, broker, folder),
             ):
                 left = ["asked nothing yet"]
                 while left and time.monotonic() - began < MOVED_S:

@@ -5,6 +5,7 @@ from grafana import GROUP, TOPIC, YELLOW, bars, dashboard, quantile, series, sta
 LAG = "oncelog_group_lag_records"
 STABLE, WATERMARK = 'to="last_stable_offset"', 'to="watermark"'
 REQUESTS = "oncelog_requests_total"
+MEMBERSHIP = "JoinGroup|SyncGroup|LeaveGroup|Heartbeat|ConsumerGroupHeartbeat|ShareGroupHeartbeat|StreamsGroupHeartbeat"
 SELECTED = '@,group=~"$group"'
 TO_STABLE, TO_WATERMARK = (f"once({LAG}{{{SELECTED},{to}}})" for to in (STABLE, WATERMARK))
 
@@ -17,7 +18,7 @@ GLANCE = [
     stat(
         "Active groups",
         "Consumer groups that have members.",
-        'sum(once(oncelog_groups{@,state=~"stable|preparing_rebalance|completing_rebalance"}))',
+        'sum(once(oncelog_groups{@,state!="empty"}))',
     ),
     stat(
         "Members",
@@ -26,8 +27,8 @@ GLANCE = [
     ),
     stat(
         "Rebalancing groups",
-        "Groups that are distributing their partitions at this moment. Their members may not read meanwhile.",
-        'sum(once(oncelog_groups{@,state=~"preparing_rebalance|completing_rebalance"}))',
+        "Groups that are distributing their partitions or tasks at this moment. Their members may not read meanwhile.",
+        'sum(once(oncelog_groups{@,state=~"preparing_rebalance|completing_rebalance|assigning|reconciling"}))',
         at=steps((1, YELLOW)),
     ),
     stat(
@@ -95,7 +96,8 @@ BEHIND = [
 GROUPS = [
     series(
         "Groups by state",
-        "empty: the group has committed offsets, but no members.",
+        "empty: the group has committed offsets, but no members. not_ready: a streams group has members, but no "
+        "tasks.",
         [("sum by (state) (once(oncelog_groups{@}))", "{{state}}")],
         width=6,
         stack=True,
@@ -110,7 +112,7 @@ GROUPS = [
         "Group membership requests",
         "Requests per second of group members. Constant JoinGroup requests mean that a group keeps rebalancing: its "
         "members are too slow to poll, or crash.",
-        [(f'sum by (api) (rate({REQUESTS}{{@,api=~"JoinGroup|SyncGroup|LeaveGroup|Heartbeat"}}[~]))', "{{api}}")],
+        [(f'sum by (api) (rate({REQUESTS}{{@,api=~"{MEMBERSHIP}"}}[~]))', "{{api}}")],
         unit="reqps",
         width=6,
     ),
@@ -146,9 +148,36 @@ GROUPS = [
     ),
     series(
         "Groups by type",
-        "classic and consumer (KIP-848) are the two protocols of consumer groups. share groups use topics as queues.",
+        "classic and consumer (KIP-848) are the two protocols of consumer groups. share groups use topics as queues. "
+        "streams groups (KIP-1071) assign the tasks of Kafka Streams.",
         [("sum by (type) (once(oncelog_groups_by_type{@}))", "{{type}}")],
         width=6,
+        stack=True,
+    ),
+]
+
+STREAMS = [
+    series(
+        "Tasks by role",
+        "Tasks that the members of streams groups have. active: it processes records. standby: it keeps a copy of an "
+        "active task's state, to take over quickly.",
+        [(f"sum by (role) (once(oncelog_streams_tasks{{{SELECTED}}}))", "{{role}}")],
+        width=8,
+        stack=True,
+    ),
+    series(
+        "Lag of standbys",
+        "Records of changelogs that a group's standbys lack, as its members last reported. A standby must read them "
+        "before it can take over. The top ten groups.",
+        [(f"topk(10, sum by (group) (once(oncelog_streams_standby_lag_records{{{SELECTED}}})))", "{{group}}")],
+        width=8,
+    ),
+    series(
+        "Groups that are not ready",
+        "Streams groups whose members get no tasks, by the reason. The console and `oncelog group show` name the topics "
+        "that are missing or have the wrong number of partitions.",
+        [(f"sum by (reason) (once(oncelog_streams_not_ready{{{SELECTED}}}))", "{{reason}}")],
+        width=8,
         stack=True,
     ),
 ]
@@ -224,6 +253,7 @@ DASHBOARD = dashboard(
         ("At a glance", GLANCE),
         ("Lag", BEHIND),
         ("Groups", GROUPS),
+        ("Streams groups", STREAMS),
         ("Fetching", READING),
     ],
     more=[TOPIC, GROUP],
