@@ -79,7 +79,8 @@ fn pairs(all: &[(String, String)]) -> Vec<wire::KeyValue> {
 }
 
 fn subtopology(group: &StreamsGroup, stated: &Subtopology) -> wire::DescribedSubtopology {
-    let names = |all: &[TopicName]| all.iter().map(ToString::to_string).collect();
+    // Kafka lists them in the order of their names.
+    let names = |all: &[TopicName]| all.iter().collect::<SortedSet<_>>().into_iter().map(ToString::to_string).collect();
     let internal = |topic: &InternalTopic| wire::InternalTopic {
         name: topic.name.to_string(),
         partitions: group.layout().partitions_of(&topic.name).unwrap_or(topic.partitions),

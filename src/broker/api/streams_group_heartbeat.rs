@@ -62,6 +62,10 @@ fn heartbeat(call: &Call, request: StreamsGroupHeartbeatRequest) -> Result<Strea
     let tasks = |all: Vec<wire::TaskIds>| {
         all.into_iter().map(|wire::TaskIds { subtopology, partitions }| TaskIds { subtopology, partitions }).collect()
     };
+    let reported = request.active_tasks.iter().chain(&request.standby_tasks).flatten();
+    if reported.flat_map(|tasks| &tasks.partitions).any(|partition| *partition < 0) {
+        return Err(invalid("A task cannot have a negative partition."));
+    }
     let owned = match (request.active_tasks, request.standby_tasks, request.warmup_tasks) {
         (None, None, None) => None,
         (_, _, Some(warmup)) if !warmup.is_empty() => return Err(invalid("This broker assigns no warm-up tasks.")),
@@ -145,7 +149,6 @@ fn to_response(member_id: String, reply: StreamsReply) -> StreamsGroupHeartbeatR
         response.heartbeat_interval_ms = settings.heartbeat_interval_ms;
         response.task_offset_interval_ms = settings.task_offset_interval_ms;
         response.recovery_lag = settings.recovery_lag;
-        response.short_recovery_lag = i32::try_from(settings.recovery_lag).unwrap_or(i32::MAX);
     }
     if let Some(tasks) = reply.tasks {
         response.active_tasks = Some(task_ids(tasks.active));
