@@ -19,7 +19,7 @@ const KINDS: &[(&str, &[&str])] = &[
     ("leader epoch", &["LeaderEpoch", "partitionLeaderEpoch", "Epoch"]),
     ("coordinator epoch", &["CoordinatorEpoch", "coordinatorEpoch"]),
     ("session", &["SessionId"]),
-    ("text", &["ErrorMessage", "BatchIndexErrorMessage", "Documentation"]),
+    ("text", &["ErrorMessage", "BatchIndexErrorMessage", "Documentation", "StatusDetail"]),
     ("bytes", &["PartitionSize", "TotalBytes", "UsableBytes"]),
     ("directory", &["LogDir"]),
 ];
@@ -43,6 +43,9 @@ const KEYS: &[&str] = &[
     "User",
     "EntityType",
     "Entity",
+    "SubtopologyId",
+    "UserEndpoint",
+    "StatusCode",
 ];
 
 /// This list is ordered by precedence and must not be sorted.

@@ -243,6 +243,10 @@ impl Steps {
             self.title = Some((title.trim().to_owned(), rules));
             return Ok(());
         }
+        // The release of Kafka matters only to `record`, which starts it.
+        if line.starts_with("kafka ") {
+            return Ok(());
+        }
         let (head, arguments) = line.split_once('(').unwrap_or((line, ""));
         if let Some(found) = self.macros.get(head).cloned() {
             let arguments = arguments.trim_end().strip_suffix(')').unwrap_or(arguments);

@@ -72,7 +72,8 @@ macro_rules! check_all {
             check::<$response>(&api.response, api.flexible, concat!($name, " response"));
             left.retain(|name| name != $name);
         )+
-        assert_eq!(left, Vec::<String>::new(), "APIs that nobody checks");
+        // The other codec lacks these. Recording checks them, because Kafka reads the requests and writes the responses.
+        assert_eq!(left, ["StreamsGroupDescribe", "StreamsGroupHeartbeat"], "APIs that nobody checks");
     }};
 }
 
@@ -173,7 +174,7 @@ fn a_batch_is_read_as_it_was_written() {
 
 #[test]
 fn a_script_is_spread_out() {
-    let text = "# About it.\ndef ask(a, b)\n  EndTxn/@b {TransactionalId: @a} => p=/ProducerId retry 51,14\nend\n\
+    let text = "# About it.\nkafka 4.4.0\ndef ask(a, b)\n  EndTxn/@b {TransactionalId: @a} => p=/ProducerId retry 51,14\nend\n\
                 for v,c in 0,\"x y\" 3,z\n  > title @v [T-101 T-212#3]\n  ask(@c, @v)\nend\nask(last, 2)\n";
     let script = Script::parse("s", "", text).unwrap();
     let titles: Vec<&str> = script.steps.iter().map(|step| step.title.as_str()).collect();
