@@ -85,6 +85,10 @@ def faults(servers, version, place):
     with servers(place) as broker, Application(broker, place, version) as application:
         application.create_topics()
         application.configure({**STANDBYS, **QUICK, "streams.task.offset.interval.ms": 1000})
+        if broker.cluster:
+            # An instance stays paused until the hand-over has begun. If its session ends meanwhile, an OffsetFetch can
+            # get UNKNOWN_MEMBER_ID, which Kafka Streams does not survive.
+            application.configure({"streams.session.timeout.ms": 30_000})
         a, b, c = application.instance("a", threads=2), application.instance("b"), application.instance("c")
         with application.paying():
             a.start()
