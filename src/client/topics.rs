@@ -117,7 +117,6 @@ impl Cluster {
         self.settings_of(Configured::Topic, topic).await
     }
 
-    /// The same for a group, whose own settings have the origin [`SettingOrigin::Topic`].
     /// Whether the topic's `isolation.level` hides aborted and open records from every consumer. Without the right to
     /// describe its configs, that is not known.
     pub async fn shows_only_committed(&mut self, topic: &str) -> Result<bool, ClientError> {
@@ -129,6 +128,7 @@ impl Cluster {
         }
     }
 
+    /// Returns all settings of a group. Its own have the origin [`SettingOrigin::Topic`].
     pub async fn group_settings(&mut self, group: &str) -> Result<Vec<Setting>, ClientError> {
         self.settings_of(Configured::Group, group).await
     }

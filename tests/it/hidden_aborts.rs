@@ -131,6 +131,50 @@ fn a_long_aborted_stretch_is_crossed_in_several_fetches() {
 }
 
 #[test]
+fn one_fetch_has_one_budget_for_all_its_partitions() {
+    let broker = TestBroker::start();
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic_with("t", 3, &[HIDING, ("retention.ms", "-1")]), 0);
+    let owner = client.owner("a");
+    assert_eq!(client.add_partitions("a", owner, &[("t", 0), ("t", 1), ("t", 2)]), [0; 3]);
+    for (part, sequence) in (0..3).flat_map(|part| (0..12).map(move |sequence| (part, sequence))) {
+        let mut batch = Batch::transactional(owner, sequence, 1);
+        batch.records[0].1 = Some(vec![b'x'; 900_000]);
+        assert_eq!(client.produce("t", part, Some("a"), &batch).code, 0);
+    }
+    client.end_txn_surely("a", owner, false);
+    let mut request = fetch_request("t", 0, 0, ReadUncommitted);
+    let first = request.topics[0].partitions[0].clone();
+    request.topics[0].partitions.extend([1, 2].map(|part| first.clone().with_partition(part)));
+    let response = client.call(12, &request);
+    let has_marker = response.responses[0].partitions.iter().map(|it| it.records.iter().any(|it| !it.is_empty()));
+    assert_eq!(has_marker.collect::<Vec<_>>(), [true, false, false]);
+}
+
+#[test]
+fn nothing_is_left_to_read_before_aborted_records_that_an_open_transaction_follows() {
+    let broker = TestBroker::start();
+    let (mut client, mut consumer) = (broker.connect(), broker.connect());
+    assert_eq!(client.create_topic_with("t", 1, &[HIDING]), 0);
+    write(&mut client, "a", &["kept"], Some(true));
+    let aborting = write(&mut client, "a", &[&"x".repeat(2_000)], None);
+    let open = write(&mut client, "open", &[&"y".repeat(2_000)], None);
+    client.end_txn_surely("a", aborting, false);
+    for isolation in ["read_committed", "read_uncommitted"] {
+        let said = command(&broker, &format!("consume t --isolation {isolation}"));
+        assert_eq!((said.code, said.stdout.as_str()), (Some(0), "kept\n"), "{said:?}");
+    }
+    let fetched = client.fetch("t", 0, 2, ReadCommitted);
+    assert_eq!((offsets(&fetched), fetched.last_stable), (vec![], 2));
+
+    let waiting = fetch_request("t", 0, 2, ReadCommitted).with_max_wait_ms(3_600_000).with_min_bytes(1_000);
+    let sent = consumer.send(12, &waiting);
+    client.end_txn_surely("open", open, true);
+    let answer = consumer.receive::<kafka_protocol::messages::FetchRequest>(sent);
+    assert_eq!(offsets(&Fetched::of(&answer)), [3, 4, 5], "hidden bytes do not count towards min_bytes");
+}
+
+#[test]
 fn commands_say_what_is_hidden() {
     let broker = TestBroker::with(|config| config.topics.isolation_level = IsolationLevel::ReadCommitted);
     let mut client = broker.connect();

@@ -23,8 +23,7 @@ use crate::raw::{Client, Sent};
 use crate::retention::{START_MS, by_hand};
 use crate::sign_in::SignIn;
 
-const FROM_FILE: Selector =
-    Selector { delivery: Delivery::FromFile, topic: oncelog_engine::fetch::Isolation::ReadUncommitted };
+const FROM_FILE: Selector = Selector { delivery: Delivery::FromFile, skipped: None };
 const STORAGE_ERROR: i16 = 56;
 /// The memory charged for one partition's records when they are sent from a file.
 const CHARGE: usize = 128 << 10;

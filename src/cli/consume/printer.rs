@@ -138,7 +138,11 @@ impl<'a> Printer<'a> {
         };
         // A partition that has become readable again gives its end only now.
         for read in reads.iter().filter(|read| read.next == read.from) {
-            self.bounds.ends.entry(read.part.clone()).or_insert(read.end);
+            let end = self.bounds.ends.entry(read.part.clone()).or_insert(read.end);
+            // Only hidden records lie between the position and an open transaction.
+            if self.bounds.shows_only_committed && read.end == read.from {
+                *end = read.end.min(*end);
+            }
         }
         if self.args.follow && !damaged.is_empty() {
             warn(&describe_damage(&damaged));
@@ -148,7 +152,9 @@ impl<'a> Printer<'a> {
     }
 
     async fn fetch(&mut self, from: &Offsets) -> Result<Vec<PartitionRead>, ClientError> {
-        let fetch = async || self.cluster.read(from, self.args.fetched_isolation(), FETCH_WAIT).await;
+        let isolation =
+            if self.bounds.shows_only_committed { Isolation::ReadCommitted } else { self.args.fetched_isolation() };
+        let fetch = async || self.cluster.read(from, isolation, FETCH_WAIT).await;
         retrying(self.args.broker.timeout, fetch).await
     }
 

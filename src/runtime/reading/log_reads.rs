@@ -23,7 +23,7 @@ use crate::owners::partition::published::Availability;
 use crate::owners::partition::readable::{ReadFailure, Readable};
 use crate::reading::FetchReader;
 
-pub use oncelog_store::log::Delivery;
+pub use oncelog_store::log::{Delivery, SkippedBytes};
 pub use transfer::{ReadAhead, Selected, Selector, Transfer};
 
 /// A reader waits rather than get less memory than this, unless its request or an eighth of the budget is smaller.

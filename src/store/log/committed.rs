@@ -1,5 +1,7 @@
 //! Reads a log whose topic hides aborted batches from every consumer.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use oncelog_engine::Offset;
 use oncelog_engine::fetch::committed::AbortedSet;
 use oncelog_engine::known_bugs::{Bug, is_in};
@@ -19,6 +21,10 @@ pub enum Delivery {
     FromFile,
 }
 
+/// The hidden bytes that one request has read in all its partitions.
+#[derive(Debug, Default)]
+pub struct SkippedBytes(AtomicUsize);
+
 impl LogReader {
     /// Calls [`read`](Self::read) or [`select`](Self::select).
     pub fn select_for(&self, delivery: Delivery, request: &LogRead) -> Result<Selection, StoreError> {
@@ -36,11 +42,20 @@ impl LogReader {
     /// Works like [`select_for`](Self::select_for), and leaves out the hidden batches. Those are verified too, so that
     /// damage cannot hide a committed one. The limit must not be above the last stable offset.
     ///
-    /// If it finds only hidden batches for a while, it returns none, and the next call goes on from there.
-    pub fn select_committed(&self, mut delivery: Delivery, request: &LogRead) -> Result<Selection, StoreError> {
-        let mut budget = self.shared.location.disk.sizes().hidden_scan_bytes;
+    /// Once its request has skipped enough, it returns no batch, and the next request goes on from there.
+    pub fn select_committed(
+        &self,
+        mut delivery: Delivery,
+        request: &LogRead,
+        SkippedBytes(skipped): &SkippedBytes,
+    ) -> Result<Selection, StoreError> {
+        let budget = self.shared.location.disk.sizes().hidden_scan_bytes;
         let mut from = self.skip_hidden(request.from);
+        let remember = |end: Offset| self.shared.hints.lock().hidden.add(request.from..end);
         for _ in 0..MAX_READS {
+            if skipped.load(Ordering::Relaxed) >= budget {
+                break;
+            }
             let part = LogRead { from, ..*request };
             let blocked = || (ReadOutcome::WouldBlock.into(), AbortedSet::default());
             let (batches, next_offset, aborted) = match self
@@ -54,19 +69,26 @@ impl LogReader {
                 }
                 (selection, _) => return Ok(selection),
             };
-            budget = budget.saturating_sub(batches.len());
+            let read_bytes = batches.len();
             let bytes = aborted.filter(batches, request.limit);
+            skipped.fetch_add(read_bytes.saturating_sub(bytes.len()), Ordering::Relaxed);
             if !bytes.is_empty() {
                 return Ok(ReadOutcome::Bytes { bytes, next_offset }.into());
             }
-            self.shared.hints.lock().hidden.add(request.from..next_offset);
+            // A stretch that ends within the next read is not remembered, so that short ones do not crowd out long ones.
+            if from > request.from {
+                remember(next_offset);
+            }
             from = next_offset;
-            if budget == 0 || from >= request.limit {
+            if from >= request.limit || skipped.load(Ordering::Relaxed) >= budget {
                 break;
             }
             if request.mode == ReadMode::NoWait {
                 return Ok(ReadOutcome::WouldBlock.into());
             }
+        }
+        if from > request.from {
+            remember(from);
         }
         Ok(empty_read(request.from).into())
     }

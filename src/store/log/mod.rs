@@ -49,7 +49,7 @@ use oncelog_engine::compaction::Progress;
 use oncelog_engine::log::{LeaderEpochs, SegmentSettings, SegmentStats};
 
 pub use append::{Appended, SyncJob};
-pub use committed::Delivery;
+pub use committed::{Delivery, SkippedBytes};
 pub use compaction::{Change, PROGRESS_FILE, Pass, PassLimits, Step, SwapSizes, estimate_need, is_swap_file};
 pub use directory::{
     DirOwner, Leftovers, condemn_dir_of, delete_dir, delete_dir_of, dir_owner, dirs_with_records,

@@ -4,7 +4,7 @@
 use oncelog_engine::Offset;
 use oncelog_runtime::harness::requests::{ReadBatch, committed_of, split, try_read_span};
 use oncelog_store::StoreError;
-use oncelog_store::log::{Delivery, LogRead, LogReader, ReadMode, ReadOutcome, Selection};
+use oncelog_store::log::{Delivery, LogRead, LogReader, ReadMode, ReadOutcome, Selection, SkippedBytes};
 
 use crate::dice::Dice;
 
@@ -23,10 +23,11 @@ impl HiddenFetch {
         let max_bytes = dice.pick(&[1, 150, 600, 1 << 20]);
         let mut request =
             LogRead { from, limit, max_bytes, at_least_one: true, memory_bytes: usize::MAX, mode: ReadMode::NoWait };
-        let mut selection = reader.select_committed(Delivery::InMemory, &request)?;
+        let skipped = SkippedBytes::default();
+        let mut selection = reader.select_committed(Delivery::InMemory, &request, &skipped)?;
         if matches!(selection, Selection::Read(ReadOutcome::WouldBlock)) {
             request.mode = ReadMode::Block;
-            selection = reader.select_committed(Delivery::InMemory, &request)?;
+            selection = reader.select_committed(Delivery::InMemory, &request, &skipped)?;
         }
         let Selection::Read(ReadOutcome::Bytes { bytes, next_offset }) = selection else { panic!("nothing at {from}") };
         let mut batches = Vec::new();

@@ -1,6 +1,7 @@
 //! Reads the records of a Fetch response.
 
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,12 +11,12 @@ use oncelog_engine::batch::Header;
 use oncelog_engine::fetch::{FetchBudget, Isolation, ReadAllowance, ReadBounds};
 use oncelog_engine::{Offset, Refusal};
 use oncelog_runtime::reading::log_reads::{
-    Batches, ColdTurn, Delivery, Portion, ReadRange, Reserved, Selected, Selector,
+    Batches, ColdTurn, Delivery, Portion, ReadRange, Reserved, Selected, Selector, SkippedBytes,
 };
 use oncelog_wire::fetch_response::Payload;
 
 use super::FetchLimits;
-use super::open::{FetchTarget, OpenTarget, TargetState};
+use super::open::{CountedBytes, FetchTarget, OpenTarget, TargetState};
 use crate::api::allotment::Wait;
 use crate::api::ctx::{Call, FetchCtx};
 use crate::api::service::Piece;
@@ -65,7 +66,13 @@ pub(super) async fn count(
     let mut total = 0_usize;
     let reserved = call.reserve_records(ctx.reader, COUNT_BYTES).await;
     for (target, state) in targets.iter_mut().zip(states) {
-        let (FetchTarget::Open(open), TargetState::Valid { bounds, isolation, .. }) = (target, state) else { continue };
+        let (FetchTarget::Open(open), TargetState::Valid { bounds, from, isolation }) = (target, state) else {
+            continue;
+        };
+        // What is known to be hidden will not be sent.
+        if open.counted.to < *from {
+            open.counted = CountedBytes { bytes: 0, to: *from };
+        }
         let limit = bounds.limit(*isolation);
         while open.counted.to < limit && open.counted.bytes < open.max_bytes.max(1) && total < enough {
             let from = open.counted.to;
@@ -115,6 +122,7 @@ pub(super) async fn read(
     let mut remaining = FetchBudget::of(reserved.as_ref().map_or(0, Reserved::bytes).min(bytes_needed));
     let mut served = Vec::with_capacity(states.len());
     let mut cold_turn = None;
+    let mut skipped = None;
     let mut since_yield = 0_usize;
     let mut awaits_download = false;
     let deadline = ctx.reader.is_in_cluster().then(|| Instant::now() + limits.max_wait.max(DOWNLOADS_TIME));
@@ -123,8 +131,10 @@ pub(super) async fn read(
         let one = match (target, state, &mut reserved) {
             (FetchTarget::Open(open), TargetState::Valid { .. }, Some(reserved)) if state.has_records() && has_time => {
                 let allowance = remaining.allowance(open.max_bytes);
-                let one =
-                    TargetReader { ctx, call, open, reserved, cold_turn: &mut cold_turn }.serve(state, allowance).await;
+                let hides = open.topic == Isolation::ReadCommitted;
+                let skipped = hides.then(|| Arc::clone(skipped.get_or_insert_default()));
+                let mut reader = TargetReader { ctx, call, open, reserved, cold_turn: &mut cold_turn, skipped };
+                let one = reader.serve(state, allowance).await;
                 awaits_download |= matches!(one, Err(Refusal::RequestTimedOut));
                 one.unwrap_or_else(
                     |why| if why == Refusal::RequestTimedOut { empty(state) } else { FetchData::Refused(why) },
@@ -196,6 +206,7 @@ struct TargetReader<'a> {
     open: &'a OpenTarget,
     reserved: &'a mut Reserved,
     cold_turn: &'a mut Option<ColdTurn>,
+    skipped: Option<Arc<SkippedBytes>>,
 }
 
 impl TargetReader<'_> {
@@ -242,8 +253,8 @@ impl TargetReader<'_> {
         };
         let mut range = first_range(self);
         let delivery = if self.call.version < ZSTD_VERSION { Delivery::InMemory } else { Delivery::FromFile };
-        let selector = Selector { delivery, topic: self.open.topic };
         loop {
+            let selector = Selector { delivery, skipped: self.skipped.clone() };
             let turn = self.cold_turn.as_ref();
             let selected = self.ctx.reader.select(&self.open.readable, range, selector, self.reserved, turn).await?;
             let bytes = match selected {

@@ -10,11 +10,10 @@ use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use oncelog_engine::fetch::Isolation;
 use oncelog_engine::{Offset, Refusal};
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::ReadAt;
-use oncelog_store::log::{Delivery, Extent, LogRead, LogReader, ReadMode, ReadOutcome, Selection};
+use oncelog_store::log::{Delivery, Extent, LogRead, LogReader, ReadMode, ReadOutcome, Selection, SkippedBytes};
 
 use super::{ColdTurn, Portion, ReadRange, Reserved, portion};
 use crate::owners::partition::readable::Readable;
@@ -81,18 +80,18 @@ impl ReadAhead {
 }
 
 /// What a Fetch wants of a log, besides its range.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct Selector {
     pub delivery: Delivery,
-    /// The topic's `isolation.level`.
-    pub topic: Isolation,
+    /// Present if the topic hides aborted batches.
+    pub skipped: Option<Arc<SkippedBytes>>,
 }
 
 impl Selector {
-    fn select(self, reader: &LogReader, request: &LogRead) -> Result<Selection, StoreError> {
-        match self.topic {
-            Isolation::ReadUncommitted => reader.select_for(self.delivery, request),
-            Isolation::ReadCommitted => reader.select_committed(self.delivery, request),
+    fn select(&self, reader: &LogReader, request: &LogRead) -> Result<Selection, StoreError> {
+        match &self.skipped {
+            None => reader.select_for(self.delivery, request),
+            Some(skipped) => reader.select_committed(self.delivery, request, skipped),
         }
     }
 }
