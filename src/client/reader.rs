@@ -186,6 +186,23 @@ impl Cluster {
         Ok(all)
     }
 
+    /// Whether the partition's topic hides aborted records. Only such a topic answers `read_uncommitted` with a list of
+    /// aborted transactions. Unlike [`Cluster::shows_only_committed`], it needs no right but Read.
+    pub(crate) async fn hides_aborted(&mut self, part: &PartitionName, offset: i64) -> Result<bool, ClientError> {
+        let leader = self.find(&Recipient::Leader(part.clone())).await?;
+        let fetch = request(&[(part, offset)], Isolation::ReadUncommitted, Duration::ZERO, NO_SESSION);
+        loop {
+            let response = self.call_node(leader, 4..=LAST_VERSION, &fetch).await?;
+            check_code(response.error_code)?;
+            self.mute(leader, response.throttle_time_ms);
+            match response.responses.iter().flat_map(|topic| &topic.partitions).next() {
+                Some(found) => return check_code(found.error_code).map(|()| found.aborted_transactions.is_some()),
+                None if response.throttle_time_ms > 0 => {}
+                None => return Err(ClientError::protocol("Fetch", "the response omits a partition")),
+            }
+        }
+    }
+
     /// Works like [`Cluster::read`], but uses fetch sessions. Unchanged partitions are omitted from the result.
     pub async fn read_in_session(
         &mut self,

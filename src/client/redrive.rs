@@ -121,6 +121,8 @@ struct Run<'a> {
     max_letters_in_pass: usize,
     /// `None` for a partition that does not exist.
     targets: SortedMap<PartitionName, Option<Target>>,
+    /// Whether a partition hides aborted records. It is asked only when a record is missing.
+    hiding: SortedMap<PartitionName, bool>,
     taken: u64,
     batch: Vec<Record>,
     batch_bytes: usize,
@@ -158,6 +160,7 @@ impl Redrive<'_> {
             letters_in_pass: 0,
             max_letters_in_pass: FIRST_PASS,
             targets: SortedMap::new(),
+            hiding: SortedMap::new(),
             taken: 0,
             batch: Vec::new(),
             batch_bytes: 0,
@@ -329,7 +332,8 @@ impl Run<'_> {
 
     /// Resolves the letters whose records this fetch has or would have. The next letter is the last in `letters`.
     async fn send_from(&mut self, read: &PartitionRead, letters: &mut Vec<Letter>) -> Result<(), RedriveError> {
-        if read.next == read.from {
+        // If it is empty below the end, the broker is crossing hidden records or downloading, and is asked again.
+        if read.next == read.from && read.from >= read.end {
             return Err(RedriveError::Undecided(read.part.topic.to_string(), read.part.index, read.from));
         }
         for batch in &read.batches {
@@ -348,7 +352,8 @@ impl Run<'_> {
         self.resolve_below(read.next, read, letters).await
     }
 
-    /// The records of these letters are aborted, or compaction has removed them.
+    /// The records of these letters are aborted, or compaction has removed them. A topic that hides aborted records does
+    /// not tell which, so none of them is sent.
     async fn resolve_below(
         &mut self,
         end: i64,
@@ -357,7 +362,12 @@ impl Run<'_> {
     ) -> Result<(), RedriveError> {
         while let Some(offset) = letters.last().map(|letter| letter.offset).filter(|offset| *offset < end) {
             let at = read.hidden.partition_point(|head| head.header.next_offset() <= offset);
-            if read.hidden.get(at).is_some_and(|head| head.header.base_offset <= offset && !head.header.is_control()) {
+            let batch = read.hidden.get(at).filter(|head| head.header.base_offset <= offset);
+            let is_aborted = match batch {
+                Some(head) => !head.header.is_control(),
+                None => self.hides_aborted(read).await?,
+            };
+            if is_aborted {
                 letters.pop();
                 self.done.aborted += 1;
             } else {
@@ -365,6 +375,15 @@ impl Run<'_> {
             }
         }
         Ok(())
+    }
+
+    async fn hides_aborted(&mut self, read: &PartitionRead) -> Result<bool, ClientError> {
+        if let Some(known) = self.hiding.get(&read.part) {
+            return Ok(*known);
+        }
+        let hides = self.producer.cluster().hides_aborted(&read.part, read.next).await?;
+        self.hiding.insert(read.part.clone(), hides);
+        Ok(hides)
     }
 
     /// Sends the record of the next letter. It prefers the original, because a copy has no headers.

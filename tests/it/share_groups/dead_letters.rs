@@ -262,6 +262,8 @@ fn an_aborted_record_is_never_sent_back_as_a_committed_one() {
     await_start(&broker, 5);
     refused(&broker, "group redrive g", &["offset 4 of t-0 waits for an open transaction"]);
     client.end_txn_surely("x", owner, false);
+    assert_eq!(fields(&told_json(&broker, "group redrive g --dry-run"), "records aborted"), json!([1, 1]));
+    assert_eq!(client.set_topic("t", &[crate::hidden_aborts::HIDING]), 0);
     assert_eq!(fields(&told_json(&broker, "group redrive g"), "records aborted"), json!([1, 1]));
     assert_eq!(told(&broker, "consume t --from 4"), "value-3\n");
 }
