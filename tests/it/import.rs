@@ -111,6 +111,24 @@ fn records_positions_and_epochs_are_the_same_and_a_zombie_stays_fenced() {
 }
 
 #[test]
+fn a_topic_that_hides_aborted_records_is_copied_without_them() {
+    let (source, dir) = (serve(&["topics.isolation_level=read_committed"]), TempDir::new().unwrap());
+    let mut client = source.connect();
+    client.create_topic_with("t", 1, &[("retention.ms", "-1")]);
+    crate::hidden_aborts::write(&mut client, "large", &["x".repeat(900_000).as_str(); 40], Some(false));
+    write(&mut client, "kept", true);
+    let open = begin(&mut client, "slow", "open");
+    assert_says(&import(&source, &dir, &[]), 1, &["the transactional id slow has a transaction"]);
+    client.end_txn_surely("slow", open, true);
+    let said = import(&source, &dir, &[]);
+    assert_says(&said, 0, &["the aborted records of the topic t, which hides them"]);
+    assert!(!said.stderr.contains("trying again"), "{said:?}");
+    let copy = start(dir);
+    assert_eq!(copy.connect().read_all("t", 0, Isolation::ReadUncommitted).len(), 4);
+    assert!(format!("{:?}", copy.connect().given_to("t")).contains("read_committed"), "the source's default is kept");
+}
+
+#[test]
 fn the_last_pass_names_who_still_uses_the_source() {
     let (source, dir) = (serve(&["groups.initial_rebalance_delay_ms=0"]), TempDir::new().unwrap());
     let mut client = source.connect();

@@ -17,6 +17,8 @@ pub(super) enum Failure {
     Store(#[from] StoreError),
     #[error("the source gives no whole batch of {}-{} at offset {}", .0.topic, .0.index, .1)]
     Unread(PartitionName, Offset),
+    #[error("an open transaction holds back {}-{} from offset {}, because its topic shows only what is committed", .0.topic, .0.index, .1)]
+    HeldBack(PartitionName, Offset),
     /// The source has answered without an error, but with less than it must have.
     #[error("the source gives no definite answer: {0}")]
     Unsure(String),
@@ -45,7 +47,9 @@ impl Failure {
 
     /// Whether another pass may do better, with new leaders, connections and log starts.
     pub(super) fn may_pass(&self) -> bool {
-        let Self::Source(error) = self else { return matches!(self, Self::Unread(..) | Self::Unsure(_)) };
+        let Self::Source(error) = self else {
+            return matches!(self, Self::Unread(..) | Self::HeldBack(..) | Self::Unsure(_));
+        };
         error.may_pass()
             || matches!(error, ClientError::TimedOut { .. })
             || error.code().is_some_and(|code| MOVED.contains(&code))

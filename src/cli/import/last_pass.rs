@@ -187,7 +187,9 @@ fn report(copier: &Copier<'_>, state: &State, config: &Config) -> Result<String,
     let configs = copier.refused_configs.iter().filter(|(_, refused)| !refused.is_empty());
     let configs =
         configs.map(|(topic, refused)| format!("{} of the topic {topic}, which is not supported", refused.join(", ")));
-    let left_out: Vec<String> = configs.chain(state.left_out.iter().cloned()).collect();
+    let hiding = copier.target.catalog.iter().filter(|topic| copier.hides_aborted(topic.name.as_str()));
+    let hidden = hiding.map(|topic| format!("the aborted records of the topic {}, which hides them", topic.name));
+    let left_out: Vec<String> = configs.chain(hidden).chain(state.left_out.iter().cloned()).collect();
     if !left_out.is_empty() {
         report += &format!("not brought:\n{}", left_out.iter().map(|line| format!("  {line}\n")).collect::<String>());
     }

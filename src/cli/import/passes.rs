@@ -120,7 +120,12 @@ impl<'a> Copier<'a> {
         self.put_topics(&topics, depth).await?;
         let parts: Vec<PartitionName> = topics.values().flat_map(|listed| listed.topic.parts()).collect();
         let starts = self.source.offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
-        let ends = self.source.offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::End).await?;
+        let mut ends = self.source.offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::End).await?;
+        let hiding: Vec<PartitionName> = parts.iter().filter(|part| self.hides_aborted(&part.topic)).cloned().collect();
+        if !hiding.is_empty() {
+            ends.retain(|part, _| !self.hides_aborted(&part.topic));
+            ends.extend(self.source.offsets(&hiding, Isolation::ReadCommitted, OffsetSpec::End).await?);
+        }
         let mut due = Vec::new();
         for part in parts {
             let unlisted = || Failure::Unsure(format!("it gives no offsets for {}-{}", part.topic, part.index));
@@ -138,6 +143,11 @@ impl<'a> Copier<'a> {
             self.copy_log(&part, &offsets).await?;
         }
         Ok(())
+    }
+
+    /// Whether the source's topic gives out neither aborted nor open records.
+    pub(super) fn hides_aborted(&self, topic: &str) -> bool {
+        self.target.catalog.topic(topic).is_some_and(|topic| topics::hides_aborted(&topic.settings))
     }
 
     /// How many offsets the copy lacks, as far as this run knows.
@@ -311,7 +321,20 @@ pub(super) async fn fetch(
         let fetched =
             Fetched::split(bytes).map_err(|why| Failure::Final(format!("{}-{} {why}", part.topic, part.index)))?;
         let advances = fetched.end().is_some_and(|end| end > offsets.start);
-        return if advances { Ok(fetched) } else { Err(Failure::Unread(part.clone(), offsets.start)) };
+        if advances {
+            return Ok(fetched);
+        }
+        require_hidden_stretch(source, part, offsets.start).await?;
     }
     Ok(Fetched::default())
+}
+
+/// Fails unless an empty answer means that the source is crossing aborted batches, which the topic hides.
+async fn require_hidden_stretch(source: &mut Cluster, part: &PartitionName, offset: Offset) -> Result<(), Failure> {
+    if !source.shows_only_committed(&part.topic).await? {
+        return Err(Failure::Unread(part.clone(), offset));
+    }
+    let from = SortedMap::from([(part.clone(), offset)]);
+    let reads = source.read(&from, Isolation::ReadCommitted, Duration::ZERO).await?;
+    if reads.iter().any(|read| read.end <= offset) { Err(Failure::HeldBack(part.clone(), offset)) } else { Ok(()) }
 }

@@ -2,6 +2,7 @@
 
 use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin};
 use oncelog_engine::catalog::{BrokerLevels, TopicSettings};
+use oncelog_engine::fetch;
 
 use super::failure::Failure;
 use super::listing::Selected;
@@ -50,17 +51,23 @@ pub(super) async fn settings(
     Ok(translate(&described, levels))
 }
 
+/// Whether the copy of a topic has `isolation.level=read_committed` as its own config.
+pub(super) fn hides_aborted(settings: &TopicSettings) -> bool {
+    settings.isolation(fetch::Isolation::ReadUncommitted) == fetch::Isolation::ReadCommitted
+}
+
 /// A default of the source becomes the topic's own config if ours differs. Otherwise the first check of retention could
 /// delete what the source keeps for ever.
 pub(super) fn translate(described: &[Setting], levels: &BrokerLevels) -> (TopicSettings, Vec<String>) {
     let mut given = Vec::new();
     let mut settings = TopicSettings::default();
     let mut refused = Vec::new();
+    let effect = |settings: &TopicSettings| (settings.in_effect(levels), hides_aborted(settings));
     for Setting { name, value, source } in described {
         let is_own = *source == SettingOrigin::Topic;
         given.push((name.clone(), value.clone()));
         match TopicSettings::of(&given, levels) {
-            Ok(next) if is_own || next.in_effect(levels) != settings.in_effect(levels) => settings = next,
+            Ok(next) if is_own || effect(&next) != effect(&settings) => settings = next,
             Ok(_) => drop(given.pop()),
             Err(_) => {
                 given.pop();
