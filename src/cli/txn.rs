@@ -29,7 +29,7 @@ pub(crate) struct Txn {
     /// The values of `--state`, which `with_states` fills in.
     #[arg(skip)]
     pub states: Vec<String>,
-    /// list: only ids that begin with TEXT
+    /// list, lost: only ids that begin with TEXT
     #[arg(long, value_name = "TEXT", global = true, allow_hyphen_values = true)]
     pub prefix: Option<String>,
     /// list: only transactions open for longer than N seconds
@@ -156,7 +156,7 @@ pub(crate) fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &Flags) -
         }
         TxnCommand::Abort(Id { id }) => act(id, Action::Abort),
         TxnCommand::Fence(Id { id }) => act(id, Action::Fence),
-        TxnCommand::Lost => lost.list(),
+        TxnCommand::Lost => lost.list(txn.prefix.as_deref().unwrap_or_default()),
         TxnCommand::Replay(args) => lost.replay(args),
         TxnCommand::Dismiss(args) => lost.dismiss(args),
     }

@@ -73,7 +73,8 @@ fn lost_commits_of_one_id_are_reported_and_replayed_once_through_crashes() {
     broker.crash();
     broker.start_again(|parts| parts.clock = clock.clone());
     assert_eq!(series(&broker, "oncelog_lost_commits"), 2.0);
-    says(&broker, "lost", true, "t-0 t-1");
+    says(&broker, "lost --prefix si", true, "t-0 t-1");
+    says(&broker, "lost --prefix ink", true, "no commit is lost");
     says(&broker, "replay sink", true, "would double their records");
     assert_eq!(committed(&mut broker.connect(), "first"), [0, 0]);
     says(&broker, "replay sink --yes", true, "is replayed");

@@ -6,7 +6,7 @@ use clap::Args;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use oncelog_clock::Clock;
-use oncelog_http::admin_client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, parse_body};
+use oncelog_http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_http::v1::{LostCommit, LostPartition, LostState, Page};
 
 use super::{Id, more, partition_name, response_body};
@@ -48,8 +48,9 @@ pub(super) struct LostCommits<'a> {
 }
 
 impl LostCommits<'_> {
-    pub(super) fn list(&self) -> Result<String, String> {
-        let body = self.get("/v1/lost-commits", RESPONSE_TIMEOUT)?;
+    pub(super) fn list(&self, prefix: &str) -> Result<String, String> {
+        let path = format!("/v1/lost-commits?prefix={}", utf8_percent_encode(prefix, NON_ALPHANUMERIC));
+        let body = self.get(&path, RESPONSE_TIMEOUT)?;
         if self.json {
             return Ok(body);
         }
@@ -181,7 +182,14 @@ impl LostCommits<'_> {
     }
 
     fn post(&self, path: &str) -> Result<String, String> {
-        response_body(self.admin, &AdminRequest { method: "POST", path, operator: Some(self.operator) }, REPLAY_TIMEOUT)
+        let request = AdminRequest { method: "POST", path, operator: Some(self.operator) };
+        match call_admin(self.admin, &request, REPLAY_TIMEOUT) {
+            Ok(response) => response.success(),
+            Err(AdminError::Refused(why)) => Err(why),
+            Err(AdminError::Unreachable(_)) => Err("the broker has stopped answering, so the result is unknown; \
+                                                   repeating the command cannot write anything twice"
+                .to_owned()),
+        }
     }
 }
 

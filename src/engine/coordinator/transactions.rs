@@ -145,6 +145,7 @@ impl CoordinatorState {
         if self.is_completing(id) {
             return Err(Refusal::ConcurrentTransactions);
         }
+        self.check_replay_id(id)?;
         let txn = txn.clone();
         let is_new = |part: &PartitionId| txn.ongoing().is_none_or(|ongoing| !ongoing.parts.contains(part));
         let fresh_number = self.next_order();

@@ -8,7 +8,7 @@ use super::rows::{RowKey, RowValue};
 use super::{CoordinatorState, ReachedLimit};
 use crate::known_bugs::{Bug, is_in};
 use crate::layered::Layered;
-use crate::txn::lost::{Stage, TxnRecords, UnfinishedTxn, replayed_by};
+use crate::txn::lost::{Stage, TxnRecords, UnfinishedTxn, replay_id, replayed_by};
 use crate::txn::{Txn, TxnClaim};
 use crate::{Now, PartitionId, Producer, Refusal, TransactionalId};
 
@@ -27,7 +27,7 @@ pub(super) struct Unfinished {
     all: Layered<u64, Arc<UnfinishedTxn>>,
     by_producer: Layered<Producer, u64>,
     bytes: Layered<(), usize>,
-    /// All below this number are lost commits, so the search for one to evict begins here.
+    /// None below this number may be evicted, so the search for one to evict begins here.
     evict_from: u64,
 }
 
@@ -56,7 +56,7 @@ impl Unfinished {
             self.bytes.put((), self.bytes().saturating_add(txn.bytes()));
             self.by_producer.put(txn.producer, number);
         }
-        if !txn.is_lost() {
+        if may_evict(&txn) {
             self.evict_from = self.evict_from.min(number);
         }
         self.all.put(number, txn);
@@ -69,18 +69,22 @@ impl Unfinished {
         self.all.remove(number);
     }
 
-    /// Returns the oldest one that is no lost commit.
     fn next_to_evict(&mut self) -> Option<u64> {
         let later = self.all.range(self.evict_from, |_| true);
-        let found = later.filter(|(_, txn)| !txn.is_lost()).map(|(number, _)| *number).next();
+        let found = later.filter(|(_, txn)| may_evict(txn)).map(|(number, _)| *number).next();
         self.evict_from = found.unwrap_or(u64::MAX);
         found
     }
 }
 
+/// An application that sent offsets repeats its work, and its lost commits must not crowd out those that need a replay.
+fn may_evict(txn: &UnfinishedTxn) -> bool {
+    !txn.is_lost() || txn.has_offsets
+}
+
 impl CoordinatorState {
     /// Keeps the transaction that was open in `before` and that this turn has aborted. `stage` says why. One without
-    /// records has nothing to lose. At the limit the oldest others make room, but no lost commit does.
+    /// records has nothing to lose. At the limit the oldest others make room, but no lost commit without offsets does.
     pub fn keep_unfinished(
         &mut self,
         id: &TransactionalId,
@@ -131,7 +135,13 @@ impl CoordinatorState {
         Some(Numbered { number, txn: self.put_unfinished(number, lost) })
     }
 
-    /// Checks that an id may get a new producer, if it is that of a replay. The new producer fences every earlier
+    /// Whether a restore has aborted this producer's transaction.
+    pub fn was_aborted_by_restore(&self, claimed: TxnClaim<'_>) -> bool {
+        let txn = self.unfinished.by_producer.get(&claimed.producer).and_then(|number| self.unfinished(*number));
+        txn.is_some_and(|txn| txn.id == *claimed.id && txn.stage == Stage::Restored)
+    }
+
+    /// Checks that an id may get a new producer or add partitions, if it is that of a replay. The new producer fences every earlier
     /// attempt, and none follows the one that commits. So a lost commit is replayed once (T-623).
     pub fn check_replay_id(&self, id: &TransactionalId) -> Result<(), Refusal> {
         let is_open = |number| self.unfinished(number).is_some_and(|txn| txn.is_lost());
@@ -151,10 +161,14 @@ impl CoordinatorState {
         self.put_unfinished(number, replayed);
     }
 
-    /// Forgets a lost commit that an operator does not want replayed.
+    /// Forgets a lost commit that an operator does not want replayed. It fails with `ConcurrentTransactions` while a
+    /// replay is open, which could still commit.
     pub fn dismiss_lost_commit(&mut self, number: u64) -> Result<(), Refusal> {
         if !self.unfinished(number).is_some_and(|txn| txn.is_lost()) {
             return Err(Refusal::InvalidTxnState);
+        }
+        if self.txn(&replay_id(number)).is_ok_and(|replay| replay.ongoing().is_some()) {
+            return Err(Refusal::ConcurrentTransactions);
         }
         self.forget_unfinished(number);
         Ok(())

@@ -3,7 +3,7 @@
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::unfinished::Numbered;
-use oncelog_engine::txn::lost::{NoReplay, Stage, TxnRecords};
+use oncelog_engine::txn::lost::{NoReplay, Stage, TxnRecords, replay_id};
 use oncelog_engine::{PartitionId, Refusal, SortedMap};
 use oncelog_metrics::OperatorAction;
 use oncelog_runtime::replay::{Found, Replay, ReplayError};
@@ -39,8 +39,10 @@ impl Remedy {
 }
 
 async fn list(call: Call) -> RouteResult {
-    let id = only_parameter(call.query(), "transactional_id")?;
-    ok(&call.ops()?.lost_commits(id.as_deref(), &call.caller).await?)
+    let mut query = call.query();
+    let prefix = query.take("prefix").map_err(ApiError::invalid)?.unwrap_or_default();
+    let id = only_parameter(query, "transactional_id")?;
+    ok(&call.ops()?.lost_commits(id.as_deref(), &prefix, &call.caller).await?)
 }
 
 async fn inspect(call: Call) -> RouteResult {
@@ -77,10 +79,15 @@ pub(crate) fn number(text: &str) -> Result<u64, ApiError> {
 
 impl Ops {
     /// Lists the commits that are lost, oldest first. For one id, it lists all its transactions that are kept.
-    pub(crate) async fn lost_commits(&self, id: Option<&str>, caller: &Caller) -> Result<Page<LostCommit>, ApiError> {
+    pub(crate) async fn lost_commits(
+        &self,
+        id: Option<&str>,
+        prefix: &str,
+        caller: &Caller,
+    ) -> Result<Page<LostCommit>, ApiError> {
         let mut all = self.broker.unfinished_txns().await.map_err(unavailable)?;
         all.retain(|kept| id.map_or(kept.txn.is_lost(), |id| kept.txn.id.as_str() == id));
-        all.retain(|kept| caller.sees_transaction(kept.txn.id.as_str()));
+        all.retain(|kept| kept.txn.id.as_str().starts_with(prefix) && caller.sees_transaction(kept.txn.id.as_str()));
         let total = all.len();
         if total > DEFAULT_LIMIT {
             // An id that often times out must not crowd out its lost commits.
@@ -131,7 +138,12 @@ impl Ops {
         let Remedy::Replay { forced } = remedy else {
             caller.needs(Operation::Write, ResourceType::TransactionalId, lost.txn.id.as_str())?;
             lost.txn.check_replay(true).map_err(|why| self.replay_error(ReplayError::Refused(why)))?;
-            self.broker.dismiss_lost_commit(number).await.map_err(|refusal| self.replay_error(refusal.into()))?;
+            let dismissed = self.broker.dismiss_lost_commit(number).await;
+            if dismissed == Err(Refusal::ConcurrentTransactions) {
+                let advice = format!("`oncelog txn abort {}` stops it", replay_id(number));
+                return Err(ApiError::conflict(format!("a replay of this commit is in progress; {advice}")));
+            }
+            dismissed.map_err(|refusal| self.replay_error(refusal.into()))?;
             self.broker.metrics().operator_acted(OperatorAction::Dismiss);
             return Ok(view(&lost, &[], &self.broker.catalog(), caller));
         };

@@ -9,7 +9,7 @@ use crate::admin::lost_commits::{Remedy, number};
 
 pub(super) const READS: &[ReadRoute] = &[
     get("/v1/lost-commits", |console, caller, _, _| {
-        read(FILTERED, async move { console.reply(console.ops.lost_commits(None, caller).await?) })
+        read(FILTERED, async move { console.reply(console.ops.lost_commits(None, "", caller).await?) })
     }),
     get("/v1/lost-commits/{number}", |console, caller, [name, ..], _| {
         let number = number(name)?;

@@ -86,6 +86,8 @@ pub enum Event<'a> {
     Fenced { fencing: &'a Fencing, previous: Option<PreviousClient> },
     /// A commit has arrived after a timeout had aborted its transaction.
     CommitLost(Numbered),
+    /// A commit was refused because a restore had aborted its transaction.
+    CommitAfterRestore { id: TransactionalId, now: Now },
     /// A log held an open transaction unknown to the coordinator. With relaxed durability a power cut can cause this.
     Orphan { producer: Producer, part: PartitionId, durability: Durability },
     /// An operator's marker ended a transaction unknown to the coordinator.
@@ -260,6 +262,7 @@ impl Events {
                 "a commit was lost, because its transaction had timed out and was aborted. Most applications write such \
                  records again. If this one does not, like Flink, `oncelog txn replay` can write them"
             ),
+            Event::CommitAfterRestore { id, now } => self.warnings.commit_after_restore(id, *now),
             Event::Orphan { producer, part, .. } => tracing::error!(
                 producer_id = producer.id,
                 epoch = producer.epoch,

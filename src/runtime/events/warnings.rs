@@ -92,6 +92,15 @@ impl WarningLog {
         }
     }
 
+    pub(crate) fn commit_after_restore(&self, id: &TransactionalId, now: Now) {
+        let what = "a commit was refused, because a restore has aborted its transaction; it cannot be replayed, so an \
+                    application like Flink must go back to a state from before the backup";
+        if let Some(silenced) = self.admits(what, now) {
+            let transactional_id: String = id.as_str().chars().take(255).collect();
+            tracing::warn!(?transactional_id, silenced, "{what}");
+        }
+    }
+
     pub(crate) fn replicas_refused(&self, topic: &str, now: Now) {
         let what = "a topic was refused, because a single node cannot have several replicas; set \
                     topics.accept_replication_factor = true to create it with one";

@@ -1,13 +1,17 @@
 //! How long, and within how much memory, timed-out transactions are kept.
 
 use super::*;
-use crate::txn::lost::{NoReplay, Stage, TxnRecords};
+use crate::txn::lost::{NoReplay, Stage, TxnRecords, replay_id};
 
 impl Bench {
     /// Lets a transaction with records at offsets 3 to 9 time out.
     fn time_out(&mut self, id: &str) -> Producer {
+        self.time_out_with(id, &[])
+    }
+
+    fn time_out_with(&mut self, id: &str, groups: &[&str]) -> Producer {
         let producer = self.init(id);
-        let number = self.add(id, producer, &[P], &[]);
+        let number = self.add(id, producer, &[P], groups);
         let before = self.coordinator.txn(&id.into()).unwrap().clone();
         self.decide_with(id, number, Outcome::Abort, EndCause::Timeout, &SortedMap::from([(P, Some(10))]));
         let records = |_| TxnRecords::Between { first: 3, last: 9 };
@@ -70,6 +74,42 @@ fn what_a_restore_has_aborted_is_never_replayed() {
     bench.add("a", producer, &[P], &[]);
     bench.coordinator.replace_producer(&"a".into(), now(0)).unwrap();
     assert!(!bench.commit_late("a", producer));
+    assert!(bench.coordinator.was_aborted_by_restore(TxnClaim { id: &"a".into(), producer }));
     let kept = bench.coordinator.all_unfinished().next().unwrap();
     assert_eq!(kept.txn.check_replay(true), Err(NoReplay::Restored), "T-622");
+}
+
+#[test]
+fn a_lost_commit_with_offsets_makes_room() {
+    let mut bench = Bench::new();
+    let producer = bench.time_out_with("a", &["g"]);
+    assert!(bench.commit_late("a", producer));
+    bench.coordinator.limits.state_bytes = 16 * 2 * bench.coordinator.unfinished_bytes();
+    for id in ["b", "c"] {
+        let producer = bench.time_out(id);
+        assert!(bench.commit_late(id, producer));
+    }
+    assert_eq!(bench.kept(), "bc", "T-620");
+}
+
+#[test]
+fn a_dismissal_and_a_replay_exclude_each_other() {
+    for has_begun in [false, true] {
+        let mut bench = Bench::new();
+        let lost = bench.time_out("a");
+        assert!(bench.commit_late("a", lost));
+        let number = bench.coordinator.all_unfinished().next().unwrap().number;
+        let id = replay_id(number);
+        let producer = bench.init(id.as_str());
+        let add = |bench: &mut Bench| {
+            bench.coordinator.add_to_txn(TxnClaim { id: &id, producer }, &Addition::of_parts([P]), now(0)).map(drop)
+        };
+        if has_begun {
+            assert_eq!(add(&mut bench), Ok(()));
+            assert_eq!(bench.coordinator.dismiss_lost_commit(number), Err(Refusal::ConcurrentTransactions));
+        } else {
+            assert_eq!(bench.coordinator.dismiss_lost_commit(number), Ok(()));
+            assert_eq!(add(&mut bench), Err(Refusal::InvalidTxnState), "T-623");
+        }
+    }
 }

@@ -82,11 +82,12 @@ impl Coordinator {
         let request = || EndRequest { caller: Some((to, command.clone())), resolution, client: None };
         let checked = self.state.check_end(claimed, outcome, resolution.protocol);
         // Version 5 is told to retry while the abort's markers are pending, and its client may not live to do that.
-        if outcome == Outcome::Commit
-            && !matches!(checked, Ok((EndCheck::Decide, _)))
-            && let Some(lost) = self.state.note_refused_commit(claimed, now)
-        {
-            effects.emit(Event::CommitLost(lost));
+        if outcome == Outcome::Commit && !matches!(checked, Ok((EndCheck::Decide, _))) {
+            if let Some(lost) = self.state.note_refused_commit(claimed, now) {
+                effects.emit(Event::CommitLost(lost));
+            } else if self.state.was_aborted_by_restore(claimed) {
+                effects.emit(Event::CommitAfterRestore { id: id.clone(), now });
+            }
         }
         match checked {
             Ok((EndCheck::Decide, number)) => self.request_end(id, number, request(), effects),
