@@ -206,7 +206,8 @@ async fn quorum_and_features() {
         ("group.version", 1, 0),
         ("group.version", 0, 95),
         ("share.version", 1, 0),
-        ("streams.version", 1, 95),
+        ("streams.version", 1, 0),
+        ("streams.version", 0, 95),
         ("", -1, 95),
     ] {
         let update = FeatureUpdateKey::default().with_feature(text(feature)).with_max_version_level(level);
@@ -214,7 +215,7 @@ async fn quorum_and_features() {
         every(bench, Api::UpdateFeatures, request, |a: UpdateFeaturesResponse| a.error_code, expected).await;
     }
 
-    for (version, supported, finalized) in [(0, 0, 0), (2, 0, 0), (3, 1, 4), (4, 4, 4)] {
+    for (version, supported, finalized) in [(0, 0, 0), (2, 0, 0), (3, 1, 5), (4, 5, 5)] {
         let software = || if version >= 3 { text("tests") } else { text("") };
         let request = ApiVersionsRequest::default()
             .with_client_software_name(software())

@@ -420,7 +420,7 @@ fn shapes_are_shallow() {
         1 + inner.max().unwrap_or(0)
     }
     for (api, version) in every_version() {
-        assert!(depth(of(api), version) <= 4, "{api} {version}");
+        assert!(depth(of(api), version) <= 5, "{api} {version}");
     }
 }
 

@@ -22,7 +22,11 @@ fn headers_of_an_independent_codec_are_taken_off() {
                     .with_correlation_id(-7)
                     .with_client_id(client.map(StrBytes::from_static_str));
                 let mut frame = BytesMut::new();
-                encode_request_header_into_buffer(&mut frame, &theirs).unwrap();
+                match ApiKey::try_from(api.key()) {
+                    Ok(_) => encode_request_header_into_buffer(&mut frame, &theirs).unwrap(),
+                    // The APIs that this codec does not know yet are flexible in all versions.
+                    Err(_) => theirs.encode(&mut frame, 2).unwrap(),
+                }
                 let header_bytes = frame.len();
                 frame.put_slice(b"body");
                 let whole = frame.freeze();
