@@ -27,6 +27,11 @@ impl CoordinatorState {
         let Some(step) = step else { return (outcome, GroupEffects::default()) };
         match self.admit_epoch_step(id, step) {
             Ok(effects) => (outcome, effects),
+            // Changelog positions are only advice, so a member that has no room for them goes on without.
+            Err(_) if request.offsets.is_some() || request.end_offsets.is_some() => {
+                let without_positions = StreamsRequest { offsets: None, end_offsets: None, ..request.clone() };
+                self.streams_heartbeat(id, &without_positions, config, now)
+            }
             Err(refusal) => refused(refusal, GROUPS_ARE_FULL),
         }
     }

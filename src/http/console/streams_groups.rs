@@ -50,7 +50,8 @@ pub(super) fn describe<'a>(
     caller: &Caller,
 ) -> StreamsJson<'a> {
     let row = |task: Task| {
-        let topics = group.inputs_of(task).map(|topic| topic.as_str()).filter(|topic| caller.sees_topic(topic));
+        let topics =
+            group.layout().inputs_of(task).map(|topic| topic.as_str()).filter(|topic| caller.sees_topic(topic));
         let topics: Vec<&str> = topics.collect();
         let lag = topics.iter().map(|topic| lag_of(catalog.part_id(topic, task.partition)?)).sum();
         let row = TaskJson {

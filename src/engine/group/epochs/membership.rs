@@ -47,9 +47,9 @@ impl HeartbeatError {
 impl From<Refusal> for HeartbeatError {
     fn from(refusal: Refusal) -> Self {
         let messages = [
-            (Refusal::GroupIdNotFound, "There is no such group, or it is of another type."),
+            (Refusal::GroupIdNotFound, "There is no such group, or it has members of another type. Stop those first."),
             (Refusal::UnknownMemberId, "The member is not in the group. It must join again."),
-            (Refusal::FencedMemberEpoch, "This is not the member's epoch. It must drop its partitions and join again."),
+            (Refusal::FencedMemberEpoch, "This is not the member's epoch. It must drop its assignment and join again."),
             (Refusal::FencedInstanceId, "Another member has taken over this instance id."),
         ];
         let message = messages.into_iter().find(|(known, _)| *known == refusal).map(|(_, text)| text.to_owned());

@@ -102,7 +102,7 @@ pub struct EpochGroup<K: Kind> {
     off_target: usize,
     /// The [`StepContext::revision`] that the targets were computed for. Not stored.
     pub(super) assigned_at: Option<u64>,
-    /// When the three newest epochs began, the oldest first, in monotonic milliseconds. Not stored.
+    /// When the three newest rebalances began, the oldest first, in monotonic milliseconds. Not stored.
     rebalances: [Option<i64>; 3],
 }
 
@@ -170,7 +170,7 @@ impl<K: Kind> EpochGroup<K> {
         self.members.len()
     }
 
-    /// Whether it has members, and has begun three epochs within the last minute.
+    /// Whether it has members, and has begun three rebalances within the last minute.
     pub fn keeps_rebalancing(&self, now: Now) -> bool {
         !self.is_empty() && are_frequent(self.rebalances, now)
     }

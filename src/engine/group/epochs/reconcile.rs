@@ -29,6 +29,9 @@ impl<K: Kind> EpochMember<K> {
     }
 }
 
+/// Each thread of an application begins an epoch when it starts or stops. Those within this time count as one rebalance.
+const ONE_REBALANCE_MS: i64 = 5_000;
+
 fn owns_any<Item: Ord>(items: &Held<Item>, owned: Option<&SortedSet<Item>>) -> bool {
     items.keys().any(|item| owned.is_none_or(|owned| owned.contains(item)))
 }
@@ -61,7 +64,11 @@ impl<K: Kind> Draft<'_, K> {
     fn begin_epoch(&mut self) {
         let group = &mut self.group;
         group.epoch = group.epoch.saturating_add(1);
-        group.rebalances = [group.rebalances[1], group.rebalances[2], Some(self.context.now.mono_ms)];
+        let now_ms = self.context.now.mono_ms;
+        let [_, earlier, last] = group.rebalances;
+        if last.is_none_or(|last| now_ms.saturating_sub(last) >= ONE_REBALANCE_MS) {
+            group.rebalances = [earlier, last, Some(now_ms)];
+        }
     }
 
     /// Gives each member its target, and returns whether one has changed.

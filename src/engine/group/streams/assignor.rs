@@ -172,13 +172,22 @@ fn targeted(member: &StreamsMember, role: Role) -> Vec<Task> {
     member.target.iter().filter(|duty| duty.role == role).map(|duty| duty.task).collect()
 }
 
-/// Active owners come before standbys, and those before members that only report state on their disk.
+/// What a member has of a task, the best first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Warmth {
+    InRole(Role),
+    /// It only reports state on its disk, up to this position.
+    OnDisk(std::cmp::Reverse<i64>),
+}
+
+/// Lists the members that have state of each task, the warmest first.
 fn warm_members(members: &[&StreamsMember]) -> SortedMap<Task, Vec<usize>> {
-    let mut ranked: Vec<(u8, std::cmp::Reverse<i64>, Task, usize)> = Vec::new();
+    let mut ranked: Vec<(Warmth, Task, usize)> = Vec::new();
     for (position, member) in members.iter().enumerate() {
         let duties = member.held().chain(member.target.iter().filter(|duty| member.held_since(**duty).is_none()));
-        ranked.extend(duties.map(|duty| (duty.role as u8, std::cmp::Reverse(0), duty.task, position)));
-        ranked.extend(member.own.offsets.iter().map(|(task, offset)| (2, std::cmp::Reverse(*offset), *task, position)));
+        ranked.extend(duties.map(|duty| (Warmth::InRole(duty.role), duty.task, position)));
+        let on_disk = |(task, offset): (&Task, &i64)| (Warmth::OnDisk(std::cmp::Reverse(*offset)), *task, position);
+        ranked.extend(member.own.offsets.iter().map(on_disk));
     }
     sort_by_key(&mut ranked, |rank| *rank);
     let mut warm: SortedMap<Task, Vec<usize>> = SortedMap::new();

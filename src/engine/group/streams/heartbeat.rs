@@ -144,6 +144,7 @@ impl Draft<'_> {
         let sender = &request.sender;
         if let Some(topology) = &request.topology {
             self.take_topology(topology, settings)?;
+            self.end_shutdown();
         }
         let owned = request.owned.as_ref().map(|owned| duties(owned, &self.group.common.topology)).transpose()?;
         let known = self.identify(sender, owned.as_ref(), settings.max_size, "groups.streams_max_size")?;
@@ -155,8 +156,11 @@ impl Draft<'_> {
             }
         }
         let before = known.clone().unwrap_or_else(|| Arc::new(StreamsMember::new(sender.member.clone())));
-        let member = sender.updated(&before, self.stated(&before.own, request), settings.session_timeout_ms);
+        let mut member = sender.updated(&before, self.stated(&before.own, request), settings.session_timeout_ms);
         let has_moved = member.own.process != before.own.process;
+        if has_moved && sender.epoch == JOIN {
+            self.group.drop_tasks_of_its_process(&mut member);
+        }
         self.renew_session(&sender.member, member.session_timeout_ms);
         self.group.put(member);
         self.note_shutdown(request);
@@ -191,7 +195,7 @@ impl Draft<'_> {
                 ..Application::default()
             };
             self.group.assigned_at = None;
-        } else if topology.epoch >= present.topology.epoch && !topology.is_same_as(&present.topology) {
+        } else if topology.epoch > present.topology.epoch || !topology.is_same_as(&present.topology) {
             let message =
                 "The group's members have another topology. Stop all of them first, and wait until the group is empty.";
             return Err(HeartbeatError::new(Refusal::InvalidRequest, message));
@@ -205,6 +209,13 @@ impl Draft<'_> {
         let has_waited =
             application.delayed_until_ms.take_if(|until_ms| *until_ms <= self.context.now.mono_ms).is_some();
         std::mem::replace(&mut application.standbys, settings.standbys) != settings.standbys || has_waited
+    }
+
+    /// Static members stay in the group after they have shut down, so a group of only those counts as empty here.
+    fn end_shutdown(&mut self) {
+        if self.group.common.shutdown_by.is_some() && self.group.members().all(|member| member.epoch == AWAY) {
+            self.group.common.shutdown_by = None;
+        }
     }
 
     fn note_shutdown(&mut self, request: &StreamsRequest) {

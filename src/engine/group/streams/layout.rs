@@ -1,11 +1,12 @@
 //! The tasks of a topology with the topics of the moment, or why it has none (G-804).
 
+use std::cmp::Reverse;
 use std::fmt;
 
 use super::Task;
 use super::topology::{Copartitioned, InternalTopic, Subtopology, Topology};
 use crate::catalog::{Catalog, CreateTopic};
-use crate::{SortedMap, SortedSet, TopicName};
+use crate::{SortedMap, SortedSet, TopicName, sort_by_key};
 
 /// How many topics a reason names.
 const NAMED_TOPICS: usize = 5;
@@ -14,6 +15,8 @@ const NAMED_TOPICS: usize = 5;
 pub struct Layout {
     /// The partitions of each topic, as it has or must have them. It is empty if they cannot be worked out.
     partitions: SortedMap<TopicName, i32>,
+    /// The inputs of each subtopology with their partitions, the largest first.
+    inputs: Vec<Vec<(TopicName, i32)>>,
     /// The number of tasks of each subtopology. It is empty unless the group is ready.
     tasks: Vec<i32>,
     pub not_ready: Option<NotReady>,
@@ -72,7 +75,8 @@ impl Layout {
             Ok(partitions) => partitions,
             Err(why) => return Self { not_ready: Some(why), ..Self::default() },
         };
-        let mut layout = Self { partitions, ..Self::default() };
+        let inputs = topology.subtopologies.iter().map(|it| largest_first(it, &partitions)).collect();
+        let mut layout = Self { partitions, inputs, ..Self::default() };
         layout.not_ready = layout.check_internal_topics(catalog).err();
         if layout.not_ready.is_none() {
             layout.tasks = topology.subtopologies.iter().map(|it| largest_input(it, &layout.partitions)).collect();
@@ -101,6 +105,12 @@ impl Layout {
         self.partitions.get(topic).copied()
     }
 
+    /// Iterates over the topics in which a task has a partition to read.
+    pub fn inputs_of(&self, task: Task) -> impl Iterator<Item = &TopicName> {
+        let inputs = self.inputs.get(task.subtopology).into_iter().flatten();
+        inputs.take_while(move |(_, count)| task.partition < *count).map(|(name, _)| name)
+    }
+
     pub fn tasks(&self) -> impl Iterator<Item = Task> + '_ {
         let of =
             |(subtopology, count): (usize, &i32)| (0..*count).map(move |partition| Task { subtopology, partition });
@@ -124,6 +134,13 @@ impl Layout {
         };
         missing.iter().filter_map(|name| by_name.get(name)).map(creation).collect()
     }
+}
+
+fn largest_first(subtopology: &Subtopology, partitions: &SortedMap<TopicName, i32>) -> Vec<(TopicName, i32)> {
+    let counted = |name: &TopicName| Some((name.clone(), *partitions.get(name)?));
+    let mut inputs: Vec<(TopicName, i32)> = subtopology.inputs().filter_map(counted).collect();
+    sort_by_key(&mut inputs, |(_, count)| Reverse(*count));
+    inputs
 }
 
 fn largest_input(subtopology: &Subtopology, partitions: &SortedMap<TopicName, i32>) -> i32 {

@@ -93,7 +93,7 @@ pub struct Application {
     standbys: u8,
     /// It rises whenever the answer to "who serves which partition" may have changed.
     endpoint_epoch: i32,
-    /// The member that has asked all to shut down. That lasts until the group is empty.
+    /// The member that has asked all to shut down. That lasts until all have left.
     shutdown_by: Option<MemberId>,
     /// No task is assigned before this monotonic time, so that members that start together move none. Not stored.
     delayed_until_ms: Option<i64>,

@@ -29,6 +29,16 @@ impl StreamsGroup {
         free
     }
 
+    /// A static member that returns in another process inherits no task that a thread of that process has.
+    pub(super) fn drop_tasks_of_its_process(&self, member: &mut StreamsMember) {
+        if member.assigned.is_empty() {
+            return;
+        }
+        let siblings = self.members().filter(|other| other.id != member.id && other.own.process == member.own.process);
+        let taken: SortedSet<Task> = siblings.flat_map(StreamsMember::held).map(|duty| duty.task).collect();
+        member.assigned.retain(|duty, _| !taken.contains(&duty.task));
+    }
+
     /// Whether each task of the layout, and no other, is in a target.
     fn has_targets_for_layout(&self) -> bool {
         let layout = &self.common.layout;
@@ -74,15 +84,15 @@ impl Draft<'_> {
         let is_promoted = |(duty, _): &(Duty, i32)| {
             duty.role == Role::Standby && member.target.contains(&duty.task.in_role(Role::Active))
         };
-        let (mut waiting, others): (Held<Duty>, Held<Duty>) =
+        let (mut promoted, others): (Held<Duty>, Held<Duty>) =
             member.assigned.clone().into_iter().partition(is_promoted);
         member.assigned = others;
         self.advance(&mut member, owned, StreamsGroup::released_to);
-        waiting.retain(|duty, _| !member.assigned.contains_key(&duty.task.in_role(Role::Active)));
+        promoted.retain(|duty, _| !member.assigned.contains_key(&duty.task.in_role(Role::Active)));
         let revoked = member.revoking.keys().filter(|duty| duty.role == Role::Active);
         let demoted = revoked.map(|duty| duty.task.in_role(Role::Standby)).filter(|duty| member.target.contains(duty));
-        waiting.extend(demoted.map(|duty| (duty, member.epoch)));
-        member.assigned.extend(waiting);
+        let demoted: Held<Duty> = demoted.map(|duty| (duty, member.epoch)).collect();
+        member.assigned.extend(promoted.into_iter().chain(demoted));
         self.group.put(member);
     }
 }

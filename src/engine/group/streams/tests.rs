@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::*;
 use crate::catalog::Change;
+use crate::coordinator::CoordinatorLimits;
 use crate::coordinator::rows::{RowKey, RowValue};
 use crate::group::consumer::MemberRow;
 use crate::group::consumer::tests::{Bench, CONFIG, Rng, SESSION_MS, claim, group};
@@ -151,6 +152,9 @@ fn invalid_topologies_are_refused() {
         let error = Topology::checked(stated(text)).unwrap_err();
         assert!(error.contains(why), "G-803 {text}: {error}");
     }
+    let mut long = stated("t");
+    long.subtopologies[0].id = "0".repeat(17);
+    assert!(Topology::checked(long).unwrap_err().contains("16 bytes"));
     let mut beyond = stated("t =");
     beyond.subtopologies[0].copartitioned[0].sources.push(1);
     assert!(Topology::checked(beyond).unwrap_err().contains("co-partition"));
@@ -339,4 +343,77 @@ fn assignments_are_complete_even_and_sticky() {
             }
         }
     }
+}
+
+#[test]
+fn threads_that_start_together_are_one_rebalance() {
+    for (pause_ms, keeps_rebalancing) in [(1_000, false), (5_000, true)] {
+        let mut bench = Bench::new(3);
+        for member in ["a", "b", "c"] {
+            bench.reply_to(joining(member, "t")).unwrap();
+            bench.wait(pause_ms);
+        }
+        assert_eq!(bench.streams().keeps_rebalancing(bench.now()), keeps_rebalancing);
+    }
+}
+
+#[test]
+fn a_group_with_members_takes_no_other_topology_at_any_epoch() {
+    let mut bench = Bench::new(1);
+    bench.create("u", 1);
+    bench.reply_to(joining("a", "t u")).unwrap();
+    for (epoch, text, is_taken) in [(-1, "t", false), (0, "t u =", false), (1, "t u", false), (-1, "u t", true)] {
+        let topology = Topology::checked(StatedTopology { epoch, ..stated(text) }).unwrap();
+        let join = StreamsRequest { topology: Some(Arc::new(topology)), ..joining("b", text) };
+        assert_eq!(bench.reply_to(join).is_ok(), is_taken, "G-803: {text} at epoch {epoch}");
+    }
+}
+
+/// The static member `i` and the second letter of the member's name.
+fn as_static(mut request: StreamsRequest) -> StreamsRequest {
+    request.sender.instance = Some(format!("i{}", &request.sender.member.as_str()[1..]).into());
+    request
+}
+
+#[test]
+fn static_threads_that_return_in_another_process_share_no_task() {
+    let mut bench = Bench::new(2);
+    bench.set("streams.num.standby.replicas", "1");
+    let first = bench.reply_to(as_static(joining("a1", "t+c"))).unwrap().epoch;
+    let second = bench.reply_to(as_static(joining("a2", "t+c"))).unwrap().epoch;
+    bench.reply_to(as_static(beat("a1", first))).unwrap();
+    bench.reply_to(as_static(owning("a1", first, "0_0"))).unwrap();
+    assert!(bench.tells(as_static(beat("a2", second))).ends_with(": 0_1"));
+    for member in ["a1", "a2"] {
+        bench.reply_to(as_static(beat(member, -2))).unwrap();
+    }
+    assert!(bench.tells(as_static(joining("b1", "t+c"))).ends_with(": 0_0 (0_1)"));
+    assert!(bench.tells(as_static(joining("b2", "t+c"))).ends_with(": "), "G-806");
+}
+
+#[test]
+fn a_shutdown_ends_when_all_static_members_have_left() {
+    let mut bench = Bench::new(1);
+    for member in ["a1", "a2"] {
+        bench.reply_to(as_static(joining(member, "t"))).unwrap();
+    }
+    bench.reply_to(as_static(StreamsRequest { shuts_down: true, ..beat("a1", -2) })).unwrap();
+    assert!(bench.tells(as_static(joining("b1", "t"))).ends_with("[4]"), "G-809");
+    for member in ["a2", "b1"] {
+        bench.reply_to(as_static(beat(member, -2))).unwrap();
+    }
+    assert!(!bench.tells(as_static(joining("c1", "t"))).ends_with("[4]"));
+}
+
+#[test]
+fn a_member_without_room_for_its_positions_goes_on() {
+    let mut bench = Bench::new(100);
+    let epoch = bench.reply_to(joining("a", "t+c")).unwrap().epoch;
+    bench.state =
+        std::mem::take(&mut bench.state).with_limits(CoordinatorLimits { state_bytes: 1, ..Default::default() });
+    let position = |partition| TaskOffset { subtopology: "0".to_owned(), partition, offset: 7 };
+    assert!(
+        bench.reply_to(StreamsRequest { offsets: Some((0..100).map(position).collect()), ..beat("a", epoch) }).is_ok()
+    );
+    assert!(bench.streams().members().all(|member| member.own.offsets.is_empty()));
 }

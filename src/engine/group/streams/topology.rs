@@ -2,7 +2,10 @@
 
 use crate::catalog::{check_name, is_internal};
 use crate::group::consumer::MAX_NAMES;
-use crate::{SortedMap, TopicName, sort_by};
+use crate::{SortedMap, SortedSet, TopicName, sort_by};
+
+/// Clients number their subtopologies. An id is repeated for each task in responses, so it must be short.
+const MAX_ID_BYTES: usize = 16;
 
 /// A topic that the broker creates for the application.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -67,6 +70,9 @@ impl Subtopology {
 
     fn check(&self) -> Result<(), String> {
         let id = &self.id;
+        if id.len() > MAX_ID_BYTES {
+            return Err(format!("The id of a subtopology may have {MAX_ID_BYTES} bytes."));
+        }
         if let Some(name) = self.topics().find(|name| check_name(name.as_str()).is_err() || is_internal(name.as_str()))
         {
             return Err(format!("A topology may not use the topic name {:.255}.", name.as_str()));
@@ -81,7 +87,7 @@ impl Subtopology {
             return Err(format!("The repartition topic {} has a negative number of partitions.", topic.name));
         }
         if self.inputs().next().is_none() {
-            return Err(format!("Subtopology {id:.255} reads no topic."));
+            return Err(format!("Subtopology {id} reads no topic."));
         }
         let are_within =
             |indexes: &[i16], count| indexes.iter().all(|at| usize::try_from(*at).is_ok_and(|at| at < count));
@@ -90,9 +96,22 @@ impl Subtopology {
                 && are_within(&group.repartition_sources, self.repartition_sources.len())
         };
         if !self.copartitioned.iter().all(is_valid) {
-            return Err(format!("A co-partition group of subtopology {id:.255} names a topic that it lacks."));
+            return Err(format!("A co-partition group of subtopology {id} names a topic that it lacks."));
         }
         Ok(())
+    }
+
+    /// Returns the names in each co-partition group.
+    fn joined_topics(&self) -> SortedSet<Vec<TopicName>> {
+        let position = |index: &i16| usize::try_from(*index).ok();
+        let names = |group: &Copartitioned| {
+            let sources = group.sources.iter().filter_map(|index| self.sources.get(position(index)?));
+            let internal =
+                group.repartition_sources.iter().filter_map(|index| self.repartition_sources.get(position(index)?));
+            let names: SortedSet<&TopicName> = sources.chain(internal.map(|topic| &topic.name)).collect();
+            names.into_iter().cloned().collect()
+        };
+        self.copartitioned.iter().map(names).collect()
     }
 
     /// Includes the indexes, the layout and the row.
@@ -121,7 +140,7 @@ impl Topology {
         subtopologies.iter().try_for_each(Subtopology::check)?;
         sort_by(&mut subtopologies, |one, other| one.id.cmp(&other.id));
         if let Some((twice, _)) = subtopologies.iter().zip(subtopologies.iter().skip(1)).find(|(a, b)| a.id == b.id) {
-            return Err(format!("Two subtopologies have the id {:.255}.", twice.id));
+            return Err(format!("Two subtopologies have the id {}.", twice.id));
         }
         let mut readers = SortedMap::new();
         for (position, subtopology) in subtopologies.iter().enumerate() {
@@ -155,19 +174,17 @@ impl Topology {
         self.subtopologies.binary_search_by(|subtopology| subtopology.id.as_str().cmp(id)).ok()
     }
 
-    /// Whether both describe the same work. Clients list topics in any order, and the configs of internal topics apply
+    /// Whether both describe the same work, whatever their epochs. Clients list topics in any order, and the configs of internal topics apply
     /// only when they are created.
     pub(super) fn is_same_as(&self, other: &Self) -> bool {
         let facts = |subtopology: &Subtopology| {
             let internal = subtopology.repartition_sources.iter().chain(&subtopology.changelogs);
             let counts: SortedMap<TopicName, i32> =
                 internal.map(|topic| (topic.name.clone(), topic.partitions)).collect();
-            let sinks: crate::SortedSet<TopicName> = subtopology.repartition_sinks.iter().cloned().collect();
-            (subtopology.id.clone(), counts, sinks, subtopology.copartitioned.len())
+            let sinks: SortedSet<TopicName> = subtopology.repartition_sinks.iter().cloned().collect();
+            (subtopology.id.clone(), counts, sinks, subtopology.joined_topics())
         };
-        self.epoch == other.epoch
-            && self.readers == other.readers
-            && self.subtopologies.iter().map(facts).eq(other.subtopologies.iter().map(facts))
+        self.readers == other.readers && self.subtopologies.iter().map(facts).eq(other.subtopologies.iter().map(facts))
     }
 }
 

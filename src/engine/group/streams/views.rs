@@ -117,12 +117,6 @@ impl StreamsGroup {
         format!("{id}_{}", task.partition)
     }
 
-    /// Iterates over the topics in which a task has a partition to read.
-    pub fn inputs_of(&self, task: Task) -> impl Iterator<Item = &TopicName> {
-        let inputs = self.topology().subtopologies.get(task.subtopology).into_iter().flat_map(|it| it.inputs());
-        inputs.filter(move |name| self.layout().partitions_of(name).is_some_and(|count| task.partition < count))
-    }
-
     pub fn lists<'a>(&self, duties: impl Iterator<Item = &'a Duty>) -> TaskLists {
         let duties: SortedSet<&Duty> = duties.collect();
         let list = |role| {
@@ -149,7 +143,7 @@ impl StreamsGroup {
             let served = all.entry(endpoint).or_default();
             for Duty { task, role } in member.assigned.keys() {
                 let topics = if *role == Role::Active { &mut served.active } else { &mut served.standby };
-                for topic in self.inputs_of(*task) {
+                for topic in self.layout().inputs_of(*task) {
                     topics.entry(topic.clone()).or_default().insert(task.partition);
                 }
             }
@@ -163,7 +157,7 @@ impl StreamsGroup {
             let active = member.assigned.keys().filter(|duty| duty.role == Role::Active);
             let parts_of = |duty: &Duty| {
                 let task = duty.task;
-                self.inputs_of(task).filter_map(move |topic| catalog.part_id(topic.as_str(), task.partition))
+                self.layout().inputs_of(task).filter_map(move |topic| catalog.part_id(topic.as_str(), task.partition))
             };
             MemberDescription {
                 member: member.id.clone(),
