@@ -146,6 +146,7 @@ STEPS = [
     Step("databases", FULL, 1, f"{SUITE} databases", SERVERS),
     Step("flink", FULL, 1.5, f"{SUITE} flink", SERVERS),
     Step("isolation", FULL, 1.5, f"{SUITE} isolation --debug", SERVERS),
+    Step("streams-groups", FULL, 1.5, f"{SUITE} streams-groups --debug", SERVERS),
     Step("import", FULL, 1.5, f"{RELEASED} conformance/run import", ("build", "release")),
     Step("restores", FULL, 1.5, f"{SUITE} restores", SERVERS),
     Step("queues", FULL, 1.5, f"{RELEASED} conformance/run queues", ("build", "release")),
