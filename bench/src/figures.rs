@@ -59,3 +59,13 @@ fn status_kib(pid: u32, field: &str) -> u64 {
 pub(crate) fn machine() -> String {
     format!("on {} cores", std::thread::available_parallelism().map_or(0, usize::from))
 }
+
+/// Prints the ratio of two cases' mean rates, with its standard error. Each round has the rates of all cases.
+pub(crate) fn ratio(what: &str, rounds: &[Vec<f64>], above: usize, below: usize) {
+    let count = rounds.len() as f64;
+    let mean = |of: &dyn Fn(&Vec<f64>) -> f64| rounds.iter().map(of).sum::<f64>() / count;
+    let (upper, lower) = (mean(&|rates| rates[above]), mean(&|rates| rates[below]));
+    let ratio = upper / lower;
+    let error = (mean(&|rates| (rates[above] - ratio * rates[below]).powi(2)) / (count - 1.0)).sqrt() / lower;
+    figure(what, &format!("{upper:.0} / {lower:.0} = {ratio:.3} ± {error:.3}"));
+}

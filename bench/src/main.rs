@@ -11,6 +11,7 @@
 //!        bench recovery-ids [--ids N] [PROGRAM]   the same with many transactional ids
 //!        bench console [--rounds N] [PROGRAM]     the overhead of the console and of its searches
 //!        bench security [--seconds N] [--before OLD_PROGRAM] [PROGRAM]   what TLS, SASL and ACLs cost
+//!        bench isolation [--rounds N] [--before OLD_PROGRAM] [PROGRAM]   what it costs to hide aborted records
 //!        bench abuse [--seconds N] [--connections N] [PROGRAM]   memory and commits while other clients misbehave
 //!        bench scale [--partitions N] [--groups N] [--connections N] [--seconds S] [PROGRAM]
 //!                                        latency, memory and startup with very many of each
@@ -42,6 +43,7 @@ mod counts;
 mod figures;
 mod fill;
 mod growth;
+mod isolation;
 mod load;
 mod noise;
 mod paired;
@@ -105,6 +107,7 @@ fn main() {
         Some(Mode::Security) => return security::run(&program, before.as_deref(), time),
         Some(Mode::Compaction) => return compaction::run(&program, gigabytes, time),
         Some(Mode::Growth) => return growth::run(&program, only.as_deref()),
+        Some(Mode::Isolation) => return isolation::run(&program, before.as_deref(), rounds),
         Some(Mode::Scrub) => return scrub::run(&program, gigabytes, time),
         Some(Mode::Abuse) => return abuse::run(&program, connections, time),
         Some(Mode::Scale) => return scale::run(&program, scale, time),
@@ -133,6 +136,7 @@ enum Mode {
     Scale,
     Scrub,
     Growth,
+    Isolation,
 }
 
 impl Mode {
@@ -147,6 +151,7 @@ impl Mode {
             "security" => Some(Self::Security),
             "compaction" => Some(Self::Compaction),
             "growth" => Some(Self::Growth),
+            "isolation" => Some(Self::Isolation),
             "scrub" => Some(Self::Scrub),
             "abuse" => Some(Self::Abuse),
             "scale" => Some(Self::Scale),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::child::{Server, now};
 use crate::console::rate;
-use crate::figures::{figure, heading};
+use crate::figures::{heading, ratio};
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::transactions::Producer;
@@ -102,13 +102,4 @@ fn together(works: &mut [Work]) -> f64 {
         let threads: Vec<_> = works.iter_mut().map(|work| scope.spawn(|| rate(SLICE, work))).collect();
         threads.into_iter().map(|thread| thread.join().unwrap()).sum()
     })
-}
-
-fn ratio(what: &str, rounds: &[Vec<f64>], above: usize, below: usize) {
-    let count = rounds.len() as f64;
-    let mean = |of: &dyn Fn(&Vec<f64>) -> f64| rounds.iter().map(of).sum::<f64>() / count;
-    let (upper, lower) = (mean(&|rates| rates[above]), mean(&|rates| rates[below]));
-    let ratio = upper / lower;
-    let error = (mean(&|rates| (rates[above] - ratio * rates[below]).powi(2)) / (count - 1.0)).sqrt() / lower;
-    figure(what, &format!("{upper:.0} / {lower:.0} = {ratio:.3} ± {error:.3}"));
 }
