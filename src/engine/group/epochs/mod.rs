@@ -104,6 +104,8 @@ pub struct EpochGroup<K: Kind> {
     pub(super) assigned_at: Option<u64>,
     /// When the three newest rebalances began, the oldest first, in monotonic milliseconds. Not stored.
     rebalances: [Option<i64>; 3],
+    /// When its epoch began, if that was in this run.
+    epoch_began_ms: Option<i64>,
 }
 
 /// What a step needs to know besides its group.
@@ -150,6 +152,7 @@ impl<K: Kind> EpochGroup<K> {
             off_target: 0,
             assigned_at: None,
             rebalances: [None; 3],
+            epoch_began_ms: None,
         }
     }
 

@@ -11,8 +11,8 @@ impl<K: Kind> EpochGroup<K> {
 
     /// Whether items are on their way, or an epoch has begun within this time, after which more members often come.
     pub(in crate::group) fn is_moving(&self, within_ms: i32, now: Now) -> bool {
-        let [.., newest] = self.rebalances;
-        self.off_target > 0 || newest.is_some_and(|began| now.mono_ms.saturating_sub(began) < within_ms.into())
+        let is_recent = |began_ms: i64| now.mono_ms.saturating_sub(began_ms) < within_ms.into();
+        self.off_target > 0 || self.epoch_began_ms.is_some_and(is_recent)
     }
 }
 
@@ -65,6 +65,7 @@ impl<K: Kind> Draft<'_, K> {
         let group = &mut self.group;
         group.epoch = group.epoch.saturating_add(1);
         let now_ms = self.context.now.mono_ms;
+        group.epoch_began_ms = Some(now_ms);
         let [_, earlier, last] = group.rebalances;
         if last.is_none_or(|last| now_ms.saturating_sub(last) >= ONE_REBALANCE_MS) {
             group.rebalances = [earlier, last, Some(now_ms)];

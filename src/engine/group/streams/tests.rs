@@ -369,7 +369,20 @@ fn a_group_with_members_takes_no_other_topology_at_any_epoch() {
     }
 }
 
-/// The static member `i` and the second letter of the member's name.
+#[test]
+fn heartbeats_stay_quick_for_one_interval_after_the_last_epoch() {
+    let mut bench = Bench::new(1);
+    bench.reply_to(joining("a", "t")).unwrap();
+    bench.wait(4_000);
+    let epoch = bench.reply_to(joining("b", "t")).unwrap().epoch;
+    for interval_ms in [250, 5_000] {
+        bench.wait(3_000);
+        let settings = bench.reply_to(beat("b", epoch)).unwrap().settings.unwrap();
+        assert_eq!(settings.heartbeat_interval_ms, interval_ms, "G-809");
+    }
+}
+
+/// Members whose names have the same second character are one static member.
 fn as_static(mut request: StreamsRequest) -> StreamsRequest {
     request.sender.instance = Some(format!("i{}", &request.sender.member.as_str()[1..]).into());
     request
