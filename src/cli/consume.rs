@@ -125,8 +125,8 @@ struct Bounds {
     starts: Offsets,
     /// The ends of the logs at the isolation level. A damaged partition tells none.
     ends: Offsets,
-    /// Whether the topic hides aborted and open records.
-    shows_only_committed: bool,
+    /// The level of those ends.
+    isolation: Isolation,
 }
 
 impl Consume {
@@ -160,9 +160,9 @@ impl Consume {
 
     async fn bounds(&self, cluster: &mut Cluster, parts: &[PartitionName]) -> Result<Bounds, String> {
         let mut end_isolation = self.fetched_isolation();
-        let shows_only_committed =
-            cluster.shows_only_committed(&self.topic).await.map_err(|failure| self.explain(&failure))?;
-        if end_isolation == Isolation::ReadUncommitted && shows_only_committed {
+        if end_isolation == Isolation::ReadUncommitted
+            && cluster.shows_only_committed(&self.topic).await.map_err(|failure| self.explain(&failure))?
+        {
             warn(&hidden_records(&self.topic));
             end_isolation = Isolation::ReadCommitted;
         }
@@ -190,7 +190,7 @@ impl Consume {
             };
             starts.entry(part.clone()).or_insert(fallback);
         }
-        Ok(Bounds { starts, ends, shows_only_committed })
+        Ok(Bounds { starts, ends, isolation: end_isolation })
     }
 
     fn explain(&self, failure: &ClientError) -> String {

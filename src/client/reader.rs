@@ -188,7 +188,7 @@ impl Cluster {
 
     /// Whether the partition's topic hides aborted records. Only such a topic answers `read_uncommitted` with a list of
     /// aborted transactions. Unlike [`Cluster::shows_only_committed`], it needs no right but Read.
-    pub(crate) async fn hides_aborted(&mut self, part: &PartitionName, offset: i64) -> Result<bool, ClientError> {
+    pub async fn hides_aborted(&mut self, part: &PartitionName, offset: i64) -> Result<bool, ClientError> {
         let leader = self.find(&Recipient::Leader(part.clone())).await?;
         let fetch = request(&[(part, offset)], Isolation::ReadUncommitted, Duration::ZERO, NO_SESSION);
         loop {

@@ -127,7 +127,7 @@ impl<'a> Printer<'a> {
             Err(failure) if is_damage(&failure) => {
                 for (part, position) in from {
                     let one = Offsets::from([(part, position)]);
-                    let read = self.cluster.read(&one, self.args.fetched_isolation(), Duration::ZERO).await;
+                    let read = self.cluster.read(&one, self.bounds.isolation, Duration::ZERO).await;
                     if read.is_err_and(|failure| is_damage(&failure)) {
                         damaged.extend(one);
                     }
@@ -139,9 +139,10 @@ impl<'a> Printer<'a> {
         // A partition that has become readable again gives its end only now.
         for read in reads.iter().filter(|read| read.next == read.from) {
             let end = self.bounds.ends.entry(read.part.clone()).or_insert(read.end);
-            // Only hidden records lie between the position and an open transaction.
-            if self.bounds.shows_only_committed && read.end == read.from {
-                *end = read.end.min(*end);
+            // A topic that hides aborted records gives the position as its end if only those lie before an open transaction.
+            let is_early_end = read.end == read.from && read.end < *end;
+            if is_early_end && self.cluster.hides_aborted(&read.part, read.from).await? {
+                *end = read.end;
             }
         }
         if self.args.follow && !damaged.is_empty() {
@@ -152,9 +153,7 @@ impl<'a> Printer<'a> {
     }
 
     async fn fetch(&mut self, from: &Offsets) -> Result<Vec<PartitionRead>, ClientError> {
-        let isolation =
-            if self.bounds.shows_only_committed { Isolation::ReadCommitted } else { self.args.fetched_isolation() };
-        let fetch = async || self.cluster.read(from, isolation, FETCH_WAIT).await;
+        let fetch = async || self.cluster.read(from, self.bounds.isolation, FETCH_WAIT).await;
         retrying(self.args.broker.timeout, fetch).await
     }
 

@@ -17,7 +17,7 @@ pub(super) enum Failure {
     Store(#[from] StoreError),
     #[error("the source gives no whole batch of {}-{} at offset {}", .0.topic, .0.index, .1)]
     Unread(PartitionName, Offset),
-    #[error("an open transaction holds back {}-{} from offset {}, because its topic shows only what is committed", .0.topic, .0.index, .1)]
+    #[error("an open transaction hides {}-{} from offset {} on", .0.topic, .0.index, .1)]
     HeldBack(PartitionName, Offset),
     /// The source has answered without an error, but with less than it must have.
     #[error("the source gives no definite answer: {0}")]
