@@ -1,7 +1,8 @@
 //! Lost commits and their replays, through crashes, take-overs, restores, errors of the disk, compaction and deletion.
 //!
 //! Applications never write a record twice, and sometimes stall beyond their timeout before they commit. Operators replay
-//! what is lost, side by side and from old lists. Every record is unique, and a consumer notes each one that it gets.
+//! or dismiss what is lost, side by side and from old lists. Every record is unique, and a consumer notes each one that it
+//! gets.
 
 mod application;
 mod operator;
@@ -14,13 +15,13 @@ use oncelog_engine::batch::samples::assemble;
 use oncelog_engine::compaction::Compaction;
 use oncelog_engine::coordinator::unfinished::Numbered;
 use oncelog_engine::txn::lost::{NoReplay, Stage};
-use oncelog_engine::{Offset, PartitionId, Producer};
+use oncelog_engine::{Offset, PartitionId, Producer, ReplyTo};
 use oncelog_runtime::background::compaction::{Job, JobStep};
 use oncelog_runtime::harness::build::HarnessOptions;
 use oncelog_runtime::harness::flushes::is_journal_full;
 use oncelog_runtime::harness::requests::ReadBatch;
 use oncelog_runtime::harness::{Db, Harness, invariants};
-use oncelog_runtime::messages::{Outgoing, PartitionMessage};
+use oncelog_runtime::messages::{Command, Outgoing, PartitionMessage, Reply};
 use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_runtime::replay::ReplayError;
 use oncelog_store::faults::{DiskFault, Operation, Rule};
@@ -55,6 +56,7 @@ const COMPACTION: Compaction = Compaction {
 pub struct Totals {
     pub lost: u64,
     pub replayed: u64,
+    pub dismissed: u64,
     /// The replays that were refused because a part was gone, or because another came first.
     pub gone: u64,
     pub overtaken: u64,
@@ -74,6 +76,9 @@ struct Model {
     promised: BTreeSet<u64>,
     /// The transactions whose commit was refused after a timeout.
     lost: BTreeMap<Producer, u64>,
+    /// The lost commits for which a dismissal was sent, and the transactions of those for which it was acknowledged.
+    unwanted: BTreeSet<Producer>,
+    dismissed: BTreeSet<u64>,
 }
 
 /// A record's key: the serial number of its transaction, and its place in it.
@@ -97,6 +102,8 @@ struct World<'a> {
     /// Every transaction that was begun, by its serial number.
     works: Vec<Work>,
     operators: Vec<Operator>,
+    /// The dismissal that waits for its reply.
+    dismissal: Option<(Producer, ReplyTo)>,
     /// The lost commits as operators have once seen them.
     listed: Vec<Numbered>,
     job: Option<Job>,
@@ -126,6 +133,7 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
         applications: vec![Application::new("a"), Application::new("b")],
         works: Vec::new(),
         operators: Vec::new(),
+        dismissal: None,
         listed: Vec::new(),
         job: None,
         model: Model::default(),
@@ -176,6 +184,7 @@ impl World<'_> {
             13..=15 => self.run_operator(),
             16 if self.dice.once_in(40) => harness.settle(),
             16 if self.dice.once_in(removals) => self.delete_records(part),
+            19 if self.dismissal.is_some() || self.dice.once_in(30) => self.dismiss(),
             17 => self.compact(removals),
             18 => self.cluster.iter().for_each(|cluster| Cluster::step_beside(cluster, harness)),
             _ => harness.advance(self.dice.ms(4)),
@@ -213,12 +222,30 @@ impl World<'_> {
         }
     }
 
+    /// Sends a dismissal, or handles the reply to one.
+    fn dismiss(&mut self) {
+        if let Some((producer, to)) = self.dismissal.take_if(|(_, to)| self.harness.has_reply(*to)) {
+            if matches!(self.harness.take_reply(to), Reply::Done) {
+                self.model.dismissed.insert(self.serial_of(producer));
+                self.totals.dismissed += 1;
+            }
+        } else if self.dismissal.is_none() && !self.listed.is_empty() {
+            let Numbered { number, txn } = &self.listed[self.dice.index(self.listed.len())];
+            self.model.unwanted.insert(txn.producer);
+            self.dismissal = Some((txn.producer, self.harness.send(Command::DismissLostCommit(*number))));
+        }
+    }
+
+    fn serial_of(&self, producer: Producer) -> u64 {
+        self.works.iter().rposition(|work| work.producer == producer).unwrap() as u64
+    }
+
     fn lost_commits(&self) -> Vec<Numbered> {
         self.harness.coordinator().all_unfinished().filter(|kept| kept.txn.is_lost()).collect()
     }
 
     fn note_replay(&mut self, producer: Producer, result: Result<(), ReplayError>) {
-        let serial = self.works.iter().rposition(|work| work.producer == producer).unwrap() as u64;
+        let serial = self.serial_of(producer);
         match result {
             Ok(()) => {
                 assert!(self.model.promised.insert(serial), "T-623: transaction {serial} is replayed twice");
@@ -272,15 +299,18 @@ impl World<'_> {
         }
     }
 
-    /// Every lost commit must be known, and as replayed if that was acknowledged.
+    /// Every lost commit must be known, unless it may be dismissed, and as replayed if that was acknowledged.
     fn check_kept(&self) {
         let kept: BTreeMap<_, _> =
             self.harness.coordinator().all_unfinished().map(|kept| (kept.txn.producer, kept.txn.stage)).collect();
         for (producer, serial) in &self.model.lost {
             let is_right = match kept.get(producer) {
                 Some(Stage::Replayed { .. }) => true,
-                Some(Stage::Lost { .. }) => !self.model.promised.contains(serial),
-                Some(Stage::TimedOut | Stage::Restored) | None => false,
+                Some(Stage::Lost { .. }) => {
+                    !self.model.promised.contains(serial) && !self.model.dismissed.contains(serial)
+                }
+                Some(Stage::TimedOut | Stage::Restored) => false,
+                None => self.model.unwanted.contains(producer),
             };
             assert!(is_right, "T-621: the lost commit of transaction {serial} is kept as {:?}", kept.get(producer));
         }
@@ -350,6 +380,9 @@ impl World<'_> {
     fn start_on(&mut self, disk: MemDisk) {
         self.totals.interrupted += self.operators.len() as u64;
         self.operators.clear();
+        self.dismissal = None;
+        // A later run can give the number of a dismissed commit to another one.
+        self.listed.retain(|lost| !self.model.unwanted.contains(&lost.txn.producer));
         self.applications.iter_mut().for_each(Application::reconnect);
         self.job = None;
         self.fatal = false;
@@ -382,17 +415,18 @@ impl World<'_> {
         self.crash();
         for (serial, work) in (0..).zip(&self.works) {
             let count = self.model.counts.get(&serial).copied().unwrap_or(0);
+            assert!(count == 0 || !self.model.dismissed.contains(&serial), "T-623: {work:?} is dismissed and shown");
             let may_be_absent = count == 0 && !self.model.promised.contains(&serial);
             assert!(may_be_absent || count == work.parts.len(), "P2: {count} records of {work:?} are shown");
         }
     }
 
     fn is_partly_gone(&self, producer: Producer) -> bool {
-        let serial = self.works.iter().rposition(|work| work.producer == producer).unwrap();
+        let serial = self.serial_of(producer);
         let mut batches: Vec<ReadBatch> = self.parts.iter().flat_map(|part| self.whole_batches(*part)).collect();
         batches.retain(|batch| batch.header.producer() == Some(producer));
-        let left = Record::all_in(&batches).iter().filter(|record| record.serial == serial as u64).count();
-        left < self.works[serial].parts.len()
+        let left = Record::all_in(&batches).iter().filter(|record| record.serial == serial).count();
+        left < self.works[usize::try_from(serial).unwrap()].parts.len()
     }
 
     /// DeleteRecords can leave the start of the log within a batch.

@@ -21,8 +21,9 @@ fn a_lost_commit_is_replayed_whole_and_once() {
             assert_eq!(violation, None, "{mode:?}: SIM_REPLAY_FROM={seed} SIM_REPLAY_SEEDS=1");
         }
         say(&format!("replays, {mode:?}, {count} seeds from {first}: {totals:?}"));
-        let Totals { lost, replayed, gone, overtaken, interrupted, restores } = totals;
-        assert!(count < SEEDS || ![lost, replayed, gone, overtaken, interrupted, restores].contains(&0), "{totals:?}");
+        let Totals { lost, replayed, dismissed, gone, overtaken, interrupted, restores } = totals;
+        let counts = [lost, replayed, dismissed, gone, overtaken, interrupted, restores];
+        assert!(count < SEEDS || !counts.contains(&0), "{totals:?}");
     }
 }
 
