@@ -450,7 +450,7 @@ fn links_in_docs_lead_to_a_file_and_a_heading() {
 }
 
 /// The folders of `oncelog-runtime`. Each may use only those before it.
-const RUNTIME: [&str; 13] = [
+const RUNTIME: [&str; 14] = [
     "waiting",
     "audit",
     "policy",
@@ -464,6 +464,7 @@ const RUNTIME: [&str; 13] = [
     "reading",
     "broker",
     "dead_letters",
+    "replay",
 ];
 
 #[test]

@@ -1,6 +1,6 @@
 //! Groups of the consumer protocol (KIP-848), in which the broker assigns the partitions.
 //!
-//! [`epochs`](super::epochs) has the rules that they share with streams groups.
+//! [`epochs`] has the rules that they share with streams groups.
 
 mod assignors;
 mod classic_members;

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::fmt;
 
 use super::Task;
-use super::topology::{Copartitioned, InternalTopic, Subtopology, Topology};
+use super::topology::{Copartitioned, InternalTopic, Subtopology, Topology, at_indexes};
 use crate::catalog::{Catalog, CreateTopic};
 use crate::{SortedMap, SortedSet, TopicName, sort_by_key};
 
@@ -194,10 +194,8 @@ fn copartition(
     group: &Copartitioned,
     partitions: &mut SortedMap<TopicName, i32>,
 ) -> Result<(), NotReady> {
-    let position = |index: &i16| usize::try_from(*index).ok();
-    let sources = group.sources.iter().filter_map(|index| subtopology.sources.get(position(index)?));
-    let internal =
-        group.repartition_sources.iter().filter_map(|index| subtopology.repartition_sources.get(position(index)?));
+    let sources = at_indexes(&subtopology.sources, &group.sources);
+    let internal = at_indexes(&subtopology.repartition_sources, &group.repartition_sources);
     let counted = |name| Some((name, *partitions.get(name)?));
     let stated = internal.clone().filter(|topic| topic.partitions > 0).map(|topic| &topic.name);
     let mut fixed = sources.chain(stated).filter_map(counted);

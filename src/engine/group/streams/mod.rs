@@ -2,7 +2,7 @@
 //!
 //! The first member brings the *topology*, whose subtopologies have one *task* for each partition of their inputs. A task
 //! has one active owner, and a stateful one may have *standbys* in other processes. Members reach their targets by the
-//! rules of [`epochs`](super::epochs), with a task in one role as the item.
+//! rules of [`epochs`], with a task in one role as the item.
 //!
 //! - `heartbeat.rs`: StreamsGroupHeartbeat.
 //! - `topology.rs`, `layout.rs`: a valid topology, and its tasks with the topics of the moment.

@@ -12,7 +12,7 @@ use crate::group::consumer::MemberRow;
 use crate::group::consumer::tests::{Bench, CONFIG, Rng, SESSION_MS, claim, group};
 use crate::group::epochs::Sender;
 
-/// Reads a topology such as `t>r; r3+c`. In a subtopology, `t` and `u` are sources, other letters are repartition
+/// Reads a topology such as `t>r; r3+c`. In a subtopology, `t` and `u` are sources, other characters are repartition
 /// topics with an optional count, `>` begins the sinks, `+` a changelog, and `=` joins all its inputs.
 fn stated(text: &str) -> StatedTopology {
     let internal = |word: &str| InternalTopic {
@@ -40,7 +40,7 @@ fn stated(text: &str) -> StatedTopology {
     StatedTopology { epoch: 0, subtopologies: text.split(';').enumerate().map(subtopology).collect() }
 }
 
-/// A heartbeat that changes nothing. The first letter of the member's name is its process.
+/// A heartbeat that changes nothing. The first character of the member's name is its process.
 fn beat(member: &str, epoch: i32) -> StreamsRequest {
     StreamsRequest {
         sender: Sender {

@@ -103,11 +103,9 @@ impl Subtopology {
 
     /// Returns the names in each co-partition group.
     fn joined_topics(&self) -> SortedSet<Vec<TopicName>> {
-        let position = |index: &i16| usize::try_from(*index).ok();
         let names = |group: &Copartitioned| {
-            let sources = group.sources.iter().filter_map(|index| self.sources.get(position(index)?));
-            let internal =
-                group.repartition_sources.iter().filter_map(|index| self.repartition_sources.get(position(index)?));
+            let sources = at_indexes(&self.sources, &group.sources);
+            let internal = at_indexes(&self.repartition_sources, &group.repartition_sources);
             let names: SortedSet<&TopicName> = sources.chain(internal.map(|topic| &topic.name)).collect();
             names.into_iter().cloned().collect()
         };
@@ -123,6 +121,11 @@ impl Subtopology {
         let own = self.id.len().saturating_mul(2).saturating_add(256);
         names.chain(internal.map(|topic| pairs_bytes(&topic.configs))).chain(groups).fold(own, usize::saturating_add)
     }
+}
+
+/// Iterates over the topics that a co-partition group names in one list.
+pub(super) fn at_indexes<'a, T>(topics: &'a [T], indexes: &'a [i16]) -> impl Iterator<Item = &'a T> + Clone {
+    indexes.iter().filter_map(|index| topics.get(usize::try_from(*index).ok()?))
 }
 
 pub(super) fn pairs_bytes(pairs: &[(String, String)]) -> usize {

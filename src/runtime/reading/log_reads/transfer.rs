@@ -107,8 +107,8 @@ impl FetchReader {
         reserved: &mut Reserved,
         turn: Option<&ColdTurn>,
     ) -> Result<Selected, Refusal> {
-        let permit = Arc::clone(&self.reads.transfers).try_acquire_owned().ok();
-        if permit.is_none() {
+        let permit = Arc::clone(&self.reads.transfers).try_acquire_owned();
+        if permit.is_err() {
             selector.delivery = Delivery::InMemory;
         }
         let from = range.from;
@@ -131,7 +131,7 @@ impl FetchReader {
         let threads = Arc::clone(&self.reads.sending);
         let memory = reserved.split(CHUNK_BYTES);
         let source =
-            TransferSource { extent, readable: readable.clone(), from, threads, _permit: permit, _memory: memory };
+            TransferSource { extent, readable: readable.clone(), from, threads, _permit: permit.ok(), _memory: memory };
         Ok(Selected::File(Transfer { source: Some(Arc::new(source)), sent: 0 }, next_offset))
     }
 }
