@@ -284,7 +284,7 @@ fn configs_are_validated_and_take_effect() {
             "3000",
             Some(GroupSettings { share_session_timeout_ms: 3_000, share_heartbeat_interval_ms: 1_000, ..all }),
         ),
-        ("streams.num.standby.replicas", "3", None),
+        ("streams.num.standby.replicas", "9", None),
     ] {
         let change = Alteration { key: key.to_owned(), op: AlterOp::Set(value.to_owned()) };
         let altered = GroupOverrides::default().altered(vec![change], &BROKER);
