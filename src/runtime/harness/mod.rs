@@ -241,9 +241,10 @@ impl Harness {
         false
     }
 
-    /// One turn may leave another deadline overdue, but many in a row mean that the coordinator is spinning.
+    /// One turn may leave another deadline overdue, but many in a row mean that the coordinator is spinning. A sweep
+    /// takes a turn for each portion of the state, and one that never ends fails [`Self::run_until_idle`].
     pub(crate) fn check_no_spin(&mut self) {
-        if !self.inbox.is_empty() || !self.is_due() {
+        if !self.inbox.is_empty() || !self.is_due() || self.coordinator().is_sweeping() {
             self.overdue_turns = 0;
             return;
         }
