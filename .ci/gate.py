@@ -14,6 +14,7 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import resource
 import signal
 import subprocess
 import sys
@@ -28,8 +29,11 @@ LOGS = TARGET / "ci"
 CORES = len(os.sched_getaffinity(0))
 # Steps start while their loads add up to no more than this. It is above the number of cores, because every step waits.
 ALONE = CORES + 0.75
-# A step that hangs must end early enough for the others to report. The long suites get more time.
-LIMIT_MINUTES, FULL_LIMIT_MINUTES = 35, 90
+# A step that hangs must end early enough for the others to report. The long suites get more time, and so do the steps
+# that wait for idle cores.
+LIMIT_MINUTES, FULL_LIMIT_MINUTES, BACKGROUND_LIMIT_MINUTES = 35, 90, 240
+# Linux shares the cores between sessions first, so a session's own priority must be lowered too.
+LOWEST_PRIORITY = "{ echo 19 > /proc/self/autogroup; } 2> /dev/null || true; renice -n 19 -p $$ > /dev/null; "
 # How long a step may take to stop its brokers and unmount its volumes.
 GRACE_SECONDS = 30
 PASSED_LINES = 12
@@ -53,6 +57,13 @@ class Step:
     needs: tuple[str, ...] = ("build",)
     # The step that does the same and more, and runs instead if both are chosen.
     part_of: str | None = None
+    # Whether it only computes, with no timeout to keep. It then takes the time that the other steps leave idle.
+    background: bool = False
+
+    def limit_minutes(self) -> int:
+        if self.background:
+            return BACKGROUND_LIMIT_MINUTES
+        return FULL_LIMIT_MINUTES if self.tier == FULL else LIMIT_MINUTES
 
 
 def readme_test() -> str:
@@ -96,6 +107,11 @@ IN_CLUSTER = f"{SUITE} replay --debug --cluster && {SUITE} in-cluster --debug cl
 SERVERS = ("build", "servers")
 OF_CONTRACTS = "memory folder standby database s3 s3-restart mocks slow-s3"
 OF_POSTGRES = "standby database strings renewal findings"
+OPTIMIZED = ("build", "release")
+SIMULATOR = f'"{TARGET}/debug/oncelog-sim"'
+DIST = f'packaging/build --out "{TARGET}/packages" --arch "$(uname -m)" --without image'
+EVERY_POINT = f"SIM_POINTS_EVERY=1 cargo test {ALL} --test sim write_points"
+SCHEDULES = f"SIM_SCHEDULES=10000 cargo test {ALL} --test sim scheduler"
 
 # Earlier steps start first: the cheapest checks, the programs, and then the long steps before the short ones. Tests
 # and lints are compiled while the first suites run.
@@ -113,9 +129,19 @@ STEPS = [
     Step("test-build", QUICK, CORES, f"cargo build {ALL} --tests"),
     Step("lints", QUICK, CORES, f"cargo clippy {ALL} --all-targets --keep-going -- -D warnings", TOOLS),
     Step("docs", LANDING, CORES, DOCS, TOOLS),
+    Step("release", FULL, CORES, "cargo run --locked --release -- config", TOOLS),
+    Step("fuzz", FULL, CORES, "tests/fuzz/run"),
+    Step("budget", FULL, ALONE, f"{VALGRIND} && {BENCH} budget {RELEASE}", OPTIMIZED),
+    Step("console", FULL, ALONE, "tests/console/run browser", CONSOLE),
+    Step("capacity", FULL, ALONE, f"{RELEASED} conformance/run capacity", (*OPTIMIZED, "servers")),
     Step("short-tests", QUICK, CORES, f"{THREADS} cargo test {ALL} --no-fail-fast {SHORT}", TESTS, part_of="tests"),
     Step("tests", LANDING, 1.5, f"{THREADS} {readme_test()}", TESTS),
-    Step("cluster", LANDING, ALONE, f"{SUITE} cluster --debug --short", SERVERS),
+    Step("upgrade", FULL, 1, f"{SUITE} upgrade", SERVERS),
+    Step("long-cluster", FULL, 1.5, f"{RELEASED} conformance/run cluster", (*OPTIMIZED, "servers")),
+    Step("limits", FULL, 1, f"{RELEASED} conformance/run limits", OPTIMIZED),
+    Step("import", FULL, 1, f"{RELEASED} conformance/run import", OPTIMIZED),
+    Step("all-cluster-tests", FULL, 1.25, TESTS_IN_CLUSTER, TESTS),
+    Step("streams-groups", FULL, 1, f"{SUITE} streams-groups --debug", SERVERS),
     Step("cluster-tests", LANDING, 1.25, f"{TESTS_IN_CLUSTER} {MOSTLY_STATELESS}", TESTS, "all-cluster-tests"),
     Step("runbooks", LANDING, 0.75, f"{SUITE} runbooks --short", SERVERS),
     Step("clients", LANDING, 0.5, f"{SUITE} clients --debug librdkafka franz-go java streams"),
@@ -134,39 +160,30 @@ STEPS = [
     Step("chart", LANDING, 1, f"{SUITE} chart"),
     Step("fuzz-seeds", LANDING, 1, "tests/fuzz/run --seeds"),
     Step("short-console", LANDING, 1, "tests/console/run groups send topics", CONSOLE, part_of="console"),
-    Step("turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --turns 10000000'),
-    Step("cluster-turns", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --cluster --turns 10000000'),
-    Step("all-cluster-tests", FULL, 1.25, TESTS_IN_CLUSTER),
-    Step("spread-commands", FULL, 1, f"ONCELOG_TEST_CLUSTER=spread cargo test {ALL} --test it -- {OF_COMMANDS}"),
-    Step("three-brokers", FULL, 1, f"{SUITE} clients --debug --cluster librdkafka franz-go java streams", SERVERS),
-    Step("cluster-clients", FULL, 1, f"{IN_CLUSTER} librdkafka franz-go java streams", SERVERS),
-    Step("postgres-14", FULL, 1, f"{SUITE} back-ends --postgres 14 {OF_POSTGRES}", SERVERS),
-    Step("postgres-18", FULL, 1, f"{SUITE} back-ends --postgres 18 {OF_POSTGRES} cloudnativepg", SERVERS),
+    Step("spread-commands", FULL, 1, f"ONCELOG_TEST_CLUSTER=spread cargo test {ALL} --test it -- {OF_COMMANDS}", TESTS),
+    Step("three-brokers", FULL, 0.75, f"{SUITE} clients --debug --cluster librdkafka franz-go java streams", SERVERS),
+    Step("cluster-clients", FULL, 0.75, f"{IN_CLUSTER} librdkafka franz-go java streams", SERVERS),
+    Step("postgres-14", FULL, 0.75, f"{SUITE} back-ends --postgres 14 {OF_POSTGRES}", SERVERS),
+    Step("postgres-18", FULL, 0.75, f"{SUITE} back-ends --postgres 18 {OF_POSTGRES} cloudnativepg", SERVERS),
     Step("manual", FULL, 1, f"{SUITE} manual"),
-    Step("databases", FULL, 1, f"{SUITE} databases", SERVERS),
-    Step("flink", FULL, 1.5, f"{SUITE} flink", SERVERS),
-    Step("isolation", FULL, 1.5, f"{SUITE} isolation --debug", SERVERS),
-    Step("streams-groups", FULL, 1.5, f"{SUITE} streams-groups --debug", SERVERS),
-    Step("import", FULL, 1.5, f"{RELEASED} conformance/run import", ("build", "release")),
-    Step("restores", FULL, 1.5, f"{SUITE} restores", SERVERS),
-    Step("queues", FULL, 1.5, f"{RELEASED} conformance/run queues", ("build", "release")),
-    Step("capacity", FULL, ALONE, f"{RELEASED} conformance/run capacity", ("build", "release", "servers")),
-    Step("release", FULL, CORES, "cargo run --locked --release -- config", TOOLS),
-    Step("long-cluster", FULL, 1.5, f"{RELEASED} conformance/run cluster", ("build", "release", "servers")),
-    Step("flips", FULL, 1.5, f"{FLIPS} cargo test {ALL} --test it flips -- --nocapture", ("build", "release")),
-    Step("limits", FULL, 1.5, f"{RELEASED} conformance/run limits", ("build", "release")),
-    Step("budget", FULL, ALONE, f"{VALGRIND} && {BENCH} budget {RELEASE}", ("build", "release")),
+    Step("databases", FULL, 0.75, f"{SUITE} databases", SERVERS),
+    Step("flink", FULL, 1, f"{SUITE} flink", SERVERS),
+    Step("isolation", FULL, 1, f"{SUITE} isolation --debug", SERVERS),
+    Step("restores", FULL, 1, f"{SUITE} restores", SERVERS),
+    Step("queues", FULL, 1, f"{RELEASED} conformance/run queues", OPTIMIZED),
+    Step("flips", FULL, 1, f"{FLIPS} cargo test {ALL} --test it flips -- --nocapture", (*TESTS, "release")),
     Step("kill9-consumer", FULL, 1, f"{SUITE} kill9 --debug --group-protocol consumer"),
-    Step("static", FULL, CORES, "packaging/check", TOOLS),
-    Step("upgrade", FULL, 1.5, f"{SUITE} upgrade", SERVERS),
-    Step("fuzz", FULL, CORES, "tests/fuzz/run"),
-    Step("sweep", FULL, 1, f'"{TARGET}/debug/oncelog-sim" --sweep'),
-    Step("write-points", FULL, CORES, f"SIM_POINTS_EVERY=1 cargo test {ALL} --test sim write_points"),
-    Step("schedules", FULL, 1, f"SIM_SCHEDULES=10000 cargo test {ALL} --test sim scheduler", TESTS),
     Step("full-disk", FULL, 0.5, "conformance/run full-disk"),
     Step("swap-kills", FULL, 0.5, f"{SUITE} swap-kills"),
-    Step("console", FULL, ALONE, "tests/console/run browser", CONSOLE),
-    Step("oldest-rust", FULL, CORES, ".ci/tool oldest-rust cargo check --locked", TOOLS),
+    Step("cluster", LANDING, ALONE, f"{SUITE} cluster --debug --short", SERVERS),
+    Step("dist", FULL, 1, DIST, TOOLS, background=True),
+    Step("static", FULL, 0.5, "packaging/check", ("dist",)),
+    Step("oldest-rust", FULL, 1, ".ci/tool oldest-rust cargo check --locked", TOOLS, background=True),
+    Step("cluster-turns", FULL, 1, f"{SIMULATOR} --cluster --turns 10000000", background=True),
+    Step("turns", FULL, 1, f"{SIMULATOR} --turns 10000000", background=True),
+    Step("write-points", FULL, 1, EVERY_POINT, TESTS, background=True),
+    Step("sweep", FULL, 1, f"{SIMULATOR} --sweep", background=True),
+    Step("schedules", FULL, 1, SCHEDULES, TESTS, background=True),
 ]
 BY_NAME = {step.name: step for step in STEPS}
 
@@ -196,7 +213,7 @@ class Run:
     def __init__(self, step: Step) -> None:
         self.step, self.began, self.log = step, time.monotonic(), LOGS / f"{step.name}.log"
         with self.log.open("w") as log:
-            command = ["bash", "-euc", step.command]
+            command = ["bash", "-euc", (LOWEST_PRIORITY if step.background else "") + step.command]
             self.process = subprocess.Popen(
                 command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
             )
@@ -215,8 +232,7 @@ class Run:
     def outcome(self) -> str | None:
         """Returns how the step has ended, or None while it runs."""
         code = self.process.poll()
-        minutes = FULL_LIMIT_MINUTES if self.step.tier == FULL else LIMIT_MINUTES
-        if code is None and self.seconds() < minutes * 60:
+        if code is None and self.seconds() < self.step.limit_minutes() * 60:
             return None
         self.stop()
         return "passed" if code == 0 else "TIMED OUT" if code is None else "FAILED"
@@ -226,15 +242,29 @@ class Run:
 class Result:
     outcome: str
     seconds: float = 0
+    cpu_seconds: float = 0
 
 
-def report(run: Run, outcome: str) -> Result:
+def cpu_seconds_of_ended_steps() -> float:
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
+def report(run: Run, outcome: str, cpu_seconds: float) -> Result:
     lines = run.log.read_text(errors="replace").splitlines()
     if outcome == "passed":
         lines = [line for line in lines[:-PASSED_LINES] if line.startswith("test result:")] + lines[-PASSED_LINES:]
-    heading = f"\n== {run.step.name}: {outcome} in {run.seconds():.0f} s\n$ {run.step.command}"
-    print(heading, *lines, sep="\n", flush=True)
-    return Result(outcome, run.seconds())
+    heading = f"\n== {run.step.name}: {outcome} in {run.seconds():.0f} s, with {cpu_seconds:.0f} s of CPU"
+    print(heading, f"$ {run.step.command}", *lines, sep="\n", flush=True)
+    return Result(outcome, run.seconds(), cpu_seconds)
+
+
+def may_start(step: Step, running: list[Run], first_waiting: Step) -> bool:
+    """Steps in the background count only against each other."""
+    # Smaller steps would otherwise keep one that runs alone waiting until the very end.
+    if first_waiting.load == ALONE and step != first_waiting and not step.background:
+        return False
+    return step.load + sum(run.step.load for run in running if run.step.background == step.background) <= ALONE
 
 
 def run_all(waiting: list[Step]) -> dict[str, Result]:
@@ -246,16 +276,17 @@ def run_all(waiting: list[Step]) -> dict[str, Result]:
             for step in [step for step in waiting if all(name in results for name in step.needs)]:
                 if any(results[name].outcome != "passed" for name in step.needs):
                     results[step.name] = Result("NOT RUN")
-                elif sum(run.step.load for run in running) + step.load <= ALONE:
+                elif may_start(step, running, waiting[0]):
                     running.append(Run(step))
                 else:
                     continue
                 waiting.remove(step)
             time.sleep(0.2)
             for run in list(running):
+                cpu_before = cpu_seconds_of_ended_steps()
                 if (outcome := run.outcome()) is not None:
                     running.remove(run)
-                    results[run.step.name] = report(run, outcome)
+                    results[run.step.name] = report(run, outcome, cpu_seconds_of_ended_steps() - cpu_before)
     finally:
         for run in running:
             run.stop()
@@ -276,8 +307,9 @@ def main(words: list[str]) -> int:
     results = run_all(list(steps))
     print("\n== results")
     for step in steps:
-        print(f"{results[step.name].outcome:10} {step.name:18} {results[step.name].seconds:5.0f} s")
-    print(f"{'':10} {'side by side':18} {time.monotonic() - began:5.0f} s")
+        result = results[step.name]
+        print(f"{result.outcome:10} {step.name:18} {result.seconds:5.0f} s {result.cpu_seconds:6.0f} s of CPU")
+    print(f"{'':10} {'side by side':18} {time.monotonic() - began:5.0f} s {cpu_seconds_of_ended_steps():6.0f} s of CPU")
     # Whoever sees only the end of the output must still learn what went wrong.
     for name, result in results.items():
         if result.outcome not in ("passed", "NOT RUN"):
