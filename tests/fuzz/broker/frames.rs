@@ -30,7 +30,8 @@ pub(crate) fn check(input: &[u8]) {
         Ok(consumed) => assert_eq!(consumed, passed.consumed, "{api} {version}: guard and codec disagree"),
         Err(_) if version > codec(api).highest => {}
         Err(why) => {
-            assert!(why.contains("utf-8") || why.contains("is not valid for version"), "{api} {version}: {why}")
+            let is_bad_text = why.contains("utf-8") || why == Malformed::NotUtf8.to_string();
+            assert!(is_bad_text || why.contains("is not valid for version"), "{api} {version}: {why}")
         }
     }
     if matches!(api, Api::ShareFetch | Api::ShareAcknowledge) {
