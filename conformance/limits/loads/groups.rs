@@ -115,10 +115,11 @@ pub(super) fn topologies(host: &Host) {
     });
 }
 
-/// The threads of one group each have a process and an endpoint, and so get all endpoints with each join.
+/// The threads of one group each have a process and an endpoint, and so get all endpoints with each join. They join
+/// one at a time, because the broker closes a connection when too many such responses wait for memory.
 pub(super) fn stream_threads(host: &Host) {
     let (topic, ..) = &topics(host, 100)[0];
-    until_refused(host, 4, |client, number| {
+    until_refused(host, 1, |client, number| {
         let mut join = streams::join(&name(0, 0), &name(number, 0), vec![streams::reading("0", topic)]);
         join.endpoint = Some(oncelog_wire::streams::Endpoint { host: name(number, 8_000), port: 1 });
         client.call(1, &join).error_code
