@@ -87,7 +87,8 @@ def schemas(_):
     registry.start()
     broker = Broker("schemas", [f"console.schema_registry={registry.url}"])
     broker.start()
-    client = SchemaRegistryClient({"url": registry.url})
+    # The registry sometimes loses a response with the status 404. The client asks again only if it has a timeout.
+    client = SchemaRegistryClient({"url": registry.url, "timeout": 20})
     formats = {"Avro": avro, "Protobuf": protobuf, "JSON Schema": json_schema}
     for name, make in formats.items():
         topic = make.__name__
