@@ -149,7 +149,8 @@ impl Meta {
     fn redo_lost(&mut self, journal_groups: &StoredJournal) -> Result<(), StoreError> {
         let failed = |error: rusqlite::Error| write_error(&*self.disk, "replay of the journal", &error);
         let refused = |error: rusqlite::Error| match error.sqlite_error_code() {
-            None | Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch) => {
+            // `Unknown` is SQLite's code for a statement that it cannot prepare, such as one for a missing table.
+            None | Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch | ErrorCode::Unknown) => {
                 StoreError::damaged(format!("the journal holds a commit that meta.db cannot take: {error}"))
             }
             Some(_) => failed(error),
