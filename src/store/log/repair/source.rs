@@ -68,7 +68,7 @@ impl Source {
         // In a compacted log the batch's own base offset may be what is wrong, by one bit.
         let is_near = |it: &Header| (it.base_offset ^ header.base_offset).count_ones() <= 1;
         let is_within = |it: &Header| within.start <= it.base_offset && it.next_offset() <= within.end;
-        let mut why = ABSENT;
+        let mut has_others = false;
         skip_below(&mut self.checking, within.start)?;
         while let Some(found) = next_below(&mut self.checking, within.end)? {
             match found {
@@ -81,15 +81,15 @@ impl Source {
                     if is_within(&placed) && is_made_from(&with_front(batch, &placed), &original) {
                         return Ok(Ok(placed));
                     }
-                    why = OTHER_HISTORY;
+                    has_others = true;
                 }
-                Found::Batch(_) => why = OTHER_HISTORY,
+                Found::Batch(_) => has_others = true,
                 Found::Hole(theirs) if theirs.bytes.is_empty() => {}
                 Found::Hole(_) => return Ok(Err(DAMAGED)),
             }
         }
-        self.has_diverged |= why == OTHER_HISTORY;
-        Ok(Err(why))
+        self.has_diverged |= has_others;
+        Ok(Err(if has_others { OTHER_HISTORY } else { ABSENT }))
     }
 
     /// Whether the backup has a batch with this header. Its file of leader epochs must agree, because a segment that is a
