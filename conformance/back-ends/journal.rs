@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use oncelog_cluster::backend::{Identity, Member, Position, READ_BYTES, Row, SharedJournal};
+use oncelog_cluster::backend::{Halt, Identity, Member, Position, READ_BYTES, Row, SharedJournal};
 use oncelog_test_support::child::{eventually, now};
 
 use crate::{SECRET, check};
@@ -47,7 +47,11 @@ pub(crate) fn reset(journal: &mut dyn SharedJournal) {
 fn creation(connect: Connect<'_>) {
     let mut journal = connect();
     assert_eq!(journal.identity(), Ok(None));
-    assert!(journal.bounds().is_err() && journal.announce(None, false).is_err() && journal.halt("why").is_err());
+    assert!(
+        journal.bounds().is_err()
+            && journal.announce(None, false).is_err()
+            && journal.halt(&Halt::Loss("why".to_owned())).is_err()
+    );
     let id = |writer: i64| format!("it's $$ \\ é {writer}");
     std::thread::scope(|scope| {
         for writer in 0..4 {
@@ -139,10 +143,10 @@ fn members(journal: &mut dyn SharedJournal) {
     {
         assert_eq!(journal.announce(Some(me), leads).unwrap().members, [holder.clone(), second.clone()]);
     }
-    journal.halt("it's the first").unwrap();
-    journal.halt("the second").unwrap();
-    assert_eq!(journal.identity().unwrap().unwrap().halted.as_deref(), Some("it's the first"));
-    assert_eq!(journal.announce(None, false).unwrap().halted.as_deref(), Some("it's the first"));
+    journal.halt(&Halt::Loss("it's the first".to_owned())).unwrap();
+    journal.halt(&Halt::Loss("the second".to_owned())).unwrap();
+    assert_eq!(journal.identity().unwrap().unwrap().halted, Some(Halt::Loss("it's the first".to_owned())));
+    assert_eq!(journal.announce(None, false).unwrap().halted, Some(Halt::Loss("it's the first".to_owned())));
     journal.recreate("other", &row_at(START)).unwrap();
     assert_eq!(journal.identity(), Ok(Some(Identity { id: "other".to_owned(), halted: None })));
     assert_eq!(journal.announce(None, false).unwrap().members, []);

@@ -16,13 +16,12 @@ use oncelog_store::disk::Disk;
 use oncelog_store::names::META;
 use oncelog_store::restored::Completeness;
 
-use super::backend::{Position, SharedJournal, Unavailable};
+use super::backend::{Halt, Position, SharedJournal, Unavailable};
 use super::bucket::Bucket;
 use super::cache::as_usize;
 use super::follower::first_row;
 use super::format::{ObjectName, PAGED, Piece, Place, Retained};
 use super::manifest::{ListedFile, Manifest};
-use super::members::DRAFT;
 use super::packing::{into_objects, pack};
 use super::pages::{due_runs, upload_next_runs};
 use super::restore::{LEAP, refused};
@@ -123,8 +122,8 @@ fn begin_draft(
         journal.create(id, &first_row(Position::default(), setup.timing.now().wall_ms))?;
     }
     match journal.identity()?.filter(|identity| identity.id == id).map(|identity| identity.halted) {
-        Some(Some(reason)) if reason == DRAFT => {}
-        Some(None) if may_begin && journal.bounds()?.last.number == 0 => journal.halt(DRAFT)?,
+        Some(Some(Halt::Draft)) => {}
+        Some(None) if may_begin && journal.bounds()?.last.number == 0 => journal.halt(&Halt::Draft)?,
         Some(_) | None => return refused(IN_USE),
     }
     bucket.mark_draft()?;

@@ -6,6 +6,8 @@ use bytes::Bytes;
 
 pub use oncelog_store::error::{Outage, Unavailable};
 
+pub use crate::halt::Halt;
+
 /// Identifies a frame of the journal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Position {
@@ -37,8 +39,7 @@ pub struct Bounds {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
     pub id: String,
-    /// Why no broker may serve until the cluster is restored.
-    pub halted: Option<String>,
+    pub halted: Option<Halt>,
 }
 
 /// A broker's description of itself.
@@ -55,7 +56,7 @@ pub struct Roster {
     pub members: Vec<Member>,
     /// The rows that have expired or were withdrawn, and are not forgotten yet.
     pub absent: Vec<Member>,
-    pub halted: Option<String>,
+    pub halted: Option<Halt>,
     /// Whether commits wait for a standby, as far as the server's settings tell.
     pub has_synchronous_standby: bool,
 }
@@ -109,7 +110,7 @@ pub trait SharedJournal: Send {
     fn forget(&mut self, node: i32, trace: Option<&[u8]>) -> Result<(), Unavailable>;
 
     /// Halts the cluster. An earlier reason is kept.
-    fn halt(&mut self, reason: &str) -> Result<(), Unavailable>;
+    fn halt(&mut self, halt: &Halt) -> Result<(), Unavailable>;
 }
 
 /// An object in a listing.

@@ -7,8 +7,7 @@ use std::collections::VecDeque;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
 
-use super::backend::{Position, Row, SharedJournal, Unavailable};
-use super::members::halted_advice;
+use super::backend::{Halt, Position, Row, SharedJournal, Unavailable};
 use super::mirror::Mirror;
 
 /// What a copy takes in memory besides its body.
@@ -126,7 +125,10 @@ impl Chain {
                 self.loss = loss;
                 Err(Unavailable::new(format!("{reason}, but another broker may still have it")))
             }
-            None => self.journal.halt(&reason).map(|()| Resync::Ended(halted_advice(&reason))),
+            None => {
+                let halt = Halt::Loss(reason);
+                self.journal.halt(&halt).map(|()| Resync::Ended(halt.advice()))
+            }
         }
     }
 

@@ -18,13 +18,12 @@ use bytes::Bytes;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
-use super::backend::{Position, Unavailable};
+use super::backend::{Halt, Position, Unavailable};
 use super::cut::{Cut, Leading, Part, unreadable, upload};
 use super::format::{Entry, FileNumber, ObjectName, PAGED, Page, Piece, Retained};
 use super::history::{read_history, retain};
 use super::layers::{Layers, NewLayer};
 use super::manifest::Manifest;
-use super::members::halted_advice;
 use super::mirror::{Mirror, State};
 use super::pages::{Run, due_runs, upload_next_runs};
 use super::tails::reaches;
@@ -271,8 +270,9 @@ fn check_newest_manifest(writer: &Writer, manifests: &[Position]) -> Result<(), 
         return Ok(());
     }
     let reason = format!("the bucket's checkpoint {} does not belong to this database's journal", newest.number);
-    writer.control.lock().halt(&reason)?;
-    writer.end(&halted_advice(&reason));
+    let halt = Halt::Loss(reason);
+    writer.control.lock().halt(&halt)?;
+    writer.end(&halt.advice());
     writer.check()
 }
 

@@ -12,12 +12,12 @@ use oncelog_store::disk::{Disk, File};
 use oncelog_store::meta::Replica;
 use oncelog_store::names::{DAMAGE_DIR, META};
 
+use super::backend::Halt;
 use super::bucket::Bucket;
 use super::cache::as_usize;
 use super::cut::Origin;
 use super::downloads::Priority;
 use super::follower::Follower;
-use super::members::{DRAFT, halted_advice};
 use super::mirror::Mirror;
 use super::node::{ReplicatedFile, Source, read_held};
 use super::restore::{choose, refused};
@@ -105,8 +105,8 @@ fn at_present(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<(Arc<Mir
     let Some(identity) = journal.identity()? else {
         return refused("the database holds no cluster: check cluster.database, or choose a checkpoint with --at");
     };
-    if identity.halted.as_deref() == Some(DRAFT) {
-        return refused(halted_advice(DRAFT));
+    if identity.halted == Some(Halt::Draft) {
+        return refused(Halt::Draft.advice());
     }
     // The sign is read first, so it is never ahead of a journal that goes on.
     let sign = Bucket::of(setup, &identity.id).last_sign()?;

@@ -14,7 +14,7 @@ use super::bucket::Bucket;
 use super::chain::{Chain, Resync};
 use super::format::{Entry, Frame};
 use super::manifest::Manifest;
-use super::members::{Condition, announce, halted_advice, needs_restore};
+use super::members::{Condition, announce};
 use super::mirror::Mirror;
 use super::settings::Strictness;
 use super::tails::Deletion;
@@ -351,9 +351,9 @@ fn check_not_left_behind(bucket: &Bucket, journal: &mut dyn SharedJournal) -> Re
 /// Says why the journal does not have the bucket's `newest` checkpoint.
 fn missing_checkpoint(journal: &mut dyn SharedJournal, newest: Option<Position>) -> Result<JoinError, Unavailable> {
     let waits = |why: String| JoinError::Store(StoreError::Busy(why));
-    if let Some(reason) = journal.identity()?.and_then(|identity| identity.halted) {
-        let advice = halted_advice(&reason);
-        return Ok(if needs_restore(&reason) { JoinError::NeedsRestore(advice) } else { waits(advice) });
+    if let Some(halt) = journal.identity()?.and_then(|identity| identity.halted) {
+        let advice = halt.advice();
+        return Ok(if halt.needs_restore() { JoinError::NeedsRestore(advice) } else { waits(advice) });
     }
     let first = journal.bounds()?.first;
     Ok(match newest {

@@ -43,6 +43,7 @@ pub mod findings;
 mod follower;
 mod format;
 mod garbage;
+mod halt;
 mod history;
 mod layers;
 mod manifest;

@@ -12,10 +12,6 @@ use super::settings::Settings;
 const VERSION: u8 = 1;
 /// Stands for the version in the row of a broker that is only registered. Earlier releases remove such a row.
 const STOPPED: u8 = 0;
-/// The reason for the halt in a database that the cluster has moved out of.
-pub(super) const LEFT: &str = "it has left this database";
-/// The reason for the halt of a cluster whose adoption is not final.
-pub(super) const DRAFT: &str = "it is the draft of an adoption";
 
 /// A member's row. Later releases may add fields at the end.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -310,19 +306,4 @@ pub(super) fn stopped_row(wall_ms: i64) -> Vec<u8> {
 /// Returns the time in a row of a broker that is only registered, by the clock of the leader that has written it.
 pub fn stopped_since(row: &Member) -> Option<i64> {
     Reader::versioned(&row.body, STOPPED)?.i64()
-}
-
-/// Whether a restore ends a halt with this stored reason.
-pub(super) fn needs_restore(reason: &str) -> bool {
-    ![LEFT, DRAFT].contains(&reason)
-}
-
-/// Tells an operator what to do about a halt.
-pub fn halted_advice(reason: &str) -> String {
-    let advice = match reason {
-        LEFT => "Set cluster.database to the new one",
-        DRAFT => "Stop the single node, and run `oncelog cluster adopt` on its directory without --draft",
-        _ => "Run `oncelog cluster restore`",
-    };
-    format!("the cluster is halted, because {reason}. {advice}")
 }

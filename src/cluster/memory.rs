@@ -11,7 +11,8 @@ use oncelog_engine::SortedMap;
 use oncelog_engine::known_bugs::{Bug, is_in};
 
 use super::backend::{
-    Bounds, Identity, Listed, MEMBER_MS, Member, Objects, Position, READ_BYTES, Roster, Row, SharedJournal, Unavailable,
+    Bounds, Halt, Identity, Listed, MEMBER_MS, Member, Objects, Position, READ_BYTES, Roster, Row, SharedJournal,
+    Unavailable,
 };
 use super::format::Frame;
 
@@ -202,7 +203,7 @@ impl MemJournal {
         *database = Database { promotions: database.promotions + 1, ..Database::default() };
     }
 
-    pub fn halted(&self) -> Option<String> {
+    pub fn halted(&self) -> Option<Halt> {
         self.database.lock().identity.as_ref()?.halted.clone()
     }
 
@@ -328,10 +329,10 @@ impl SharedJournal for MemJournal {
         Ok(())
     }
 
-    fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {
+    fn halt(&mut self, halt: &Halt) -> Result<(), Unavailable> {
         let mut database = self.call()?;
         let identity = database.identity.as_mut().ok_or_else(|| unavailable("empty database"))?;
-        identity.halted.get_or_insert_with(|| reason.to_owned());
+        identity.halted.get_or_insert_with(|| halt.clone());
         Ok(())
     }
 }

@@ -26,12 +26,11 @@ pub use losses::Loss;
 
 use oncelog_store::StoreError;
 
-use super::backend::{Objects, Position};
+use super::backend::{Halt, Objects, Position};
 use super::bucket::Bucket;
 use super::follower::first_row;
 use super::format::{ObjectName, Retained};
 use super::manifest::Manifest;
-use super::members::{LEFT, halted_advice};
 use super::signs::Pace;
 use super::{Progress, Setup};
 use choice::Rescued;
@@ -42,8 +41,6 @@ use watch::{Leader, find_leader};
 
 /// No old process can be this many frames ahead of what the database and the bucket show.
 pub(super) const LEAP: i64 = 1 << 32;
-/// The reason for the halt during a restore.
-const RESTORING: &str = "a restore has begun and not finished";
 
 #[derive(Debug, Clone, Copy, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
@@ -123,7 +120,7 @@ pub fn restore(
     let takes_moment = plan.takes_moment();
     let Plan { mut survey, latest, takes_latest, mut outcome } = plan;
     if let Some(database) = &mut survey.database {
-        database.halt(RESTORING)?;
+        database.halt(&Halt::Restoring)?;
     }
     let mut number = highest_number(&survey)?.saturating_add(LEAP);
     let Survey { bucket, choice, .. } = survey;
@@ -197,8 +194,8 @@ pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(Progress<
     const LOST_FRAMES: &str = "this database lacks a part of what the cluster has confirmed: check cluster.database, or run \
                                `oncelog cluster restore`";
     let (bucket, Some(mut database)) = find_cluster(setup)? else { return refused(OTHER_DATABASE) };
-    if let Some(reason) = database.halted.as_deref().filter(|reason| *reason != LEFT) {
-        return refused(halted_advice(reason));
+    if let Some(halt) = database.halted.as_ref().filter(|halt| **halt != Halt::Left) {
+        return refused(halt.advice());
     }
     if database.is_led(setup, request.lease_ms, progress)? {
         return refused(LEADING);
@@ -218,7 +215,7 @@ pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(Progress<
     let (Latest::Journal(follower), Some(mut database), true) = (latest, survey.database, is_whole) else {
         return refused(LOST_FRAMES);
     };
-    database.halt(LEFT)?;
+    database.halt(&Halt::Left)?;
     survey.bucket.note_leaving(checkpoint_journal(follower, progress)?)?;
     Ok(outcome.cluster_id)
 }
@@ -239,7 +236,7 @@ fn plan(
     let (bucket, mut database) = find_cluster(setup)?;
     let mut is_led_here = false;
     if let Some(database) = &mut database {
-        if database.halted.as_deref() == Some(LEFT) && !request.force {
+        if database.halted == Some(Halt::Left) && !request.force {
             objections.raise(
                 "the cluster has left this database: set cluster.database to the new one, or add --force if it never ran there",
             )?;

@@ -18,7 +18,7 @@ use super::chain::{Chain, Resync};
 use super::checkpoint::LastCheckpoint;
 use super::format::{Entry, Frame, ObjectName};
 use super::garbage::LastCollection;
-use super::members::{Condition, Description, announce, halted_advice, stopped_row};
+use super::members::{Condition, Description, announce, stopped_row};
 use super::mirror::{Mirror, State};
 use super::packing::Usage;
 use super::tails::{Deletion, Saved};
@@ -481,8 +481,8 @@ impl Writer {
             return Err(Unavailable::new(error.why().to_owned()));
         }
         let roster = announce(&mut **control, &self.mirror.setup, true, self.position(), condition)?;
-        if let Some(reason) = &roster.halted {
-            self.end_with(Fate::InDoubt, StoreError::Broken(halted_advice(reason)));
+        if let Some(halt) = &roster.halted {
+            self.end_with(Fate::InDoubt, StoreError::Broken(halt.advice()));
         }
         // What is appended during the call may be counted twice, but is never left out.
         let counted = self.journal_bytes();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use oncelog_clock::Clock;
-use oncelog_cluster::backend::{Listed, Objects, Position, Row, SharedJournal, Unavailable};
+use oncelog_cluster::backend::{Halt, Listed, Objects, Position, Row, SharedJournal, Unavailable};
 use oncelog_cluster::memory::{BucketFault, MemJournal, MemObjects};
 use oncelog_cluster::{
     Bucket, Checkpoint, Fenced, Follower, Preview, RescueUse, RestoreRequest, Restored, Setup, leave, preview, restore,
@@ -148,7 +148,7 @@ fn a_leader_that_outlives_its_database_loses_nothing() {
         broker.stop();
     };
     let halted: Loss = |broker| {
-        broker.back_ends.journal.halt("the database has lost confirmed data").unwrap();
+        broker.back_ends.journal.halt(&Halt::Loss("the database has lost confirmed data".to_owned())).unwrap();
         eventually("a restart", || broker.is_broken().then_some(()));
         broker.crash();
     };
@@ -353,7 +353,7 @@ fn only_a_final_move_fences_nobody() {
     run(&has_run, PLAIN).unwrap();
     assert_eq!(transactions_in(&mut broker, &has_run), 3);
     let mut halted = fork(&stopped);
-    halted.journal.halt("the database has lost confirmed data").unwrap();
+    halted.journal.halt(&Halt::Loss("the database has lost confirmed data".to_owned())).unwrap();
 
     for (name, back_ends, request, expected) in [
         ("after leave", with_empty_database(&left), PLAIN, Ok(Fenced::Nobody)),

@@ -9,7 +9,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::TryStreamExt;
 use tokio_postgres::types::{IsNull, ToSql, Type, to_sql_checked};
 
-use oncelog_cluster::backend::{Bounds, Identity, Member, Position, Roster, Row, SharedJournal, Unavailable};
+use oncelog_cluster::backend::{Bounds, Halt, Identity, Member, Position, Roster, Row, SharedJournal, Unavailable};
 
 use super::connect::Connector;
 use super::failure::Failure;
@@ -131,7 +131,8 @@ impl SharedJournal for Journal {
                 list.push(Member { node, writer: row.try_get(3)?, body: body(row, 4)? });
             }
             let cluster = rows.first().ok_or(Failure::NoCluster)?;
-            Ok(Roster { members, absent, halted: cluster.try_get(0)?, has_synchronous_standby: cluster.try_get(1)? })
+            let halted = cluster.try_get::<_, Option<String>>(0)?.map(Halt::from_reason);
+            Ok(Roster { members, absent, halted, has_synchronous_standby: cluster.try_get(1)? })
         })
     }
 
@@ -146,9 +147,9 @@ impl SharedJournal for Journal {
         })
     }
 
-    fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {
+    fn halt(&mut self, halt: &Halt) -> Result<(), Unavailable> {
         // PostgreSQL's text cannot hold this character, and a halt must not fail over its wording.
-        let reason = reason.replace('\0', " ");
+        let reason = halt.reason().replace('\0', " ");
         self.call(async |session| match session.commit(Query::Halt, &[&reason]).await? {
             0 => Err(Failure::NoCluster),
             _ => Ok(()),

@@ -15,7 +15,7 @@ use tokio_postgres::error::DbError;
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{AsyncMessage, Client, Row, SimpleQueryMessage, SimpleQueryRow, Statement};
 
-use oncelog_cluster::backend::Identity;
+use oncelog_cluster::backend::{Halt, Identity};
 
 use super::failure::Failure;
 use super::sql::{Query, SCHEMA_VERSION};
@@ -154,7 +154,10 @@ impl Session {
         }
         let Some(row) = self.rows(Query::Identity, &[]).await?.pop() else { return Ok(None) };
         match row.try_get(0)? {
-            SCHEMA_VERSION => Ok(Some(Identity { id: row.try_get(1)?, halted: row.try_get(2)? })),
+            SCHEMA_VERSION => {
+                let halted = row.try_get::<_, Option<String>>(2)?.map(Halt::from_reason);
+                Ok(Some(Identity { id: row.try_get(1)?, halted }))
+            }
             version => Err(Failure::UnknownSchema(version)),
         }
     }

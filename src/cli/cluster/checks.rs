@@ -3,7 +3,7 @@
 use oncelog_cluster::backend::{Identity, Objects, Unavailable};
 use oncelog_cluster::differences::{differences, unfit_members};
 use oncelog_cluster::findings::{Finding, ServerFacts, try_requests};
-use oncelog_cluster::members::{Description, halted_advice};
+use oncelog_cluster::members::Description;
 use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_server::{open_bucket, open_database};
 
@@ -48,7 +48,7 @@ fn check_database(settings: &Cluster, report: &mut Report<'_>) -> Result<Option<
     let mut journal = database.journal();
     let identity = journal.identity().map_err(|error| error.why)?;
     match &identity {
-        Some(Identity { halted: Some(reason), .. }) => report.fail("its cluster is halted", halted_advice(reason)),
+        Some(Identity { halted: Some(halt), .. }) => report.fail("its cluster is halted", halt.advice()),
         Some(Identity { id, halted: None }) => report.ok(format!("it holds cluster {id}")),
         None if facts.may_create_schema => report.ok("it holds no cluster yet, and the user may create one"),
         None => return Err("the user may not create the schema oncelog: grant it CREATE on the database".to_owned()),

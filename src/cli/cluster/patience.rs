@@ -10,7 +10,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use oncelog_cluster::backend::{
-    Bounds, Identity, Listed, Member, Objects, Outage, Position, Roster, Row, SharedJournal, Unavailable,
+    Bounds, Halt, Identity, Listed, Member, Objects, Outage, Position, Roster, Row, SharedJournal, Unavailable,
 };
 use oncelog_cluster::{FIRST_RETRY_MS, Setup, Timing};
 
@@ -206,7 +206,7 @@ impl SharedJournal for Patient<Box<dyn SharedJournal>> {
         self.waiter.repeat(|| self.inner.forget(node, trace))
     }
 
-    fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {
-        self.waiter.repeat(|| self.inner.halt(reason))
+    fn halt(&mut self, halt: &Halt) -> Result<(), Unavailable> {
+        self.waiter.repeat(|| self.inner.halt(halt))
     }
 }

@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
-use oncelog_cluster::backend::{Position, SharedJournal, Unavailable};
+use oncelog_cluster::backend::{Halt, Position, SharedJournal, Unavailable};
 use oncelog_cluster::differences::{differences, unfit_members};
 use oncelog_cluster::findings::Finding;
-use oncelog_cluster::members::{Contact, Description, halted_advice};
+use oncelog_cluster::members::{Contact, Description};
 use oncelog_cluster::{Bucket, BucketUsage};
 use oncelog_config::{Config, DatabaseReplication};
 use oncelog_server::{BackEnds, open_database};
@@ -30,7 +30,8 @@ struct Status {
 
 #[derive(Serialize)]
 struct Database {
-    halted: Option<String>,
+    #[serde(serialize_with = "as_reason")]
+    halted: Option<Halt>,
     has_synchronous_standby: bool,
     first_group: i64,
     last_group: i64,
@@ -40,6 +41,10 @@ struct Database {
     members: Vec<Member>,
     #[serde(skip)]
     findings: Vec<String>,
+}
+
+fn as_reason<S: serde::Serializer>(halted: &Option<Halt>, to: S) -> Result<S::Ok, S::Error> {
+    halted.as_ref().map(Halt::reason).serialize(to)
 }
 
 #[derive(Serialize)]
@@ -125,9 +130,8 @@ pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
     if let Some(Database { halted, members, findings, .. }) = &database {
         problems.extend_from_slice(findings);
         let has_leader = members.iter().any(|member| member.is_leader);
-        problems.extend(
-            halted.as_deref().map(halted_advice).or_else(|| (!has_leader).then(|| "no broker leads".to_owned())),
-        );
+        problems
+            .extend(halted.as_ref().map(Halt::advice).or_else(|| (!has_leader).then(|| "no broker leads".to_owned())));
     }
     let mut notes = Vec::new();
     if let Some(database) = &mut database

@@ -4,11 +4,10 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
 use super::refused;
-use crate::backend::Position;
+use crate::backend::{Halt, Position};
 use crate::bucket::Bucket;
 use crate::format::Retained;
 use crate::manifest::Manifest;
-use crate::members::{DRAFT, halted_advice};
 use crate::tails::Moment;
 
 pub(crate) struct Choice {
@@ -32,7 +31,7 @@ fn with_whole_meta(bucket: &Bucket, manifest: Manifest) -> Result<Manifest, Stor
 /// Chooses the last saved state that is not newer than `at_wall_ms`.
 pub(crate) fn choose(bucket: &Bucket, at_wall_ms: Option<i64>) -> Result<Choice, StoreError> {
     if bucket.is_draft()? {
-        return refused(halted_advice(DRAFT));
+        return refused(Halt::Draft.advice());
     }
     let positions = bucket.manifests()?;
     let whole = bucket.newest_whole(&positions, |_, manifest| with_whole_meta(bucket, manifest))?;

@@ -3,13 +3,12 @@
 use oncelog_store::StoreError;
 
 use super::refused;
-use crate::backend::{Bounds, Position, SharedJournal};
+use crate::backend::{Bounds, Halt, Position, SharedJournal};
 use crate::bucket::Bucket;
 use crate::checkpoint::Checkpoint;
 use crate::follower::{Claimed, Follower};
 use crate::format::{Entry, Frame};
 use crate::history::KEEP_ALL;
-use crate::members::{DRAFT, halted_advice};
 use crate::{FIRST_RETRY_MS, Limits, Progress, Setup};
 
 pub(super) const LEADING: &str = "a broker is leading this cluster: stop all brokers first";
@@ -23,7 +22,7 @@ pub(super) struct Database {
     journal: Box<dyn SharedJournal>,
     bounds: Bounds,
     known_format: u8,
-    pub(super) halted: Option<String>,
+    pub(super) halted: Option<Halt>,
 }
 
 /// Returns the cluster in the bucket. `id` is that of the database's cluster, if it has one.
@@ -49,8 +48,8 @@ pub(super) fn find_bucket(setup: &Setup, id: Option<&String>) -> Result<Bucket, 
 pub(super) fn find_cluster(setup: &Setup) -> Result<(Bucket, Option<Database>), StoreError> {
     let mut journal = (setup.connect)();
     let Some(identity) = journal.identity()? else { return Ok((find_bucket(setup, None)?, None)) };
-    if identity.halted.as_deref() == Some(DRAFT) {
-        return refused(halted_advice(DRAFT));
+    if identity.halted == Some(Halt::Draft) {
+        return refused(Halt::Draft.advice());
     }
     let bucket = find_bucket(setup, Some(&identity.id))?;
     let bounds = journal.bounds()?;
@@ -125,11 +124,11 @@ impl Database {
     }
 
     /// Otherwise a follower could take over, and acknowledge records that the new journal will lack.
-    pub(super) fn halt(&mut self, reason: &str) -> Result<(), StoreError> {
+    pub(super) fn halt(&mut self, halt: &Halt) -> Result<(), StoreError> {
         if self.has_grown()? {
             return refused(LEADING);
         }
-        Ok(self.journal.halt(reason)?)
+        Ok(self.journal.halt(halt)?)
     }
 
     /// Applies the journal to the newest checkpoint, in the cache. Nothing is written to the database or the bucket.

@@ -7,13 +7,12 @@ use oncelog_store::StoreError;
 use super::choice::{Rescued, find_rescues};
 use super::losses::{self, Loss, Segments};
 use super::survey::Survey;
-use super::{Fenced, RESTORING, RescueUse, RestoreRequest, Restored, refused};
-use crate::backend::Position;
+use super::{Fenced, RescueUse, RestoreRequest, Restored, refused};
+use crate::backend::{Halt, Position};
 use crate::bucket::BucketUsage;
 use crate::cut::outline;
 use crate::follower::{Follower, STALE_BUCKET};
 use crate::manifest::Manifest;
-use crate::members::LEFT;
 use crate::tails::{Moment, empty_cache};
 use crate::{Progress, Setup};
 
@@ -275,7 +274,7 @@ impl Planner<'_> {
     fn known_loss(&self, outcome: &Restored) -> Option<&'static str> {
         let newest = self.survey.choice.newest.at;
         let is_by_broker = self.survey.sign.is_some_and(|sign| sign.at.writer == newest.writer);
-        let halted = self.survey.database.as_ref().and_then(|database| database.halted.as_deref());
+        let halted = self.survey.database.as_ref().and_then(|database| database.halted.as_ref());
         if self.request.at_wall_ms.is_some() {
             Some("--at leaves out all that came later")
         } else if outcome.missing_objects > 0 || !outcome.given_up.is_empty() {
@@ -284,7 +283,7 @@ impl Planner<'_> {
             Some("the cluster has lost its database")
         } else if outcome.led_until_wall_ms.is_some() || is_by_broker && !outcome.has_journal {
             Some("a leader has gone on after the state that is restored")
-        } else if halted.is_some_and(|reason| reason != LEFT && reason != RESTORING) {
+        } else if matches!(halted, Some(Halt::Loss(_))) {
             Some("the cluster was halted over a loss")
         } else {
             None

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use oncelog_cluster::backend::{MEMBER_MS, Unavailable};
-use oncelog_cluster::members::{Condition, Standing, halted_advice};
+use oncelog_cluster::members::{Condition, Standing};
 use oncelog_cluster::{Claimed, DEPOSED, Follower, Writer};
 use oncelog_config::Config;
 use oncelog_engine::Now;
@@ -285,7 +285,7 @@ impl Candidate {
             let why = format!("{FOLLOWING} with closed ports, because node id {node} is in use");
             (!has_row && matches!(self.activity, Activity::Following)).then_some(Obstacle::Namesake(why))
         };
-        self.obstacle = roster.halted.as_deref().map(|why| Obstacle::Halted(halted_advice(why))).or_else(namesake);
+        self.obstacle = roster.halted.as_ref().map(|halt| Obstacle::Halted(halt.advice())).or_else(namesake);
         if self.renewal.is_none() && roster.halted.is_none() {
             let end_mono_ms = now.mono_ms + self.lease_ms.min(MEMBER_MS);
             let began_us = self.membership.timing().mono_us();

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use oncelog_clock::Clock;
 use oncelog_cluster::Connect;
 use oncelog_cluster::backend::{
-    Bounds, Identity, Listed, Member, Objects, Position, Roster, Row, SharedJournal, Unavailable,
+    Bounds, Halt, Identity, Listed, Member, Objects, Position, Roster, Row, SharedJournal, Unavailable,
 };
 use oncelog_metrics::{BucketOperation, Metrics};
 
@@ -83,8 +83,8 @@ impl SharedJournal for Metered<Box<dyn SharedJournal>> {
         self.inner.forget(node, trace)
     }
 
-    fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {
-        self.inner.halt(reason)
+    fn halt(&mut self, halt: &Halt) -> Result<(), Unavailable> {
+        self.inner.halt(halt)
     }
 }
 

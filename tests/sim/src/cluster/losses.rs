@@ -49,7 +49,7 @@ fn assert_busy<T>(result: Result<T, StoreError>) {
 #[track_caller]
 fn assert_halts<T>(cluster: &Cluster, result: Result<T, StoreError>) {
     assert!(result.err().is_some_and(|error| error.to_string().contains("the cluster is halted")));
-    assert!(cluster.journal.halted().is_some_and(|reason| reason.contains("has lost confirmed data")));
+    assert!(cluster.journal.halted().is_some_and(|halt| halt.reason().contains("has lost confirmed data")));
 }
 
 #[track_caller]

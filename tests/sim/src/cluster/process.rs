@@ -9,7 +9,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use oncelog_cluster::backend::{
-    Bounds, Identity, Listed, Member, Objects, Position, Roster, Row, SharedJournal, Unavailable,
+    Bounds, Halt, Identity, Listed, Member, Objects, Position, Roster, Row, SharedJournal, Unavailable,
 };
 use oncelog_cluster::members::Contact;
 use oncelog_cluster::memory::{JournalFault, MemJournal, MemObjects, first_entries};
@@ -224,8 +224,8 @@ impl SharedJournal for Process {
         self.journal.forget(node, trace)
     }
 
-    fn halt(&mut self, reason: &str) -> Result<(), Unavailable> {
-        self.journal.halt(reason)
+    fn halt(&mut self, halt: &Halt) -> Result<(), Unavailable> {
+        self.journal.halt(halt)
     }
 }
 
