@@ -77,7 +77,9 @@ impl Redrive {
         }];
         lines.extend(sent.targets.iter().map(|(topic, count)| format!("to {}: {count}", escape(topic))));
         lines.extend(notes.iter().filter(|(count, _)| *count > 0).map(|(count, note)| format!("{note}: {count}")));
-        lines.extend(sent.has_more.then(|| "more letters may be left: run the command again".to_owned()));
+        if sent.has_more {
+            lines.push("more letters may be left: run the command again".to_owned());
+        }
         lines.join("\n")
     }
 }

@@ -191,7 +191,9 @@ impl Run<'_> {
             let from = positions.get(&part).max(starts.get(&part)).copied().unwrap_or(0);
             let reached = self.read_letters(&part, from..end).await?;
             self.done.has_more |= reached < end;
-            moved.extend((reached > from).then_some((part, reached)));
+            if reached > from {
+                moved.push((part, reached));
+            }
         }
         self.send_letters().await?;
         let commits = self.plan.mode == Mode::Send && !moved.is_empty();

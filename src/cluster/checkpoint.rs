@@ -107,7 +107,9 @@ impl Checkpoint {
         let measured = &mut writer.sparse_objects.lock();
         let mut cut =
             Cut::take(mirror, Some(Leading { at_cut, confirm: &|| writer.confirm(), meta_layers, measured }))?;
-        last.iter().for_each(|last| cut.manifest.checkpoints.clone_from(&last.checkpoints));
+        if let Some(last) = &*last {
+            cut.manifest.checkpoints.clone_from(&last.checkpoints);
+        }
         Ok(Self { cut, floor, wall_ms, cut_before, runs: None, layer: None })
     }
 

@@ -80,7 +80,9 @@ pub(super) struct Leading<'a> {
 impl Cut {
     pub(super) fn take(mirror: &Mirror, mut leading: Option<Leading<'_>>) -> Result<Self, StoreError> {
         let mut state = mirror.state.lock();
-        leading.iter_mut().for_each(|leading| (leading.at_cut)(&mut state));
+        if let Some(leading) = &mut leading {
+            (leading.at_cut)(&mut state);
+        }
         state.mark_cut();
         let Files { mut manifest, mut parts, small, sealed } = list_files(&state, mirror.sizes());
         drop(state);
@@ -176,7 +178,9 @@ fn list_files(state: &State, sizes: &Sizes) -> Files {
                 parts.extend(new_ranges(&content, sizes).into_iter().map(part));
             }
             let number = node.number;
-            sealed.extend(sealing.is_sealed(name).then_some(number));
+            if sealing.is_sealed(name) {
+                sealed.insert(number);
+            }
             let modified_ms = content.modified_ms;
             let pieces = Arc::clone(&content.pieces);
             files.push(ListedFile { path: format!("{dir}/{name}"), number, modified_ms, inline: Bytes::new(), pieces });
@@ -259,7 +263,11 @@ fn remove_replaced(manifest: &mut Manifest, new: &[Part]) {
 /// Returns the parts that empty these objects, in the order in which they lie there.
 fn pieces_in(objects: &SortedSet<ObjectName>, manifest: &Manifest, bucket: &Bucket) -> Result<Vec<Part>, StoreError> {
     let mut found: Vec<(usize, Span<Piece>)> = Vec::new();
-    let mut keep = |file, span: Span<Piece>| found.extend(objects.contains(&span.value.object).then_some((file, span)));
+    let mut keep = |file, span: Span<Piece>| {
+        if objects.contains(&span.value.object) {
+            found.push((file, span));
+        }
+    };
     let mut pages = Vec::new();
     for (file, listed) in manifest.files.iter().enumerate().filter(|_| !objects.is_empty()) {
         listed.loose_pieces().for_each(|span| keep(file, span));

@@ -138,7 +138,9 @@ impl Collection {
         let mut due = vec![total.below..=ObjectName::HIGHEST];
         if let Some(last) = &last {
             due.extend(last.named.given_up(&named));
-            due.extend((last.floor < oldest.floor).then_some(last.floor..=oldest.floor));
+            if last.floor < oldest.floor {
+                due.push(last.floor..=oldest.floor);
+            }
         }
         let full_mono_ms = last.map_or(mono_ms, |last| last.full_mono_ms);
         let own = LastCollection {
@@ -257,7 +259,9 @@ fn read_next_pages(
     for (pieces, page) in bucket.read_pages(&next).into_iter().zip(next) {
         match pieces {
             Ok(pieces) => pieces.iter().for_each(|Span { range, value }| {
-                window.get_mut(&value.object).into_iter().for_each(|usage| usage.add(length(range), value));
+                if let Some(usage) = window.get_mut(&value.object) {
+                    usage.add(length(range), value);
+                }
             }),
             Err(StoreError::Damaged(_)) => {
                 for (_, usage) in window.iter_mut().filter(|(name, _)| page.value.objects.contains(name)) {

@@ -51,10 +51,14 @@ impl<T: Clone> Spans<T> {
         let mut gaps = Vec::new();
         let mut reached = range.start;
         for span in self.overlapping(range) {
-            gaps.extend((reached < span.range.start).then_some(reached..span.range.start));
+            if reached < span.range.start {
+                gaps.push(reached..span.range.start);
+            }
             reached = span.range.end;
         }
-        gaps.extend((reached < range.end).then_some(reached..range.end));
+        if reached < range.end {
+            gaps.push(reached..range.end);
+        }
         gaps
     }
 

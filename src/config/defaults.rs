@@ -82,7 +82,9 @@ impl UserListeners {
             names.is_secure |= listeners::secure_protocol(entry).is_some();
             if field == "bind" {
                 names.ports.extend(port(entry));
-                names.listed.extend(is_list(&entry.origin).then(|| name.to_owned()));
+                if is_list(&entry.origin) {
+                    names.listed.insert(name.to_owned());
+                }
             }
         }
         names

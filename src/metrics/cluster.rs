@@ -142,10 +142,10 @@ fn raise(counter: &IntCounter, total: u64) {
 
 impl Metrics {
     pub fn claimed(&self) {
-        self.cluster.iter().for_each(|cluster| {
+        if let Some(cluster) = &self.cluster {
             cluster.claims.inc();
             cluster.follower_lag.set(0.0);
-        });
+        }
         self.set_following(false, false);
     }
 
@@ -156,7 +156,9 @@ impl Metrics {
     }
 
     pub fn set_checkpoint_missing(&self, is_missing: bool) {
-        self.cluster.iter().for_each(|cluster| cluster.checkpoint_missing.set(is_missing.into()));
+        if let Some(cluster) = &self.cluster {
+            cluster.checkpoint_missing.set(is_missing.into());
+        }
     }
 
     pub fn set_roster(&self, members: usize, is_halted: bool, has_synchronous_standby: bool) {
@@ -174,12 +176,16 @@ impl Metrics {
     }
 
     pub fn set_differences(&self, differences: usize) {
-        self.cluster.iter().for_each(|cluster| cluster.differences.set(count(differences as u64)));
+        if let Some(cluster) = &self.cluster {
+            cluster.differences.set(count(differences as u64));
+        }
     }
 
     /// For a broker that cannot join the cluster, and so reads no roster.
     pub fn set_halted(&self, is_halted: bool) {
-        self.cluster.iter().for_each(|cluster| cluster.halted.set(is_halted.into()));
+        if let Some(cluster) = &self.cluster {
+            cluster.halted.set(is_halted.into());
+        }
     }
 
     pub fn set_cluster(&self, gauges: &ClusterGauges) {
@@ -206,19 +212,27 @@ impl Metrics {
     }
 
     pub fn follower_request(&self, result: FollowerResult) {
-        self.cluster.iter().for_each(|cluster| cluster.follower_requests.inc(result));
+        if let Some(cluster) = &self.cluster {
+            cluster.follower_requests.inc(result);
+        }
     }
 
     pub fn reads_redirected(&self, partitions: usize) {
-        self.cluster.iter().for_each(|cluster| cluster.read_redirects.inc_by(partitions as u64));
+        if let Some(cluster) = &self.cluster {
+            cluster.read_redirects.inc_by(partitions as u64);
+        }
     }
 
     pub fn bulk_uploaded(&self, bytes: usize) {
-        self.cluster.iter().for_each(|cluster| cluster.bulk_bytes.inc_by(bytes as u64));
+        if let Some(cluster) = &self.cluster {
+            cluster.bulk_bytes.inc_by(bytes as u64);
+        }
     }
 
     pub fn bulk_fell_back(&self) {
-        self.cluster.iter().for_each(|cluster| cluster.bulk_fallbacks.inc());
+        if let Some(cluster) = &self.cluster {
+            cluster.bulk_fallbacks.inc();
+        }
     }
 
     pub fn bulk_bytes(&self) -> u64 {
@@ -231,11 +245,15 @@ impl Metrics {
     }
 
     pub fn tunnel_refused(&self) {
-        self.cluster.iter().for_each(|cluster| cluster.refused_tunnels.inc());
+        if let Some(cluster) = &self.cluster {
+            cluster.refused_tunnels.inc();
+        }
     }
 
     pub fn set_follower_lag(&self, lag_ms: i64) {
-        self.cluster.iter().for_each(|cluster| cluster.follower_lag.set(seconds(lag_ms)));
+        if let Some(cluster) = &self.cluster {
+            cluster.follower_lag.set(seconds(lag_ms));
+        }
     }
 
     pub fn frame_confirmed(&self, bytes: usize, took: Duration) {
@@ -245,7 +263,9 @@ impl Metrics {
     }
 
     pub fn append_failed(&self) {
-        self.cluster.iter().for_each(|cluster| cluster.failed_appends.inc());
+        if let Some(cluster) = &self.cluster {
+            cluster.failed_appends.inc();
+        }
     }
 
     /// Counts a call that has moved `bytes`, or that has failed.
@@ -257,10 +277,14 @@ impl Metrics {
     }
 
     pub fn set_bucket_live_bytes(&self, bytes: u64) {
-        self.cluster.iter().for_each(|cluster| cluster.bucket_bytes.set(BucketBytes::Live, count(bytes)));
+        if let Some(cluster) = &self.cluster {
+            cluster.bucket_bytes.set(BucketBytes::Live, count(bytes));
+        }
     }
 
     pub fn set_bucket_stored_bytes(&self, bytes: u64) {
-        self.cluster.iter().for_each(|cluster| cluster.bucket_bytes.set(BucketBytes::Stored, count(bytes)));
+        if let Some(cluster) = &self.cluster {
+            cluster.bucket_bytes.set(BucketBytes::Stored, count(bytes));
+        }
     }
 }

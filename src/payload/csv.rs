@@ -47,7 +47,10 @@ pub(super) fn quoted(text: &str) -> String {
         if may_begin && FORMULA_SIGNS.contains(&next) {
             cell.push('\'');
         }
-        cell.extend((next == '"').then_some('"').into_iter().chain([next]));
+        if next == '"' {
+            cell.push('"');
+        }
+        cell.push(next);
         let is_skipped = next.is_whitespace() || next.is_control() || next == '"';
         may_begin = matches!(next, ';' | '\t' | '\n' | '\r') || may_begin && is_skipped;
     }

@@ -41,7 +41,9 @@ impl Writer {
     pub(super) fn list<T>(&mut self, items: &[T], each: &mut dyn FnMut(&mut Self, &T) -> Written) -> Written {
         self.open(b'[')?;
         for (at, item) in items.iter().enumerate() {
-            self.text.extend((at > 0).then_some(b','));
+            if at > 0 {
+                self.text.push(b',');
+            }
             each(self, item)?;
         }
         self.close(b']')
@@ -54,7 +56,9 @@ impl Writer {
     ) -> Written {
         self.open(b'{')?;
         for (at, (name, value)) in fields.iter().enumerate() {
-            self.text.extend((at > 0).then_some(b','));
+            if at > 0 {
+                self.text.push(b',');
+            }
             self.plain(name)?;
             self.text.push(b':');
             each(self, value)?;

@@ -93,7 +93,9 @@ pub fn write(
     // The object is opened again, because a decoded value is JSON already.
     out.pop();
     for (name, framed) in [("key_schema", key), ("value_schema", value)] {
-        framed.iter().for_each(|framed| out.extend_from_slice(format!(",\"{name}\":{}", schema(framed)).as_bytes()));
+        if let Some(framed) = &framed {
+            out.extend_from_slice(format!(",\"{name}\":{}", schema(framed)).as_bytes());
+        }
     }
     if let Some(transaction) = transaction {
         out.extend_from_slice(b",\"transaction\":");

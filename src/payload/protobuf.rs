@@ -292,7 +292,9 @@ fn write_message(message: &DynamicMessage, out: &mut Writer) -> Written {
     let shown: Vec<_> = kind.fields().filter(|field| !field.supports_presence() || message.has_field(field)).collect();
     let mut named: Vec<_> = shown.iter().map(|field| (field.name(), Some(field))).collect();
     let unknown: SortedSet<u32> = message.unknown_fields().map(|field| field.number()).collect();
-    named.extend((!unknown.is_empty()).then_some(("fields that the schema lacks", None)));
+    if !unknown.is_empty() {
+        named.push(("fields that the schema lacks", None));
+    }
     out.object(&named, &mut |out, field| match field {
         Some(field) => write(&message.get_field(field), &field.kind(), out),
         None => out.plain(&unknown),

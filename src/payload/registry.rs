@@ -207,7 +207,9 @@ impl Shared {
 
     async fn get(&self, path: &[&str], what: &str, room: &mut usize) -> Result<Registered, Failure> {
         let mut url = self.url.clone();
-        url.path_segments_mut().iter_mut().for_each(|segments| _ = segments.pop_if_empty().extend(path));
+        if let Ok(mut segments) = url.path_segments_mut() {
+            segments.pop_if_empty().extend(path);
+        }
         let request = self.client.get(url).header(ACCEPT, "application/vnd.schemaregistry.v1+json, application/json");
         let request = match (&self.settings.user, self.settings.password.as_ref().map(|secret| secret.expose())) {
             (Some(user), password) => request.basic_auth(user, password),

@@ -23,12 +23,14 @@ pub(super) fn of(config: &Config) -> Settings {
     let client_auth = config.admin.tls.as_ref().map_or(ClientAuth::None, |tls| tls.client_auth);
     values.insert("admin.client_auth".to_owned(), format!("{client_auth:?}").to_lowercase());
     values.insert("admin.auth".to_owned(), format!("{:?}", config.admin.auth).to_lowercase());
-    logins.extend((client_auth != ClientAuth::Required).then(|| Login {
-        port: Login::ADMIN_PORT.to_owned(),
-        credential: Login::ANONYMOUS.to_owned(),
-        terms: String::new(),
-        needs_certificate: false,
-    }));
+    if client_auth != ClientAuth::Required {
+        logins.push(Login {
+            port: Login::ADMIN_PORT.to_owned(),
+            credential: Login::ANONYMOUS.to_owned(),
+            terms: String::new(),
+            needs_certificate: false,
+        });
+    }
     logins.extend(config.admin.tls.as_ref().and_then(|tls| by_certificate(Login::ADMIN_PORT, tls)));
     Settings { strictness, transaction_version: config.transactions.version, values, logins }
 }

@@ -34,7 +34,9 @@ impl Running {
     /// Shuts down cleanly. After an error, the next startup recovers as it would after a crash.
     pub async fn stop(mut self) -> Result<(), StartError> {
         let handing_over = self.leader.take_if(|leader| leader.has_followers());
-        handing_over.iter().for_each(|leader| leader.leadership.membership.begin_resigning());
+        if let Some(leader) = &handing_over {
+            leader.leadership.membership.begin_resigning();
+        }
         // Release waiting Fetch, JoinGroup and EndTxn requests first, or their connections would not finish.
         self.broker.reader().begin_shutdown();
         self.broker.router().to_coordinator(CoordinatorMessage::PrepareStop);

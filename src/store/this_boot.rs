@@ -137,7 +137,9 @@ impl ThisBoot {
 
     /// See [`forget_after`].
     pub fn forget_after(&self, error: &StoreError) {
-        self.0.iter().for_each(|open| forget_after(&*open.disk, error));
+        if let Some(open) = &self.0 {
+            forget_after(&*open.disk, error);
+        }
     }
 }
 

@@ -104,14 +104,18 @@ impl Pipeline {
             state.committing += 1;
         }
         state.ready.push_back(request);
-        state.writer.iter().for_each(Waker::wake_by_ref);
+        if let Some(writer) = &state.writer {
+            writer.wake_by_ref();
+        }
     }
 
     /// No further request follows.
     pub(super) fn close(&self) {
         let mut state = self.state.lock();
         state.is_closed = true;
-        state.writer.iter().for_each(Waker::wake_by_ref);
+        if let Some(writer) = &state.writer {
+            writer.wake_by_ref();
+        }
     }
 }
 

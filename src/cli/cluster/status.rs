@@ -88,7 +88,9 @@ impl Member {
     fn text(&self) -> String {
         let Self { node_id, is_leader, release, group, state, lag_ms, round_trip_us, format, rack, addresses } = self;
         let mut parts = vec![format!("node {node_id}, oncelog {release}, at frame {group}")];
-        parts.extend((!is_leader).then(|| format!("{state}, {lag_ms} ms behind")));
+        if !is_leader {
+            parts.push(format!("{state}, {lag_ms} ms behind"));
+        }
         parts.extend(round_trip_us.map(|us| format!("{}.{} ms from the database", us / 1_000, us % 1_000 / 100)));
         parts.push(format!("knows format {format}"));
         parts.extend(rack.iter().map(|rack| format!("rack {rack}")).chain(addresses.iter().cloned()));
@@ -194,7 +196,9 @@ impl Status {
         // A value may quote a server, and its own quotation marks must stay readable.
         let mut row =
             |name: &str, value: String| rows.push(vec![name.to_owned(), value.replace(char::is_control, " ")]);
-        self.cluster_id.iter().for_each(|id| row("cluster", id.clone()));
+        if let Some(id) = &self.cluster_id {
+            row("cluster", id.clone());
+        }
         if let Some(Database { members, first_group, last_group, journal_bytes, has_synchronous_standby, .. }) =
             &self.database
         {

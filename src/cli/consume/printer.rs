@@ -259,7 +259,9 @@ impl<'a> Printer<'a> {
         self.output = Some(output);
         self.remaining = self.remaining.saturating_sub(printed.records);
         if grouping == Grouping::None {
-            self.group.iter_mut().for_each(|group| group.advance(&part, printed.next));
+            if let Some(group) = &mut self.group {
+                group.advance(&part, printed.next);
+            }
             self.positions.insert(part, printed.next);
         }
         written.and(heartbeat.map_err(Stop::from))

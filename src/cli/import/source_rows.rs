@@ -59,7 +59,9 @@ impl State {
         // A group can have configs before it exists.
         let configured = source.configured_groups().await?;
         let unlisted = "configs of groups that were never used, if there are any: the source does not list them";
-        state.left_out.extend(configured.is_none().then(|| unlisted.to_owned()));
+        if configured.is_none() {
+            state.left_out.push(unlisted.to_owned());
+        }
         for name in configured.into_iter().flatten() {
             groups.entry(name.clone()).or_insert(GroupOverview {
                 name,
@@ -150,7 +152,9 @@ impl State {
         let count = all.len();
         self.acls = all.into_iter().flatten().filter(|acl| acl.check().is_ok()).collect();
         let unknown = count - self.acls.len();
-        self.left_out.extend((unknown > 0).then(|| format!("{unknown} ACLs of a kind that is not supported")));
+        if unknown > 0 {
+            self.left_out.push(format!("{unknown} ACLs of a kind that is not supported"));
+        }
         Ok(())
     }
 

@@ -71,7 +71,9 @@ pub(super) fn translate(described: &[Setting], levels: &BrokerLevels) -> (TopicS
             Ok(_) => drop(given.pop()),
             Err(_) => {
                 given.pop();
-                refused.extend(is_own.then(|| format!("{name}={}", value.as_deref().unwrap_or("[hidden]"))));
+                if is_own {
+                    refused.push(format!("{name}={}", value.as_deref().unwrap_or("[hidden]")));
+                }
             }
         }
     }

@@ -170,7 +170,9 @@ fn short_segments(
                 DirOwner::Topic(owner) if owner != topic.id => false,
                 DirOwner::Topic(_) | DirOwner::Unknown => !repair::has_room(disk, &dir, &lengths)?,
             };
-            short.extend(is_short.then_some((dir, lengths)));
+            if is_short {
+                short.insert(dir, lengths);
+            }
         }
     }
     Ok(short)

@@ -67,7 +67,9 @@ pub(super) fn describe(txn: &WholeTransaction) -> String {
     );
     let cut = "this may not be all: it began before the broker started, is larger than the history keeps, or has \
                parts that are deleted or that you may not read\n";
-    parts.extend((!txn.is_complete).then(|| cut.to_owned()));
+    if !txn.is_complete {
+        parts.push(cut.to_owned());
+    }
     parts.join("\n")
 }
 

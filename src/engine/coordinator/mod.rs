@@ -289,13 +289,17 @@ impl CoordinatorState {
             let sizes = [before.as_ref(), self.offsets.get(&key)];
             let [old, new] = sizes.map(|stored| stored.map_or(0, |stored| offset_bytes(&key.group, &stored.position)));
             self.usage.change(StateKind::Offsets, old, new);
-            added_or_removed.extend((before.is_some() != exists).then_some(key));
+            if before.is_some() != exists {
+                added_or_removed.push(key);
+            }
         }
         for RowChange { key, before, exists } in self.windows.commit_changes() {
             let [old, new] = [before.is_some(), exists].map(|exists| if exists { window_bytes(&key.group) } else { 0 });
             self.usage.change(StateKind::Offsets, old, new);
             self.note_for_wakeups(&key.group, Some(key.part));
-            added_or_removed.extend((before.is_some() != exists).then(|| key.clone()));
+            if before.is_some() != exists {
+                added_or_removed.push(key.clone());
+            }
             if self.windows.get(&key).is_some_and(Window::owes_letters) {
                 self.owing.insert(key.clone());
             } else {

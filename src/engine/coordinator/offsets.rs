@@ -384,7 +384,9 @@ impl CoordinatorState {
                 self.masks.put(key.clone(), OffsetMask { visible: None, deleted_at, ..mask });
             }
             self.rows.put(RowKey::Offset(key.group.clone(), key.part), None);
-            pending.extend(self.is_pending(&key).then(|| key.clone()));
+            if self.is_pending(&key) {
+                pending.insert(key.clone());
+            }
             self.offsets.remove(key);
         }
         if !pending.is_empty() {

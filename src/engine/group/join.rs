@@ -187,7 +187,9 @@ impl GroupStep {
         let until = now.mono_ms.saturating_add(i64::from(join.session_timeout_ms));
         let pending = &mut self.next.pending;
         let first = pending.iter().next().filter(|_| pending.len() >= MAX_PENDING).map(|(id, _)| id.clone());
-        first.iter().for_each(|id| pending.remove(id));
+        if let Some(id) = &first {
+            pending.remove(id);
+        }
         pending.set(&join.fresh_member, until);
         self.reply(reply, JoinReply::refused(Refusal::MemberIdRequired, join.fresh_member.clone()));
     }

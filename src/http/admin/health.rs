@@ -51,7 +51,9 @@ pub(super) async fn scrape(state: &State) -> FullResponse {
             ops.broker.metrics().render()
         }
         State::Waiting { metrics, member, .. } => {
-            member.iter().for_each(|(membership, _)| membership.set_gauges(metrics));
+            if let Some((membership, _)) = &member {
+                membership.set_gauges(metrics);
+            }
             metrics.render()
         }
     };

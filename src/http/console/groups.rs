@@ -153,7 +153,9 @@ impl Console {
                     Err(Refusal::GroupIdNotFound) => continue,
                     details => details?,
                 };
-                dropping.extend(self.is_dropping(&details, &catalog, caller).then(|| group.id.clone()));
+                if self.is_dropping(&details, &catalog, caller) {
+                    dropping.insert(group.id.clone());
+                }
             }
             let caller = caller.clone();
             let summaries = self.blocking(move |console| {

@@ -257,7 +257,9 @@ fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Timel
             first_offset: entry.offsets.start,
             last_offset: entry.offsets.end - 1,
         };
-        all.extend((entry.records > 0).then_some((entry.wrote_us, records, Some(entry.part))));
+        if entry.records > 0 {
+            all.push((entry.wrote_us, records, Some(entry.part)));
+        }
     }
     for entry in &timeline.groups {
         let offsets = caller.is_unrestricted().then_some(entry.offsets.len());

@@ -9,7 +9,9 @@ impl Broker {
     pub fn readiness(&self) -> Readiness {
         let router = self.router();
         let mut reasons = router.partitions.damages().reasons();
-        reasons.extend((!reasons.is_empty()).then(|| repair_advice(self.leadership().is_some()).to_owned()));
+        if !reasons.is_empty() {
+            reasons.push(repair_advice(self.leadership().is_some()).to_owned());
+        }
         reasons.extend(router.failure().map(str::to_owned));
         reasons.extend(
             router.disk_full_reason().map(|why| format!("the coordinator cannot store: {why}; free some disk space")),

@@ -49,7 +49,9 @@ impl<T> WorkQueue<T> {
     pub(crate) fn push_if_open(&self, item: T) -> bool {
         let mut state = self.state.lock();
         let is_open = state.open;
-        state.waiting.extend(is_open.then_some(item));
+        if is_open {
+            state.waiting.push_back(item);
+        }
         self.changed.notify_one();
         is_open
     }

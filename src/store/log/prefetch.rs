@@ -19,7 +19,9 @@ fn ranges(disk: &dyn Disk, dir: &Path, point: Option<RecoveryPoint>) -> Vec<(Pat
         let parsed = parse_file_name(name);
         let is_whole = Some(name) == snapshot || [COUNTS_FILE, EPOCHS_FILE, PROGRESS_FILE].contains(&name.as_str());
         let Some((base, kind)) = parsed.filter(|(base, _)| *base >= first_base && !is_whole) else {
-            ranges.extend(is_whole.then(|| (dir.join(name), 0..disk.size(&dir.join(name)).unwrap_or(0))));
+            if is_whole {
+                ranges.push((dir.join(name), 0..disk.size(&dir.join(name)).unwrap_or(0)));
+            }
             continue;
         };
         let path = dir.join(name);

@@ -260,7 +260,9 @@ impl LogReader {
                     Some(Peeked::Bytes(batch)) => marker::read(batch).and_then(|marker| marker.outcome),
                     Some(Peeked::Short | Peeked::WouldBlock) | None => None,
                 };
-                heads.extend((header.base_offset < limit).then_some(BatchHead { header, marker }));
+                if header.base_offset < limit {
+                    heads.push(BatchHead { header, marker });
+                }
                 chain.pass(&header, size);
                 next = chain.reached;
             }

@@ -258,13 +258,9 @@ impl<'a> Taker<'a> {
                 Ok(bounds) => {
                     let from = position.max(bounds.log_start);
                     let limit = bounds.limit(isolation);
-                    unread.extend((position < from.max(limit)).then_some(Unread {
-                        part: *part,
-                        position,
-                        from,
-                        limit,
-                        isolation,
-                    }));
+                    if position < from.max(limit) {
+                        unread.push(Unread { part: *part, position, from, limit, isolation });
+                    }
                 }
                 Err(refusal) => self.fail(*part, refusal),
             }

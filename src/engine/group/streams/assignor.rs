@@ -70,7 +70,9 @@ impl<'a> Plan<'a> {
         for (position, member) in members.iter().enumerate() {
             let process = *numbers.entry(&member.own.process).or_insert(processes.len());
             processes.resize_with(numbers.len(), Process::default);
-            processes.get_mut(process).into_iter().for_each(|process| _ = process.members.insert((0, position)));
+            if let Some(process) = processes.get_mut(process) {
+                process.members.insert((0, position));
+            }
             places.push(Place { process, target: SortedSet::new() });
         }
         let by_density = (0..processes.len()).map(|process| (0, process)).collect();
@@ -139,7 +141,9 @@ impl<'a> Plan<'a> {
                     false if is_warm_only => self.warm_member(task, has_room),
                     false => self.least_loaded(has_room),
                 };
-                chosen.into_iter().for_each(|member| self.give_active(member, task, &mut quota));
+                if let Some(member) = chosen {
+                    self.give_active(member, task, &mut quota);
+                }
             }
         }
     }

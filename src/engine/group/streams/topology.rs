@@ -218,7 +218,9 @@ fn order(subtopologies: &[Subtopology]) -> Result<Vec<usize>, String> {
         for &reader in sinks.filter_map(|sink| flexible.get(sink)) {
             let Some(count) = awaited.get_mut(reader) else { continue };
             *count = count.saturating_sub(1);
-            ready.extend((*count == 0).then_some(reader));
+            if *count == 0 {
+                ready.push(reader);
+            }
         }
     }
     if order.len() < subtopologies.len() {

@@ -140,7 +140,9 @@ impl Cleaner {
                 let name = format!("{}-{index}", topic.name);
                 let need = self.need(part, &settings, now.wall_ms);
                 dirty_bytes = dirty_bytes.saturating_add(need.as_ref().map_or(0, |need| need.dirty_bytes));
-                need.iter().for_each(|need| self.report_need(part, need, retry.is_some()));
+                if let Ok(need) = &need {
+                    self.report_need(part, need, retry.is_some());
+                }
                 match need.map(|need| Need { wants_roll: need.wants_roll && may_roll, ..need }) {
                     _ if retry.is_some_and(|retry| now.mono_ms < retry.at_mono_ms) => {}
                     Ok(need) if need.is_due || need.wants_roll => {

@@ -127,7 +127,9 @@ impl State {
         // Stored findings can have one reason and still cover different offsets.
         if finding.standing == Standing::Recalled {
             let is_new = known.iter().all(|it| it.note != finding.note);
-            known.extend(is_new.then_some(finding));
+            if is_new {
+                known.push(finding);
+            }
             return is_new;
         }
         if known.iter().any(|it| it.note.damage.why == finding.note.damage.why) {

@@ -348,7 +348,9 @@ impl Pass {
             (Some(output), Fate::Rewritten(bytes)) => output.append(&bytes)?,
             (Some(_), Fate::Dropped) => {}
         }
-        group.files.extend(batches.is_done().then(|| Arc::clone(&batches.chain.file)));
+        if batches.is_done() {
+            group.files.push(Arc::clone(&batches.chain.file));
+        }
         let end = batches.end;
         self.put_back(batches);
         if place.ends_segment {
