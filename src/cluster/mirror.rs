@@ -276,9 +276,13 @@ impl Mirror {
         self.state.lock().format
     }
 
-    /// The node id and the writer of this process.
-    pub fn member(&self) -> (i32, i64) {
-        (self.setup.node, self.setup.writer)
+    pub fn node_id(&self) -> i32 {
+        self.setup.node
+    }
+
+    /// The random number that marks the frames of this process.
+    pub fn writer_id(&self) -> i64 {
+        self.setup.writer
     }
 
     /// `None` for a command.

@@ -162,7 +162,8 @@ impl OffsetTarget<'_> {
 /// Returns the epoch of the last record, or the current epoch if there is none. A client that fetched with an epoch
 /// in which nothing was written would get a diverging epoch in the response (F-731).
 fn latest_epoch(readable: &Readable, bounds: &ReadBounds) -> i32 {
-    readable.epoch_end(readable.leader_epoch(), i32::MAX, bounds.high_watermark).0
+    let (epoch, _) = readable.epoch_end(readable.leader_epoch(), i32::MAX, bounds.high_watermark);
+    epoch
 }
 
 fn response(

@@ -106,7 +106,7 @@ pub(super) fn response_bytes(ctx: &Ctx, call: &Call) -> Result<usize, Close> {
 
 /// Describes the brokers, and returns those of every partition.
 pub(super) fn cluster(ctx: &Ctx, call: &Call) -> (MetadataResponse, Placement) {
-    let (serving, lingering) = nodes::with_lingering(ctx, call);
+    let nodes::Listed { serving, lingering } = nodes::with_lingering(ctx, call);
     let placement = Placement::on(ctx, serving.iter().map(|node| node.id).collect());
     let identity = ctx.broker.identity();
     let node = BrokerId(identity.node_id);

@@ -51,7 +51,7 @@ pub(super) fn brokers(ctx: &Ctx) -> Brokers {
 
 /// Returns this broker, and then the followers that serve this listener.
 pub(super) fn all(ctx: &Ctx, call: &Call) -> Vec<Node> {
-    with_lingering(ctx, call).0
+    with_lingering(ctx, call).serving
 }
 
 /// librdkafka forgets a broker that one Metadata response lacks, and then waits for ever if that was its group's
@@ -60,18 +60,23 @@ fn needs_lingering(call: &Call) -> bool {
     call.peer.state.software.get().is_some_and(|(name, version)| is_librdkafka(name, version))
 }
 
-/// Also returns the brokers that have stopped serving a moment ago. Only Metadata lists them, and not as in sync.
-pub(super) fn with_lingering(ctx: &Ctx, call: &Call) -> (Vec<Node>, Vec<Node>) {
+pub(super) struct Listed {
+    pub(super) serving: Vec<Node>,
+    /// The brokers that have stopped serving a moment ago. Only Metadata lists them, and not as in sync.
+    pub(super) lingering: Vec<Node>,
+}
+
+pub(super) fn with_lingering(ctx: &Ctx, call: &Call) -> Listed {
     let id = BrokerId(ctx.broker.identity().node_id);
     let (host, port) = ctx.address_for(&call.peer.listener);
     let own = Node { id, host: text(host), port, rack: None };
-    let Some(leadership) = ctx.broker.leadership() else { return (vec![own], Vec::new()) };
+    let Some(leadership) = ctx.broker.leadership() else { return Listed { serving: vec![own], lingering: Vec::new() } };
     let view = leadership.membership.view();
     let own = Node { rack: ctx.config.cluster.rack.as_deref().map(text), ..own };
     let other = |member: &Description| Node::of(member, call).filter(|node| node.id != id);
     let followers = view.members.iter().filter(|member| member.serves()).filter_map(other);
     let lingering = view.lingering.iter().filter(|_| needs_lingering(call)).filter_map(other);
-    (std::iter::once(own).chain(followers).collect(), lingering.collect())
+    Listed { serving: std::iter::once(own).chain(followers).collect(), lingering: lingering.collect() }
 }
 
 pub(super) fn ids(ctx: &Ctx, call: &Call) -> Vec<BrokerId> {

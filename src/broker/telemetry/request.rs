@@ -102,8 +102,9 @@ struct RequestFacts {
     /// The transaction that the request's span links to.
     linked: Option<SpanContext>,
     topics: Topics,
-    /// How many partitions the request names, and the index of the last one.
-    partitions: (i64, i32),
+    /// How many partitions the request names.
+    partitions: i64,
+    last_index: i32,
     messages: Option<i64>,
     refused: Option<Refusal>,
     answered: bool,
@@ -186,7 +187,8 @@ impl Request {
 
 impl RequestFacts {
     fn record_partition(&mut self, topic: &str, index: i32) {
-        self.partitions = (self.partitions.0.saturating_add(1), index);
+        self.partitions = self.partitions.saturating_add(1);
+        self.last_index = index;
         match &self.topics {
             Topics::None => self.topics = Topics::One(topic.to_owned()),
             Topics::One(first) if first == topic => {}
@@ -203,12 +205,12 @@ impl Drop for Request {
             // A request that began the transaction could not link to it earlier.
             drop(self.link(&id));
         }
-        let (partitions, index) = facts.partitions;
+        let partitions = facts.partitions;
         if partitions > 0 {
             self.span.set_attribute("kafka.partitions", partitions);
         }
         if partitions == 1 {
-            self.span.set_attribute("messaging.destination.partition.id", index.to_string());
+            self.span.set_attribute("messaging.destination.partition.id", facts.last_index.to_string());
         }
         if let Topics::One(topic) = facts.topics {
             self.span.set_attribute("messaging.destination.name", shorten(&topic));

@@ -88,7 +88,7 @@ impl ClusterView {
         let mirror = leadership.writer.mirror();
         let view = leadership.membership.view();
         Self {
-            leader: mirror.member().0,
+            leader: mirror.node_id(),
             format: mirror.format(),
             members: view.members.iter().map(member).collect(),
             differences: view.findings(),
@@ -129,7 +129,7 @@ async fn hand_over(call: Call) -> RouteResult {
     let requester = call.requester()?;
     let named = successor(call.query()).map_err(ApiError::invalid)?;
     let candidates = audit(&requester, "handover", leadership.request_handover(named).await)?;
-    Ok(json(StatusCode::ACCEPTED, &Handover { from: leadership.writer.mirror().member().0, candidates }))
+    Ok(json(StatusCode::ACCEPTED, &Handover { from: leadership.writer.mirror().node_id(), candidates }))
 }
 
 async fn upgrade(call: Call) -> RouteResult {

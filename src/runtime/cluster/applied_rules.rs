@@ -32,7 +32,7 @@ impl AppliedRules {
 
     pub(crate) fn check(&self, writer: &Writer, members: &[Description]) {
         let now = writer.mirror().now();
-        let (_, own) = writer.mirror().member();
+        let own = writer.mirror().writer_id();
         let is_harmless = |member: &Description, (frame, since_mono_ms): (i64, i64)| {
             let lease_ms =
                 member.contact.as_ref().filter(|_| !is_in(Bug::SilentMemberNotAwaited)).map(|it| it.lease_ms);

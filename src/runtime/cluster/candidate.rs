@@ -121,7 +121,7 @@ impl Candidate {
 
     /// Leaves the roster, so that clients are no longer sent here and a restart gets the row at once.
     pub fn withdraw(mut self) -> Result<(), Unavailable> {
-        let (_, writer) = self.follower.mirror().member();
+        let writer = self.follower.mirror().writer_id();
         self.follower.withdraw(writer)
     }
 
@@ -224,7 +224,8 @@ impl Candidate {
     fn deference_ms(&self, view: &KnownMembers) -> i64 {
         let resigned = self.follower.is_vacant().then(|| self.follower.last_read().writer);
         let standing = if self.membership.can_lead_at_once() { Standing::Warm } else { Standing::Cold };
-        match who_claims_first(view, self.follower.mirror().member(), standing, resigned) {
+        let mirror = self.follower.mirror();
+        match who_claims_first(view, mirror.node_id(), mirror.writer_id(), standing, resigned) {
             First::This => 0,
             First::Nearer => HEAD_START_MS.min(self.lease_ms / 4),
             First::NamedOrWarm => self.lease_ms,
@@ -242,7 +243,7 @@ impl Candidate {
             }
         }
         let view = self.membership.view();
-        let (_, writer) = self.follower.mirror().member();
+        let writer = self.follower.mirror().writer_id();
         let own = view.members.iter().find(|member| member.writer == writer);
         // Two rows show that the leader has another node id, so clients can tell the two apart.
         let is_admitted = own.is_some() && !self.membership.fitness().is_refused();
@@ -276,7 +277,8 @@ impl Candidate {
         // An announcement precedes every claim, so the claim follows the very frame that was assessed.
         let access = self.membership.rules().map(|rules| Arc::clone(&rules.access));
         self.membership.set_unfit(assess(&self.config, &self.follower, &self.membership.view(), access.as_deref()));
-        let (node, writer) = self.follower.mirror().member();
+        let node = self.follower.mirror().node_id();
+        let writer = self.follower.mirror().writer_id();
         let has_row = roster.members.iter().any(|member| member.writer == writer);
         if !has_row && self.membership.view().is_open {
             return Err(StoreError::Deposed(format!("two processes have node id {node}, and {DEPOSED}")));

@@ -24,8 +24,7 @@ pub(super) fn assess(
     let contact = follower.mirror().contact()?;
     let lax =
         lax_acls(contact.settings.as_ref()?.strictness, follower.strictness()).filter(|_| !config.cluster.relax_acls);
-    lax.or_else(|| shared_address(follower.mirror().member().0, contact, view))
-        .or_else(|| declarations(config, access?))
+    lax.or_else(|| shared_address(follower.mirror().node_id(), contact, view)).or_else(|| declarations(config, access?))
 }
 
 fn declarations(config: &Config, access: &Access) -> Option<Unfit> {

@@ -281,7 +281,8 @@ impl Leadership {
             let warm = view.followers().filter(|(member, _)| member.condition.standing == Standing::Warm);
             warm.map(|(member, _)| member.node).filter(|node| named.is_none_or(|named| named == *node)).collect()
         };
-        let (own_node, writer) = self.writer.mirror().member();
+        let own_node = self.writer.mirror().node_id();
+        let writer = self.writer.mirror().writer_id();
         if named == Some(own_node) {
             return Err(format!("node {own_node} leads already"));
         }

@@ -130,7 +130,7 @@ fn report(mirror: &Mirror, roster: Option<&Roster>, membership: &Membership, met
     let counts = mirror.counts();
     let served = membership.logs.served();
     metrics.set_cluster(&ClusterGauges {
-        node_id: mirror.member().0,
+        node_id: mirror.node_id(),
         format: mirror.format(),
         followed_partitions: served.partitions,
         served_bytes: served.bytes,

@@ -19,7 +19,8 @@ pub(super) enum First {
 /// `resigned` is the writer of the last leader, if that has resigned.
 pub(super) fn who_claims_first(
     view: &KnownMembers,
-    (node, writer): (i32, i64),
+    node: i32,
+    writer: i64,
     standing: Standing,
     resigned: Option<i64>,
 ) -> First {
@@ -88,8 +89,7 @@ mod tests {
                 members.push(row(node, Condition { standing, round_trip_us, ..Condition::default() }));
             }
             let view = KnownMembers { members: members.into(), ..KnownMembers::default() };
-            let asked =
-                |it: &Description| who_claims_first(&view, (it.node, it.writer), it.condition.standing, resigned);
+            let asked = |it: &Description| who_claims_first(&view, it.node, it.writer, it.condition.standing, resigned);
             assert_eq!([asked(&view.members[1]), asked(&view.members[2])], expected, "{what}");
         }
     }

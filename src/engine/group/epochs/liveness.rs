@@ -55,7 +55,8 @@ impl<Notes: Clone + Eq + Default> Presences<Notes> {
         let mut presence = self.get(id).cloned().unwrap_or_default();
         change(&mut presence);
         if self.get(id) != Some(&presence) {
-            self.deadlines.set(id, presence.deadline().0);
+            let (deadline_ms, _) = presence.deadline();
+            self.deadlines.set(id, deadline_ms);
             self.by_id.insert(id.clone(), presence);
         }
     }

@@ -269,7 +269,7 @@ fn formats(seed: u64) {
     let (mut old, _) = start(&world, 3, FORMAT).unwrap();
     world.leadership.announce(&world.metrics).unwrap();
     assert!(world.leadership.upgrade().is_err_and(|why| why.contains("node 3")), "the format is raised too early");
-    old.withdraw(old.mirror().member().1).unwrap();
+    old.withdraw(old.mirror().writer_id()).unwrap();
     world.leadership.announce(&world.metrics).unwrap();
     assert_eq!(world.leadership.upgrade(), Ok(NEXT));
     world.tick();
