@@ -3,8 +3,8 @@
 //! 1. **Join.** Empty the cache, and load the newest checkpoint from the bucket (`Follower::join`).
 //! 2. **Follow.** Apply the journal from there. Meanwhile the ports serve Fetch and pass all else to the leader
 //!    (`member_ports.rs`).
-//! 3. **Claim.** After a lease of silence or a resignation, append a claim directly after the last group that was read.
-//!    `Candidate::step` decides when, and `Follower::claim` appends. The journal takes only one successor of a group, which
+//! 3. **Claim.** After a lease of silence or a resignation, append a claim directly after the last frame that was read.
+//!    `Candidate::step` decides when, and `Follower::claim` appends. The journal takes only one successor of a frame, which
 //!    fences the old leader and every rival. A loser goes on following.
 //! 4. **Keep the lead.** Start the heartbeat at once, so that a long recovery does not look like silence.
 //! 5. **Open the rows,** and send the commit that begins this leader's incarnation.

@@ -173,7 +173,7 @@ impl SharedJournal for Patient<Box<dyn SharedJournal>> {
         })
     }
 
-    /// If only the answer was lost, the repeated append returns false. The caller's resync then finds the group.
+    /// If only the answer was lost, the repeated append returns false. The caller's resync then finds the frame.
     fn append(&mut self, after: Position, row: &Row) -> Result<bool, Unavailable> {
         self.waiter.repeat(|| self.inner.append(after, row))
     }

@@ -79,19 +79,19 @@ enum Phase {
     /// The map was full, so the log is read from its start.
     Numbering(Box<Overflow>),
     Merging(Box<Overflow>),
-    /// Holds the group that is being read, if one is begun.
-    Sifting(Option<Box<Group>>),
+    /// Holds the merge that is being read, if one is begun.
+    Sifting(Option<Box<Merge>>),
     /// Holds a change for the next step, and the phase after it.
     Changing(Box<Change>, Box<Phase>),
     Done,
 }
 
 /// Consecutive segments that become one.
-struct Group {
+struct Merge {
     first: usize,
-    /// The sieve as it was before the group.
+    /// The sieve as it was before the merge.
     sieve: Sieve,
-    /// Most segments of a compacted log do not change. So nothing is written until a change shows, and the group is then
+    /// Most segments of a compacted log do not change. So nothing is written until a change shows, and the merge is then
     /// read again from its start.
     output: Option<Output>,
     files: Vec<Arc<dyn File>>,
@@ -155,8 +155,8 @@ impl Pass {
                 Phase::Mapping => self.map_batch().or_else(|error| self.without_runs(error))?,
                 Phase::Numbering(overflow) => self.number_batch(overflow).or_else(|error| self.without_runs(error))?,
                 Phase::Merging(overflow) => self.merge(overflow)?,
-                Phase::Sifting(Some(group)) => self.sift_batch(group)?,
-                Phase::Sifting(None) => self.begin_group(),
+                Phase::Sifting(Some(merge)) => self.sift_batch(merge)?,
+                Phase::Sifting(None) => self.begin_merge(),
                 Phase::Changing(change, next) => {
                     self.phase = *next;
                     return Ok(Step::Change(change));
@@ -304,11 +304,11 @@ impl Pass {
         self.segments.partition_point(|segment| segment.base < first_base)
     }
 
-    /// Begins the next group, or returns the pass's last change if there is none.
-    fn begin_group(&mut self) -> Step {
+    /// Begins the next merge, or returns the pass's last change if there is none.
+    fn begin_merge(&mut self) -> Step {
         if self.segment(self.at, self.rules.map_end).is_some() {
-            let group = Group { first: self.at, sieve: self.sieve.clone(), output: None, files: Vec::new() };
-            self.phase = Phase::Sifting(Some(Box::new(group)));
+            let merge = Merge { first: self.at, sieve: self.sieve.clone(), output: None, files: Vec::new() };
+            self.phase = Phase::Sifting(Some(Box::new(merge)));
             return Step::Read(0);
         }
         let clean_end = self.rules.map_end.max(self.before.clean_end);
@@ -322,10 +322,10 @@ impl Pass {
         Progress { goal_end: self.end.max(self.before.goal_end), gaps_end: self.gaps_end, ..self.before }
     }
 
-    fn sift_batch(&mut self, mut group: Box<Group>) -> Result<Step, StoreError> {
+    fn sift_batch(&mut self, mut merge: Box<Merge>) -> Result<Step, StoreError> {
         let Some(mut batches) = self.take_batches()? else { return Ok(Step::Done) };
         let header = batches.advance()?;
-        let merges = batches.is_done() && self.merges_next(&group, &batches, &header)?;
+        let merges = batches.is_done() && self.merges_next(&merge, &batches, &header)?;
         let is_aborted = self.aborted.holds(&self.reader, &header)?;
         let first_record =
             self.firsts.get(&batches.chain.segment.base).map(|first| first.saturating_add(batches.records.start));
@@ -334,14 +334,14 @@ impl Pass {
         let fate = fate.map_err(|error| batches.chain.segment.damaged(batches.pos, &error.to_string()))?;
         // A rewritten segment has no transaction index, because no aborted record is left below its end (T-554).
         let has_index_entry = is_aborted && header.is_control();
-        match (&mut group.output, fate) {
+        match (&mut merge.output, fate) {
             (None, Fate::Kept) if !merges && !has_index_entry => {}
             (None, _) => {
                 let location = &batches.chain.segment.location;
                 let base = batches.chain.segment.base;
-                group.output = Some(Output::create(location, base, self.limits.low_free_bytes)?);
-                self.sieve = group.sieve.clone();
-                self.phase = Phase::Sifting(Some(group));
+                merge.output = Some(Output::create(location, base, self.limits.low_free_bytes)?);
+                self.sieve = merge.sieve.clone();
+                self.phase = Phase::Sifting(Some(merge));
                 return Ok(read_of(&header));
             }
             (Some(output), Fate::Kept) => output.append(batches.bytes()?)?,
@@ -349,25 +349,25 @@ impl Pass {
             (Some(_), Fate::Dropped) => {}
         }
         if batches.is_done() {
-            group.files.push(Arc::clone(&batches.chain.file));
+            merge.files.push(Arc::clone(&batches.chain.file));
         }
         let end = batches.end;
         self.put_back(batches);
         if place.ends_segment {
-            return Ok(self.end_group(*group, end)?.unwrap_or(read_of(&header)));
+            return Ok(self.end_merge(*merge, end)?.unwrap_or(read_of(&header)));
         }
-        self.phase = Phase::Sifting(Some(group));
+        self.phase = Phase::Sifting(Some(merge));
         Ok(read_of(&header))
     }
 
-    /// Whether the next segment joins the group. `last` is the last batch of the current one.
-    fn merges_next(&self, group: &Group, batches: &Batches, last: &Header) -> Result<bool, StoreError> {
+    /// Whether the next segment joins the merge. `last` is the last batch of the current one.
+    fn merges_next(&self, merge: &Merge, batches: &Batches, last: &Header) -> Result<bool, StoreError> {
         let next = self.segment(self.at.saturating_add(1), self.rules.map_end);
-        let (Some(first), Some((next, end))) = (self.segments.get(group.first), next) else { return Ok(false) };
-        let so_far = group.output.as_ref().map_or(batches.pos, Output::bytes);
+        let (Some(first), Some((next, end))) = (self.segments.get(merge.first), next) else { return Ok(false) };
+        let so_far = merge.output.as_ref().map_or(batches.pos, Output::bytes);
         let bytes = so_far.saturating_add(last.size().map_or(0, as_u64)).saturating_add(next.bytes());
         if bytes > self.settings.segment_bytes
-            || group.files.len().saturating_add(2) > MAX_MERGED
+            || merge.files.len().saturating_add(2) > MAX_MERGED
             || relative(end, first.base).is_none()
         {
             return Ok(false);
@@ -376,12 +376,12 @@ impl Pass {
         Ok(next.written_ms(now_ms)?.saturating_sub(first.first_ms(now_ms)?) <= span_ms)
     }
 
-    fn end_group(&mut self, group: Group, end: Offset) -> Result<Option<Step>, StoreError> {
+    fn end_merge(&mut self, merge: Merge, end: Offset) -> Result<Option<Step>, StoreError> {
         self.phase = Phase::Sifting(None);
-        let Some(output) = group.output else { return Ok(None) };
-        let old = self.segments.get(group.first..self.at).unwrap_or_default().to_vec();
+        let Some(output) = merge.output else { return Ok(None) };
+        let old = self.segments.get(merge.first..self.at).unwrap_or_default().to_vec();
         let replacement = Replacement { old, end, stats: output.finish()? };
-        self.replaced = group.files;
+        self.replaced = merge.files;
         self.gaps_end = self.gaps_end.max(end);
         Ok(Some(Step::Change(Box::new(Change::new(&self.reader, self.progress(), Some(replacement))))))
     }
