@@ -1,4 +1,5 @@
 //! The data directory that an import fills: its topics, the rows of their logs, and `import.unfinished`.
+//! An interrupted import resumes from what it finds there.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
