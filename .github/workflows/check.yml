@@ -17,4 +17,5 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade suites build earlier releases
           persist-credentials: false
+      - uses: ./.github/actions/tools
       - run: .ci/run

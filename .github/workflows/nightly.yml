@@ -17,7 +17,9 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade suites build earlier releases
           persist-credentials: false
-      - run: .ci/run full
+      - uses: ./.github/actions/tools
+      # Volumes, cgroups and network namespaces need root.
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run full
 
   advisories:
     runs-on: ubuntu-24.04
@@ -27,4 +29,5 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade suites build earlier releases
           persist-credentials: false
+      - uses: ./.github/actions/tools
       - run: .ci/tool cargo-deny cargo deny check advisories

@@ -16,6 +16,7 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade suites build earlier releases
           persist-credentials: false
+      - uses: ./.github/actions/tools
       - run: .ci/run
 
   build:
@@ -32,6 +33,7 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade suites build earlier releases
           persist-credentials: false
+      - uses: ./.github/actions/tools
       - run: packaging/build --arch "$(uname -m)" ${{ matrix.without }}
       - uses: actions/upload-artifact@v4
         with:
