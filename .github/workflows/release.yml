@@ -16,6 +16,7 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade suites build earlier releases
           persist-credentials: false
+      - run: packaging/check-tag "$GITHUB_REF_NAME"
       - uses: ./.github/actions/tools
       - run: .ci/run
 
@@ -35,6 +36,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/tools
       - run: packaging/build --arch "$(uname -m)" ${{ matrix.without }}
+      - run: conformance/run install --here dist
       - uses: actions/upload-artifact@v4
         with:
           name: dist-${{ matrix.runner }}
