@@ -3,7 +3,7 @@
 ## Image and names ---------------------------------------------------------------------------------------------------
 
 image:
-  # Your registry, such as registry.example.com/team. It applies to every Pod. There is no public image.
+  # Your registry, such as registry.example.com/team. It applies to every Pod. A published chart names its own.
   registry: ""
   repository: oncelog
   # Defaults to the chart's appVersion.
