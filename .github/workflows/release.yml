@@ -35,7 +35,9 @@ jobs:
           fetch-depth: 0 # the upgrade suites build earlier releases
           persist-credentials: false
       - uses: ./.github/actions/tools
-      - run: packaging/build --arch "$(uname -m)" ${{ matrix.without }}
+      - run: .ci/tool cargo-auditable packaging/build --arch "$(uname -m)" ${{ matrix.without }}
+        env:
+          SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}
       - run: conformance/run install --here dist
       - uses: actions/upload-artifact@v4
         with:
