@@ -335,13 +335,10 @@ fn only_the_commit_of_a_release_has_its_version() {
         return;
     }
     assert_eq!(entries.first(), Some(&version), "between releases, the version in Cargo.toml must end in -dev");
-    let git = |name: &str| {
-        let output = std::process::Command::new("git").args(["rev-parse", "--quiet", "--verify", name]).output();
-        output.ok().filter(|output| output.status.success()).map(|output| output.stdout)
-    };
-    // The tag comes after the checks, and a source archive has no history.
-    if let Some(tagged) = git(&format!("v{version}^{{commit}}")) {
-        assert_eq!(git("HEAD"), Some(tagged), "{version} is released: set the next version, with -dev");
+    // A source archive has no history. The tag cannot tell, because it comes after the checks and a clone may lack it.
+    if let Ok(parent) = std::process::Command::new("git").args(["show", "HEAD~1:./Cargo.toml"]).output() {
+        let had_version = String::from_utf8_lossy(&parent.stdout).contains(&format!("\nversion = \"{version}\""));
+        assert!(!had_version, "an earlier commit is {version}: amend it, or set the next version, with -dev");
     }
 }
 
