@@ -6,12 +6,14 @@ usage: .ci/run quick      format, lints, and unit and integration tests but for 
        .ci/run STEP...    only these steps, and what they need
        .ci/run --list     every step with its tier and command
 
+With --resume, it leaves out the steps that have passed on this commit, in this target folder and without local changes.
 Steps install what they need. The output of each is printed when it ends, and is kept in target/ci.
 """
 
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import re
 import resource
@@ -19,13 +21,14 @@ import signal
 import subprocess
 import sys
 import time
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from enum import IntEnum
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 LOGS = TARGET / "ci"
+PASSED = LOGS / "passed.json"
 CORES = len(os.sched_getaffinity(0))
 # Steps start while their loads add up to no more than this. It is above the number of cores, because every step waits.
 ALONE = CORES + 0.75
@@ -200,6 +203,11 @@ def choose(words: list[str]) -> list[Step]:
         else:
             print(f"{word} is neither a tier nor a step; .ci/run --list names them", file=sys.stderr)
             sys.exit(2)
+    return with_needs(names)
+
+
+def with_needs(wanted: set[str]) -> list[Step]:
+    names = set(wanted)
     # A step stands after those that it needs.
     for step in reversed(STEPS):
         if step.name in names:
@@ -245,6 +253,35 @@ class Result:
     cpu_seconds: float = 0
 
 
+def clean_commit() -> str | None:
+    """Returns the commit that is checked out, unless a file differs from it or git cannot tell."""
+    command = ["sh", "-c", 'changes=$(git status --porcelain) && [ -z "$changes" ] && git rev-parse HEAD']
+    return subprocess.run(command, cwd=ROOT, check=False, capture_output=True, text=True).stdout.strip() or None
+
+
+class Record:
+    """The steps whose last run on this commit has passed."""
+
+    def __init__(self) -> None:
+        self.commit = clean_commit()
+        stored = json.loads(PASSED.read_text()) if PASSED.exists() else {}
+        self.passed = {name: Result(**result) for name, result in stored.get(self.commit, {}).items()}
+
+    def add(self, name: str, result: Result) -> None:
+        # After an edit, the programs may be of another source, even if the edit is undone later.
+        if clean_commit() != self.commit:
+            self.commit = None
+        if self.commit is None:
+            return
+        if result.outcome == "passed":
+            self.passed[name] = result
+        else:
+            self.passed.pop(name, None)
+        new = PASSED.with_suffix(".new")
+        new.write_text(json.dumps({self.commit: {step: asdict(passed) for step, passed in self.passed.items()}}))
+        new.replace(PASSED)
+
+
 def cpu_seconds_of_ended_steps() -> float:
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)
     return usage.ru_utime + usage.ru_stime
@@ -267,7 +304,7 @@ def may_start(step: Step, running: list[Run], first_waiting: Step) -> bool:
     return step.load + sum(run.step.load for run in running if run.step.background == step.background) <= ALONE
 
 
-def run_all(waiting: list[Step]) -> dict[str, Result]:
+def run_all(waiting: list[Step], record: Record) -> dict[str, Result]:
     """Runs the steps. A failure stops only those that need the failed one."""
     running: list[Run] = []
     results: dict[str, Result] = {}
@@ -287,6 +324,7 @@ def run_all(waiting: list[Step]) -> dict[str, Result]:
                 if (outcome := run.outcome()) is not None:
                     running.remove(run)
                     results[run.step.name] = report(run, outcome, cpu_seconds_of_ended_steps() - cpu_before)
+                    record.add(run.step.name, results[run.step.name])
     finally:
         for run in running:
             run.stop()
@@ -301,14 +339,20 @@ def main(words: list[str]) -> int:
         for step in STEPS:
             print(f"{step.name:18} {step.tier.name.lower():8} {step.command}")
         return 0
-    began, steps = time.monotonic(), choose(words)
+    began = time.monotonic()
+    steps = choose([word for word in words if word != "--resume"])
     LOGS.mkdir(parents=True, exist_ok=True)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    results = run_all(list(steps))
+    record = Record()
+    earlier = dict(record.passed) if "--resume" in words else {}
+    # What a step needs runs again, because it builds or installs files that may be gone.
+    ran = run_all(with_needs({step.name for step in steps} - earlier.keys()), record)
+    results = earlier | ran
     print("\n== results")
     for step in steps:
         result = results[step.name]
-        print(f"{result.outcome:10} {step.name:18} {result.seconds:5.0f} s {result.cpu_seconds:6.0f} s of CPU")
+        when = "" if step.name in ran else ", in an earlier run"
+        print(f"{result.outcome:10} {step.name:18} {result.seconds:5.0f} s {result.cpu_seconds:6.0f} s of CPU{when}")
     print(f"{'':10} {'side by side':18} {time.monotonic() - began:5.0f} s {cpu_seconds_of_ended_steps():6.0f} s of CPU")
     # Whoever sees only the end of the output must still learn what went wrong.
     for name, result in results.items():
