@@ -264,19 +264,25 @@ class Record:
 
     def __init__(self) -> None:
         self.commit = clean_commit()
+        self.is_clean = True
         stored = json.loads(PASSED.read_text()) if PASSED.exists() else {}
         self.passed = {name: Result(**result) for name, result in stored.get(self.commit, {}).items()}
 
+    def forget(self, name: str) -> None:
+        """Call this when a step starts, so that an earlier pass cannot hide its failure."""
+        if self.passed.pop(name, None) is not None:
+            self.store()
+
     def add(self, name: str, result: Result) -> None:
         # After an edit, the programs may be of another source, even if the edit is undone later.
-        if clean_commit() != self.commit:
-            self.commit = None
-        if self.commit is None:
-            return
-        if result.outcome == "passed":
+        if self.is_clean and (self.commit is None or clean_commit() != self.commit):
+            self.is_clean = False
+            print("\n== files are changed or untracked, so --resume will repeat the steps from here on", flush=True)
+        if self.is_clean and result.outcome == "passed":
             self.passed[name] = result
-        else:
-            self.passed.pop(name, None)
+            self.store()
+
+    def store(self) -> None:
         new = PASSED.with_suffix(".new")
         new.write_text(json.dumps({self.commit: {step: asdict(passed) for step, passed in self.passed.items()}}))
         new.replace(PASSED)
@@ -314,6 +320,7 @@ def run_all(waiting: list[Step], record: Record) -> dict[str, Result]:
                 if any(results[name].outcome != "passed" for name in step.needs):
                     results[step.name] = Result("NOT RUN")
                 elif may_start(step, running, waiting[0]):
+                    record.forget(step.name)
                     running.append(Run(step))
                 else:
                     continue
