@@ -41,8 +41,14 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 
 {{- define "oncelog.image" -}}
 {{- $i := .Values.image -}}
-{{- with $i.registry }}{{ . }}/{{ end }}{{ $i.repository }}
+{{- with include "oncelog.registry" . }}{{ . }}/{{ end }}{{ $i.repository }}
 {{- if $i.digest }}@{{ $i.digest }}{{ else }}:{{ default .Chart.AppVersion $i.tag }}{{ end }}
+{{- end }}
+
+{{/* A published chart names its registry, which holds only the default repository. */}}
+{{- define "oncelog.registry" -}}
+{{- if .Values.image.registry }}{{ .Values.image.registry }}
+{{- else if eq .Values.image.repository "oncelog" }}{{ index .Chart.Annotations "oncelog/registry" }}{{ end }}
 {{- end }}
 
 {{- define "oncelog.serviceAccount" -}}
