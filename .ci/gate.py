@@ -128,6 +128,7 @@ STEPS = [
     Step("console-units", LANDING, 0.5, "tests/console/run types lint unit", TOOLS),
     Step("dockerfile", LANDING, 0.5, "conformance/run docker check", TOOLS),
     Step("workflows", LANDING, 0.25, ".ci/tool actionlint actionlint", ()),
+    Step("gate", LANDING, 0.25, "python3 tests/gate/test_gate.py", ()),
     Step("dependencies", LANDING, 0.5, f".ci/tool cargo-deny {DENY}", ()),
     Step("test-build", QUICK, CORES, f"cargo build {ALL} --tests"),
     Step("lints", QUICK, CORES, f"cargo clippy {ALL} --all-targets --keep-going -- -D warnings", TOOLS),
