@@ -426,6 +426,27 @@ def upgrade(chart):
     shown("immutable fields kept", len(IMMUTABLE))
 
 
+# The values under `image`, and what a chart that was published to example.com/team then pulls.
+IMAGES = [
+    ({}, "example.com/team/oncelog"),
+    ({"registry": "mirror.example.com"}, "mirror.example.com/oncelog"),
+    ({"repository": "mirror.example.com/own"}, "mirror.example.com/own"),
+]
+
+
+def from_a_registry():
+    with tempfile.TemporaryDirectory() as temporary:
+        copy = shutil.copytree(CHART, pathlib.Path(temporary) / "oncelog")
+        subprocess.run(["packaging/set-registry", copy, "example.com/team"], check=True)
+        with helm.Chart.load(copy) as chart:
+            for given, expected in IMAGES:
+                brokers = next(d for d in flat(render(chart, {"image": given})[0]) if d["kind"] == "StatefulSet")
+                image = brokers["spec"]["template"]["spec"]["containers"][0]["image"]
+                if image != f"{expected}:{VERSION}":
+                    wrong(f"a published chart with the image {given} pulls {image}")
+    shown("images of a published chart", len(IMAGES))
+
+
 PUBLISHED = {"service": {"enabled": True}}
 SERVICE_NAMES = ",".join(f"orders-oncelog-console{rest}" for rest in ("", ".shop", ".shop.svc", ".shop.svc.cluster.local"))
 OPEN = {"BIND": "0.0.0.0:9645", "READ_ONLY": "true", "HOSTS": SERVICE_NAMES}
@@ -686,6 +707,7 @@ def main():
         rendered(chart)
         refused(chart)
         upgrade(chart)
+        from_a_registry()
         reuse_values(chart)
         overrides(chart)
         racks(chart)
