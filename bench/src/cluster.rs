@@ -50,15 +50,31 @@ pub(crate) fn run(plan: &Plan<'_>, only: Option<&str>) {
     // The other parts do not depend on a standby, and take much longer with one.
     let standby = if is_chosen("speed") || is_chosen("journal") { Standby::Synchronous } else { Standby::None };
     let mut bench = Bench { plan, servers: Servers::start(standby), clusters: Cell::new(0) };
-    is_chosen("speed").then(|| bench.servers.database.grow_log());
-    is_chosen("speed").then(|| bench.speed());
-    is_chosen("volume").then(|| bench.volume());
-    is_chosen("garbage").then(|| bench.garbage());
-    is_chosen("journal").then(|| bench.journal());
-    is_chosen("commits").then(|| bench.commits());
-    is_chosen("age").then(|| bench.age());
-    is_chosen("warming").then(|| bench.warming());
-    is_chosen("cold").then(|| bench.cold());
+    if is_chosen("speed") {
+        bench.servers.database.grow_log();
+        bench.speed();
+    }
+    if is_chosen("volume") {
+        bench.volume();
+    }
+    if is_chosen("garbage") {
+        bench.garbage();
+    }
+    if is_chosen("journal") {
+        bench.journal();
+    }
+    if is_chosen("commits") {
+        bench.commits();
+    }
+    if is_chosen("age") {
+        bench.age();
+    }
+    if is_chosen("warming") {
+        bench.warming();
+    }
+    if is_chosen("cold") {
+        bench.cold();
+    }
 }
 
 fn median(mut numbers: Vec<f64>) -> f64 {

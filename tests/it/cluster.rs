@@ -486,7 +486,9 @@ fn damage_in_the_cache_restarts_the_broker() {
     // A chunk that is removed meanwhile does not matter.
     for chunk in std::fs::read_dir(broker.config().data_dir.join("cache/chunks")).unwrap().flatten() {
         let length = chunk.metadata().map_or(0, |metadata| usize::try_from(metadata.len()).unwrap());
-        (length > 500_000).then(|| drop(std::fs::write(chunk.path(), vec![0; length])));
+        if length > 500_000 {
+            drop(std::fs::write(chunk.path(), vec![0; length]));
+        }
     }
     drop(client.try_call(11, &fetch_request("t", 0, 0, ReadCommitted)));
     eventually("a restart", || broker.is_broken().then_some(()));

@@ -283,7 +283,9 @@ impl Cluster {
             4 if self.dice.once_in(8) => self.leader().writer.confirm().map(|()| Did::Other),
             _ => {
                 let (evicts, mirror) = (self.dice.once_in(rates.evictions), Arc::clone(self.leader().writer.mirror()));
-                evicts.then(|| mirror.evict_down_to(0));
+                if evicts {
+                    mirror.evict_down_to(0);
+                }
                 mirror.tidy().map(|()| Did::Other)
             }
         };
@@ -413,7 +415,9 @@ impl Cluster {
     pub fn take_over(&mut self) -> (Arc<Writer>, MemDisk) {
         let old = self.leader.take().filter(|old| {
             let lives = old.writer.check().is_ok() && self.dice.once_in(self.rates.zombies);
-            (!lives).then(|| old.writer.end(KILLED));
+            if !lives {
+                old.writer.end(KILLED);
+            }
             lives
         });
         if self.successor.is_none() && self.dice.once_in(self.rates.fail_overs) {

@@ -301,7 +301,9 @@ impl Model {
         moved(&mut self.written, from, to);
         self.send(|state| {
             moved(&mut state.files, from, to);
-            state.dirs.remove(from).then(|| state.dirs.insert(to.to_owned()));
+            if state.dirs.remove(from) {
+                state.dirs.insert(to.to_owned());
+            }
         });
         Ok(())
     }

@@ -263,7 +263,9 @@ fn formats(seed: u64) {
         world.take_over(follower, process);
         world.harness.send_plain("a", part);
         world.harness.run_until_idle();
-        (world.roll(2) == 0).then(|| world.checkpoint());
+        if world.roll(2) == 0 {
+            world.checkpoint();
+        }
     }
     (0..MEMBER_MS / TICK_MS).for_each(|_| _ = world.tick());
     let (mut old, _) = start(&world, 3, FORMAT).unwrap();
@@ -273,7 +275,9 @@ fn formats(seed: u64) {
     world.leadership.announce(&world.metrics).unwrap();
     assert_eq!(world.leadership.upgrade(), Ok(NEXT));
     world.tick();
-    (world.roll(2) == 0).then(|| world.checkpoint());
+    if world.roll(2) == 0 {
+        world.checkpoint();
+    }
     for stopped in [catch_up(&mut old), start(&world, 5, FORMAT).map(drop)] {
         assert!(stopped.is_err_and(|error| error.to_string().ends_with("start a newer release")));
     }
