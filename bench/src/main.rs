@@ -1,35 +1,5 @@
 //! Measures the startup time, memory use and transaction speed of a broker process from a client on loopback.
-//! It prints the results. Only `budget` asserts limits, and those are on counts.
-//!
-//! ```text
-//! usage: bench [PROGRAM]
-//!        bench costs [--only start,counts,producers,relaxed,partitions,paced,bulk] [--rounds N] [--seconds S] [PROGRAM]
-//!                                        time, flushes and CPU of a transaction under several loads; about 2 minutes
-//!        bench budget [PROGRAM]          fails if a transaction needs too many instructions, allocations or writes
-//!        bench recovery [--gigabytes N] [--partitions N] [--transactional PERCENT] [PROGRAM]
-//!                                        fills a directory, kills the broker under load, and measures its restarts
-//!        bench recovery-ids [--ids N] [PROGRAM]   the same with many transactional ids
-//!        bench console [--rounds N] [PROGRAM]     the overhead of the console and of its searches
-//!        bench security [--seconds N] [--before OLD_PROGRAM] [PROGRAM]   what TLS, SASL and ACLs cost
-//!        bench isolation [--rounds N] [--before OLD_PROGRAM] [PROGRAM]   what it costs to hide aborted records
-//!        bench abuse [--seconds N] [--connections N] [PROGRAM]   memory and commits while other clients misbehave
-//!        bench scale [--partitions N] [--groups N] [--connections N] [--seconds S] [PROGRAM]
-//!                                        latency, memory and startup with very many of each
-//!        bench compaction [--gigabytes N] [--seconds S] [PROGRAM]   compacts a topic with 1 % live keys beside transactions
-//!        bench growth [--only topics,keys,…] [PROGRAM]   CPU and memory at a usual size and at ten times that
-//!        bench scrub [--gigabytes N] [--seconds LIMIT] [PROGRAM]    scrubs a topic beside transactions
-//!        bench cluster [--only speed,volume,garbage,journal] [--gigabytes N] [--minutes N] [--rounds N] [PROGRAM]
-//!                                        cluster mode beside a single node, with much data, and over time
-//!        bench cluster --only commits,age,warming,cold [--seconds S] [PROGRAM]
-//!                                        with a distant database, with terabytes, and with a distant bucket
-//!        bench cluster --only speed --before OLD_PROGRAM [PROGRAM]   beside a cluster of another build
-//!        bench --fill DATA_DIR PROGRAM   writes batches of every kind into a directory, and measures nothing
-//! ```
-//!
-//! The counts and the budget need Valgrind, and `cluster` needs what `conformance/back-ends/install` installs.
-//!
-//! PROGRAM, which may also be given as `--broker PROGRAM`, is any build of the broker. The default is the one that
-//! `cargo build --release` has built. Directories are created in `TMPDIR`, which should be on a real disk.
+//! It prints the results. Only `budget` asserts limits, and those are on counts. `--help` lists the benchmarks.
 
 #![expect(clippy::unwrap_used, reason = "a measurement that cannot go on has failed")]
 #![expect(clippy::indexing_slicing, reason = "a measurement that finds less than it asked for has failed")]
@@ -64,6 +34,9 @@ use oncelog_test_support::{child, raw};
 fn main() {
     let default = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/release/oncelog");
     let mut words: Vec<_> = std::env::args_os().skip(1).map(PathBuf::from).collect();
+    if words.iter().any(|word| matches!(word.to_str(), Some("-h" | "--help"))) {
+        return figures::heading(include_str!("usage.txt").trim_end());
+    }
     let data = (words.len() == 3 && words[0].as_os_str() == "--fill").then(|| words.remove(1));
     let mode = words.first().and_then(|word| word.to_str()).and_then(Mode::of);
     let (partitions, connections) = if matches!(mode, Some(Mode::Scale)) { (10_000, 5_000) } else { (100, 10_000) };
@@ -90,6 +63,9 @@ fn main() {
     let program = program.canonicalize().unwrap_or_else(|error| panic!("{}: {error}", program.display()));
     if let Some(data) = data {
         return fill::fill(&program, &data);
+    }
+    if let Some(unknown) = words.get(usize::from(mode.is_some())) {
+        panic!("{} is neither a benchmark nor an option; see --help", unknown.display());
     }
     figures::heading(&format!("{} {}", program.display(), figures::machine()));
     match mode {
