@@ -112,7 +112,8 @@ OF_CONTRACTS = "memory folder standby database s3 s3-restart mocks slow-s3"
 OF_POSTGRES = "standby database strings renewal findings"
 OPTIMIZED = ("build", "release")
 SIMULATOR = f'"{TARGET}/debug/oncelog-sim"'
-DIST = f'packaging/build --out "{TARGET}/packages" --arch "$(uname -m)" --without image'
+DIST_FILES = f'"{TARGET}/packages"'
+DIST = f"rm -rf {DIST_FILES} && packaging/build --pgo --out {DIST_FILES} --without image"
 EVERY_POINT = f"SIM_POINTS_EVERY=1 cargo test {ALL} --test sim write_points"
 SCHEDULES = f"SIM_SCHEDULES=10000 cargo test {ALL} --test sim scheduler"
 
@@ -181,7 +182,7 @@ STEPS = [
     Step("swap-kills", FULL, 0.5, f"{SUITE} swap-kills"),
     Step("cluster", LANDING, ALONE, f"{SUITE} cluster --debug --short", SERVERS),
     Step("dist", FULL, 1, DIST, TOOLS, background=True),
-    Step("static", FULL, 0.5, "packaging/check", ("dist",)),
+    Step("static", FULL, 0.5, f"conformance/run install --here {DIST_FILES}", ("dist",)),
     Step("oldest-rust", FULL, 1, ".ci/tool oldest-rust cargo check --locked", TOOLS, background=True),
     Step("cluster-turns", FULL, 1, f"{SIMULATOR} --cluster --turns 10000000", background=True),
     Step("turns", FULL, 1, f"{SIMULATOR} --turns 10000000", background=True),

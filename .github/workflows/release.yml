@@ -35,7 +35,7 @@ jobs:
           fetch-depth: 0 # the upgrade suites build earlier releases
           persist-credentials: false
       - uses: ./.github/actions/tools
-      - run: .ci/tool cargo-auditable packaging/build --arch "$(uname -m)" ${{ matrix.without }}
+      - run: .ci/tool cargo-auditable packaging/build --pgo ${{ matrix.without }}
         env:
           SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}
       - run: conformance/run install --here dist
