@@ -58,14 +58,15 @@ fn main() {
     let scale = scale::Scale { partitions: fill.partitions, groups, connections: connections as usize };
     let before = option::<PathBuf>(&mut words, "--before").map(|old| old.canonicalize().expect("the older program"));
     let program = option::<PathBuf>(&mut words, "--broker");
-    let program = program.or_else(|| words.pop().filter(|word| word.to_str().and_then(Mode::of).is_none()));
+    let mut rest = words.into_iter().skip(usize::from(mode.is_some() || data.is_some())).peekable();
+    let program = program.or_else(|| rest.next_if(|word| word.is_file()));
+    if let Some(unknown) = rest.next() {
+        panic!("{} is neither an option nor a program; see --help", unknown.display());
+    }
     let program = program.unwrap_or_else(|| built().unwrap_or_else(|| PathBuf::from(default)));
     let program = program.canonicalize().unwrap_or_else(|error| panic!("{}: {error}", program.display()));
     if let Some(data) = data {
         return fill::fill(&program, &data);
-    }
-    if let Some(unknown) = words.get(usize::from(mode.is_some())) {
-        panic!("{} is neither a benchmark nor an option; see --help", unknown.display());
     }
     figures::heading(&format!("{} {}", program.display(), figures::machine()));
     match mode {
