@@ -60,7 +60,7 @@ class Step:
     needs: tuple[str, ...] = ("build",)
     # The step that does the same and more, and runs instead if both are chosen.
     part_of: str | None = None
-    # Whether it only computes, with no timeout to keep. It then takes the time that the other steps leave idle.
+    # Whether it mostly computes, with no short timeout to keep. It then takes the time that the others leave idle.
     background: bool = False
 
     def limit_minutes(self) -> int:
@@ -113,7 +113,7 @@ OF_POSTGRES = "standby database strings renewal findings"
 OPTIMIZED = ("build", "release")
 SIMULATOR = f'"{TARGET}/debug/oncelog-sim"'
 DIST_FILES = f'"{TARGET}/packages"'
-DIST = f"rm -rf {DIST_FILES} && packaging/build --pgo --out {DIST_FILES} --without image"
+DIST = f"rm -rf {DIST_FILES} && .ci/tool cargo-auditable packaging/build --pgo --out {DIST_FILES} --without image"
 EVERY_POINT = f"SIM_POINTS_EVERY=1 cargo test {ALL} --test sim write_points"
 SCHEDULES = f"SIM_SCHEDULES=10000 cargo test {ALL} --test sim scheduler"
 

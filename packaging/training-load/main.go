@@ -22,6 +22,8 @@ const (
 	abortEvery            = 20
 	committedRecords      = (transactions - transactions/abortEvery) * recordsPerTransaction
 	plainRecords          = 50_000
+	// The gate runs this at the lowest priority, where the client's usual timeouts would pass.
+	timeout = 10 * time.Minute
 )
 
 type load struct {
@@ -33,7 +35,7 @@ func main() {
 	if len(os.Args) != 2 {
 		log.Fatal("usage: training-load HOST:PORT")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Hour)
 	defer cancel()
 	l := load{ctx: ctx, bootstrap: os.Args[1]}
 
@@ -120,6 +122,11 @@ func (l load) options(more ...kgo.Opt) []kgo.Opt {
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.ProducerLinger(0),
+		kgo.TransactionTimeout(timeout),
+		kgo.SessionTimeout(timeout),
+		kgo.RebalanceTimeout(timeout),
+		kgo.ProduceRequestTimeout(timeout),
+		kgo.RequestTimeoutOverhead(timeout),
 	}
 	return slices.Concat(common, more)
 }
