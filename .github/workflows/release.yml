@@ -3,6 +3,8 @@ name: release
 on:
   push:
     tags: ["v*"]
+  # A run by hand builds for both processors, and publishes nothing.
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -17,6 +19,7 @@ jobs:
           fetch-depth: 0 # the upgrade suites build earlier releases
           persist-credentials: false
       - run: packaging/check-tag "$GITHUB_REF_NAME"
+        if: github.event_name == 'push'
       - uses: ./.github/actions/tools
       - run: .ci/run
 
@@ -48,6 +51,7 @@ jobs:
 
   publish:
     needs: build
+    if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
