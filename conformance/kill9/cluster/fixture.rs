@@ -158,6 +158,13 @@ impl Cluster<'_> {
         relay
     }
 
+    /// Puts a relay between the first broker and the bucket.
+    pub(super) fn relay_bucket_of_first(&mut self) -> Relay {
+        let relay = Relay::to(self.servers.bucket.port());
+        self.nodes[0].process.set("ONCELOG_CLUSTER__BUCKET_ENDPOINT", &format!("http://{}", relay.host()));
+        relay
+    }
+
     pub(super) fn objects(&self) -> Arc<dyn Objects> {
         let (url, endpoint, variables) =
             (self.bucket_url(), self.servers.bucket.endpoint(), self.servers.bucket.environment());

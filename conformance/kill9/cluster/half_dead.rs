@@ -7,7 +7,7 @@ use oncelog_test_support::servers::Postgres;
 use super::fixture::{Cluster, JOURNAL_BYTES};
 use super::load::Load;
 use super::records::Bulk;
-use super::relay::{Link, Relay};
+use super::relay::Link;
 use super::three::ALL;
 use super::wait;
 
@@ -77,8 +77,7 @@ pub(super) fn old_primary_returns(cluster: &mut Cluster<'_>) {
 /// Only the leader loses the bucket. The cluster then takes more than the journal's limit.
 pub(super) fn leader_without_bucket(cluster: &mut Cluster<'_>) {
     cluster.make_three(None);
-    let relay = Relay::to(cluster.servers.bucket.port());
-    cluster.nodes[0].process.set("ONCELOG_CLUSTER__BUCKET_ENDPOINT", &format!("http://{}", relay.host()));
+    let relay = cluster.relay_bucket_of_first();
     cluster.set("CLUSTER__LEASE_MS", "30000");
     cluster.start_three();
     let open = cluster.pairs.begin();

@@ -41,16 +41,18 @@ fn assert_goes_on(cluster: &mut Cluster<'_>) {
     cluster.pairs.check();
 }
 
-/// A new broker claims the promoted standby before the old leader can send the lost groups again.
+/// A new broker claims the promoted standby before the old leader can send the lost frames again.
 pub(super) fn loss_halted(cluster: &mut Cluster<'_>) {
     let mut database = cluster.own_database();
     let relay = Relay::to(database.standby().port());
     relay.set(Link::Cut);
     let url = Postgres::url_of(&format!("{},{}", database.primary.host(), relay.host()));
     cluster.nodes[0].process.set("ONCELOG_CLUSTER__DATABASE", &url);
-    // A checkpoint of the lost groups would keep the new broker from starting.
+    // A checkpoint or a sign that tells of the lost frames would keep the new broker from starting.
+    let bucket = cluster.relay_bucket_of_first();
     cluster.set("CLUSTER__CHECKPOINT_INTERVAL_MS", "3600000");
     cluster.start();
+    bucket.set(Link::Cut);
     let kept = cluster.pairs.committed.clone();
     leave_standby_behind(&mut database);
     (0..3).for_each(|_| cluster.pairs.commit_one());
@@ -60,6 +62,8 @@ pub(super) fn loss_halted(cluster: &mut Cluster<'_>) {
     cluster.pairs.check();
     cluster.pairs.commit_one();
 
+    bucket.set(Link::Open);
+    cluster.nodes[0].await_unready("is saved in the bucket");
     relay.set(Link::Open);
     cluster.nodes.iter_mut().for_each(|node| node.await_unready(HALTED));
     assert_says(&database.standby().sql("SELECT halted FROM oncelog.cluster"), "has lost confirmed data");
