@@ -17,6 +17,7 @@ use tempfile::TempDir;
 use crate::child::{Server, now};
 use crate::figures::{figure, heading, mib, ms, peak_kib};
 use crate::load::{Load, Pace, Producer, measure_on};
+use crate::only::chosen;
 use crate::raw::batch::Batch;
 use crate::restart::TOPIC;
 use bulk::{BATCH_BYTES, Bulk, PARTITIONS};
@@ -45,35 +46,30 @@ struct Bench<'a> {
     clusters: Cell<u32>,
 }
 
-pub(crate) fn run(plan: &Plan<'_>, only: Option<&str>) {
-    let is_chosen = |name| only.is_none_or(|only| only.split(',').any(|chosen| chosen == name));
-    // The other parts do not depend on a standby, and take much longer with one.
-    let standby = if is_chosen("speed") || is_chosen("journal") { Standby::Synchronous } else { Standby::None };
-    let mut bench = Bench { plan, servers: Servers::start(standby), clusters: Cell::new(0) };
-    if is_chosen("speed") {
+type Part = (&'static str, fn(&mut Bench<'_>));
+
+const PARTS: [Part; 8] = [
+    ("speed", |bench| {
         bench.servers.database.grow_log();
         bench.speed();
-    }
-    if is_chosen("volume") {
-        bench.volume();
-    }
-    if is_chosen("garbage") {
-        bench.garbage();
-    }
-    if is_chosen("journal") {
-        bench.journal();
-    }
-    if is_chosen("commits") {
-        bench.commits();
-    }
-    if is_chosen("age") {
-        bench.age();
-    }
-    if is_chosen("warming") {
-        bench.warming();
-    }
-    if is_chosen("cold") {
-        bench.cold();
+    }),
+    ("volume", |bench| bench.volume()),
+    ("garbage", |bench| bench.garbage()),
+    ("journal", |bench| bench.journal()),
+    ("commits", |bench| bench.commits()),
+    ("age", |bench| bench.age()),
+    ("warming", |bench| bench.warming()),
+    ("cold", |bench| bench.cold()),
+];
+
+pub(crate) fn run(plan: &Plan<'_>, only: Option<&str>) {
+    let parts = chosen(&PARTS, only, |(name, _)| name);
+    // The other parts do not depend on a standby, and take much longer with one.
+    let needs_standby = parts.iter().any(|(name, _)| matches!(*name, "speed" | "journal"));
+    let standby = if needs_standby { Standby::Synchronous } else { Standby::None };
+    let mut bench = Bench { plan, servers: Servers::start(standby), clusters: Cell::new(0) };
+    for (_, part) in parts {
+        part(&mut bench);
     }
 }
 

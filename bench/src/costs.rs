@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::figures::{figure, heading, spread};
 use crate::load::{Load, Measured, Pace, measure};
+use crate::only::chosen;
 use crate::{counts, starts};
 
 const USUAL: Load = Load { durability: "strict", producers: 16, partitions: 6, pace: Pace::Unthrottled, bulk: None };
@@ -33,11 +34,7 @@ pub(crate) struct Plan<'a> {
 /// Measures the sections in a comma-separated list, or all of them.
 pub(crate) fn run(plan: &Plan, only: Option<&str>) {
     assert!(plan.rounds > 0 && !plan.time.is_zero(), "--rounds and --seconds must be above 0");
-    let named = |name: &str| {
-        let section = SECTIONS.into_iter().find(|section| section.0 == name);
-        section.unwrap_or_else(|| panic!("{name} is not one of {}", SECTIONS.map(|section| section.0).join(", ")))
-    };
-    let sections = only.map_or(SECTIONS.to_vec(), |names| names.split(',').map(named).collect());
+    let sections = chosen(&SECTIONS, only, |(name, _)| name);
     figure("a transaction", "10 records of 1 KiB over 2 partitions drawn at random");
     figure("rounds of each load, each on a fresh broker", &format!("{} of {:?}", plan.rounds, plan.time));
     for (_, section) in sections {

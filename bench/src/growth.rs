@@ -7,6 +7,7 @@ use std::path::Path;
 
 use crate::child::Server;
 use crate::figures::{heading, peak_kib, resident_kib};
+use crate::only::chosen;
 
 const RUNS: usize = 3;
 
@@ -42,11 +43,10 @@ type Measured<'a> = Box<dyn FnOnce() + 'a>;
 type Work = for<'a> fn(&'a Server, usize) -> Measured<'a>;
 
 pub(crate) fn run(program: &Path, only: Option<&str>) {
+    let kinds = chosen(&KINDS, only, |(name, ..)| name);
     heading("| kind | usual number | CPU, ms | at ten times | growth | memory, MiB | at ten times | growth |");
     heading("|---|---:|---:|---:|---:|---:|---:|---:|");
-    for (kind, usual, work) in
-        KINDS.into_iter().filter(|(kind, ..)| only.is_none_or(|only| only.split(',').any(|one| one == *kind)))
-    {
+    for (kind, usual, work) in kinds {
         let [(cpu, memory), (more_cpu, more_memory)] = [usual, 10 * usual].map(|size| {
             let runs = (0..RUNS).map(|_| measure(program, work, size));
             runs.fold((f64::MAX, f64::MAX), |best, (cpu, memory)| (best.0.min(cpu), best.1.min(memory)))

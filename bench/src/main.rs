@@ -16,6 +16,7 @@ mod growth;
 mod isolation;
 mod load;
 mod noise;
+mod only;
 mod paired;
 mod recovery;
 mod recovery_ids;
