@@ -192,6 +192,8 @@ STEPS = [
     Step("schedules", FULL, 1, SCHEDULES, TESTS, background=True),
 ]
 BY_NAME = {step.name: step for step in STEPS}
+# Released names that stand for several steps.
+ALIASES = {"long-cluster": ("cluster-failures", "cluster-rounds")}
 
 
 def choose(words: list[str]) -> list[Step]:
@@ -203,6 +205,8 @@ def choose(words: list[str]) -> list[Step]:
             names |= {step.name for step in STEPS if step.tier <= tiers[word]}
         elif word in BY_NAME:
             names.add(word)
+        elif word in ALIASES:
+            names.update(ALIASES[word])
         else:
             print(f"{word} is neither a tier nor a step; .ci/run --list names them", file=sys.stderr)
             sys.exit(2)
