@@ -8,6 +8,7 @@ use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
 use rdkafka::client::DefaultClientContext;
 use rdkafka::consumer::{Consumer, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+use rdkafka::message::BorrowedMessage;
 use rdkafka::producer::{FutureProducer, FutureRecord, Producer as _};
 use rdkafka::{ClientConfig, Message, Offset, TopicPartitionList};
 
@@ -175,7 +176,7 @@ impl App {
         let mut seen = (0..partitions).map(|partition| (partition, Vec::new())).collect::<BTreeMap<_, _>>();
         let mut open = partitions;
         while open > 0 {
-            match tokio::time::timeout(WAIT, consumer.recv()).await? {
+            match tokio::time::timeout(WAIT, receive(&consumer)).await? {
                 Ok(message) => seen.entry(message.partition()).or_default().push(text(&message)),
                 Err(KafkaError::PartitionEOF(_)) => open -= 1,
                 Err(failure) => return Err(failure.into()),
@@ -194,10 +195,23 @@ pub(crate) fn text(message: &impl Message) -> String {
     String::from_utf8_lossy(message.payload().unwrap_or_default()).into_owned()
 }
 
+/// A cluster's faults close connections. librdkafka reports that as an error, but reconnects by itself.
+async fn receive(consumer: &StreamConsumer) -> Result<BorrowedMessage<'_>, KafkaError> {
+    let has_faults = std::env::var_os("FAULTS_OWED_FILE").is_some();
+    loop {
+        match consumer.recv().await {
+            Err(KafkaError::MessageConsumption(
+                RDKafkaErrorCode::BrokerTransportFailure | RDKafkaErrorCode::AllBrokersDown,
+            )) if has_faults => {}
+            received => return received,
+        }
+    }
+}
+
 /// Returns the consumer's next record, skipping end-of-partition events.
 pub(crate) async fn next(consumer: &StreamConsumer) -> Result<(i64, String), Failure> {
     loop {
-        match tokio::time::timeout(WAIT, consumer.recv()).await? {
+        match tokio::time::timeout(WAIT, receive(consumer)).await? {
             Ok(message) => return Ok((message.offset(), text(&message))),
             Err(KafkaError::PartitionEOF(_)) => {}
             Err(failure) => return Err(failure.into()),
