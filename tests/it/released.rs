@@ -41,7 +41,8 @@ use crate::raw::txn::Member;
 const FIRST: &str = include_str!("released/9c61245.txt");
 const SECOND: &str = include_str!("released/f61b0f4.txt");
 const THIRD: &str = include_str!("released/940f3371.txt");
-const RELEASES: &[&str] = &[FIRST, SECOND, THIRD];
+const FOURTH: &str = include_str!("released/0.3.0.txt");
+const RELEASES: &[&str] = &[FIRST, SECOND, THIRD, FOURTH];
 
 /// Returns the words of each line of this kind.
 fn listed(releases: &[&'static str], kind: &str) -> Vec<Vec<&'static str>> {
