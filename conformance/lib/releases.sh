@@ -1,6 +1,10 @@
 # Builds earlier releases from the git history, once. Source this file after launch.sh.
 # shellcheck shell=bash
 
+# The commit of each release, the oldest first.
+# shellcheck disable=SC2034 # the suites read it
+releases=(9c61245 f61b0f4 940f3371 28152cad)
+
 # earlier_release COMMIT: prints the path of that commit's program.
 earlier_release() {
     local folder=${ONCELOG_CONFORMANCE_CACHE:-$HOME/.cache/oncelog-conformance}/upgrade

@@ -55,6 +55,7 @@ const FAILURES: &[Scenario] = &[
     ("bucket-away", bucket::away),
     ("two-releases", releases::upgrade_and_roll_back),
     ("rolling-upgrade", rolling::upgrade_and_roll_back),
+    ("latest-release", rolling::from_latest_release),
     ("mixed-settings", rolling::mixed_settings),
     ("old-primary-runs-on", half_dead::old_primary_runs_on),
     ("renewed-secrets", renewal::renewed_secrets),
@@ -94,17 +95,25 @@ const FAILURES: &[Scenario] = &[
 ];
 
 /// A short run plays these only if they are named, because they take minutes.
-const SLOW: [&str; 6] =
-    ["partitions", "renewed-secrets", "two-releases", "rolling-upgrade", "mixed-settings", "old-primary-runs-on"];
+const SLOW: [&str; 7] = [
+    "partitions",
+    "renewed-secrets",
+    "two-releases",
+    "rolling-upgrade",
+    "latest-release",
+    "mixed-settings",
+    "old-primary-runs-on",
+];
 
 struct Options {
     broker: PathBuf,
     dir: PathBuf,
     /// A file system that a scenario may fill.
     small_volume: Option<PathBuf>,
-    /// The releases from which the cluster is upgraded: one whose brokers have one node id, and one with three brokers.
+    /// The releases from which the cluster is upgraded: one with one node id, the first with three, and the latest.
     earlier: Option<PathBuf>,
     earlier_cluster: Option<PathBuf>,
+    latest_release: Option<PathBuf>,
     /// What is missing for network namespaces, if anything.
     no_namespaces: Option<String>,
     is_short: bool,
@@ -123,6 +132,7 @@ fn parse() -> Result<Options, lexopt::Error> {
         small_volume: None,
         earlier: None,
         earlier_cluster: None,
+        latest_release: None,
         no_namespaces: None,
         is_short: false,
         rounds: None,
@@ -139,6 +149,7 @@ fn parse() -> Result<Options, lexopt::Error> {
             Long("small-volume") => options.small_volume = Some(words.value()?.into()),
             Long("before") => options.earlier = Some(words.value()?.into()),
             Long("before-three") => options.earlier_cluster = Some(words.value()?.into()),
+            Long("latest") => options.latest_release = Some(words.value()?.into()),
             Long("no-namespaces") => options.no_namespaces = Some(words.value()?.string()?),
             Long("short") => options.is_short = true,
             Long("rounds") => options.rounds = Some(words.value()?.parse()?),
@@ -164,6 +175,7 @@ impl Options {
             "full-cache" if self.small_volume.is_none() => Some("only root may mount a small volume"),
             "two-releases" if self.earlier.is_none() => Some("--before names no earlier release"),
             "rolling-upgrade" if self.earlier_cluster.is_none() => Some("--before-three names no earlier release"),
+            "latest-release" if self.latest_release.is_none() => Some("--latest names no earlier release"),
             "partitions" => self.no_namespaces.as_deref(),
             _ => None,
         }

@@ -1,5 +1,6 @@
 //! Three brokers are restarted one at a time with other settings or another release, while the clients work.
 
+use std::path::Path;
 use std::time::Duration;
 
 use super::fixture::Cluster;
@@ -73,12 +74,12 @@ pub(super) fn mixed_settings(cluster: &mut Cluster<'_>) {
     cluster.say(&load.finish());
 }
 
-/// From the first release with three brokers to this one, back, and on again into the newest format.
-pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
-    let (earlier, present) = (cluster.options.earlier_cluster.clone().unwrap(), cluster.options.broker.clone());
+/// Creates a cluster with an earlier release, upgrades it and rolls it back. The returned load still runs.
+fn there_and_back(cluster: &mut Cluster<'_>, earlier: &Path) -> (Load, Bulk) {
+    let present = cluster.options.broker.clone();
     cluster.make_three(None);
     cluster.set("CLUSTER__HISTORY_MS", "3600000");
-    cluster.nodes.iter_mut().for_each(|node| node.process.set_program(&earlier));
+    cluster.nodes.iter_mut().for_each(|node| node.process.set_program(earlier));
     cluster.start_three();
     let mut bulk = Bulk::create(cluster.run, "bulk");
     bulk.write(BULK_BATCHES);
@@ -89,11 +90,36 @@ pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
     assert_eq!(crate::raw::Client::connect(cluster.nodes[leader].process.address()).create_topic("new", 1), 0);
     cluster.checkpoint(leader);
     cluster.say("upgraded");
-    roll(cluster, &mut load, &|node| node.process.set_program(&earlier), &|_| {});
+    roll(cluster, &mut load, &|node| node.process.set_program(earlier), &|_| {});
     let leader = cluster.await_three();
     let metadata = crate::raw::Client::connect(cluster.nodes[leader].process.address()).metadata(Some(&["new"]), false);
     assert_eq!(metadata.topics[0].partitions.len(), 1);
     cluster.say("rolled back");
+    (load, bulk)
+}
+
+/// From the latest release to this one, back, and on again with empty disks.
+pub(super) fn from_latest_release(cluster: &mut Cluster<'_>) {
+    let latest = cluster.options.latest_release.clone().unwrap();
+    let present = cluster.options.broker.clone();
+    let (mut load, bulk) = there_and_back(cluster, &latest);
+    let of_latest = Moment::take(cluster);
+    let replace = |node: &mut Node| {
+        node.destroy();
+        node.process.set_program(&present);
+    };
+    roll(cluster, &mut load, &replace, &|_| {});
+    bulk.check();
+    cluster.say(&format!("upgraded again: {}", load.finish()));
+    of_latest.restore(cluster);
+    bulk.check();
+}
+
+/// From the first release with three brokers to this one, back, and on again into the newest format.
+pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
+    let earlier = cluster.options.earlier_cluster.clone().unwrap();
+    let present = cluster.options.broker.clone();
+    let (mut load, bulk) = there_and_back(cluster, &earlier);
     let in_format_1 = Moment::take(cluster);
 
     roll(cluster, &mut load, &|node| node.process.set_program(&present), &|cluster| {
