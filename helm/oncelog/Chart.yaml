@@ -11,9 +11,6 @@ icon: data:image/svg+xml;base64,PHN2ZyB4bWxucz0iaHR0cDovL3d3dy53My5vcmcvMjAwMC9z
 annotations:
   artifacthub.io/license: Apache-2.0
   artifacthub.io/category: streaming-messaging
-  artifacthub.io/changes: |
-    - kind: added
-      description: The chart
   artifacthub.io/images: |
     - name: oncelog
       image: oncelog:0.4.0-dev
