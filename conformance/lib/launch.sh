@@ -9,7 +9,9 @@ target=$(cd "$repository" && realpath -m "${CARGO_TARGET_DIR:-target}")
 [ -z "${ONCELOG_BINARY:-}" ] || ONCELOG_BINARY=$(realpath -e "$ONCELOG_BINARY")
 # A broker refuses variables that start with ONCELOG_ and are not settings.
 export -n ONCELOG_BINARY ONCELOG_CONFORMANCE_CACHE ONCELOG_CONFORMANCE_LIMIT_S ONCELOG_OBSERVE_CACHE
-export PYTHONPATH=$repository/conformance/lib PYTHONDONTWRITEBYTECODE=1
+# The default of every suite's --seed.
+TEST_SEED=${TEST_SEED:-$(cat "$repository/tests/seed")}
+export TEST_SEED PYTHONPATH=$repository/conformance/lib PYTHONDONTWRITEBYTECODE=1
 
 # find_broker debug|release: sets `broker` to $ONCELOG_BINARY, or else builds the program with that profile.
 find_broker() {

@@ -1,5 +1,11 @@
 //! A seeded random number generator.
 
+/// Returns the seed at which a random test begins: `TEST_SEED`, or else the constant in `tests/seed`.
+pub fn first_seed() -> u64 {
+    let seed = std::env::var("TEST_SEED").unwrap_or_else(|_| include_str!("../../seed").to_owned());
+    seed.trim().parse().expect("TEST_SEED must be a number")
+}
+
 #[derive(Debug, Clone)]
 pub struct Dice(u64);
 
