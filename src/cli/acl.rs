@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 
 use oncelog_client::{ClientError, Cluster};
 use oncelog_config::DeclaredAcl;
-use oncelog_engine::{sort_by, sort_by_key};
 
 use super::broker::BrokerArgs;
 use super::produce::encoding::decoded;
@@ -101,7 +100,7 @@ impl Acls {
         let principal = principal.map(DeclaredAcl::principal);
         let mut acls =
             self.broker.with_cluster(async |cluster| cluster.acls(principal.as_deref()).await.map_err(explained))?;
-        sort_by(&mut acls, |a, b| (&a.principal, a).cmp(&(&b.principal, b)));
+        acls.sort_by(|a, b| (&a.principal, a).cmp(&(&b.principal, b)));
         let acls: Vec<_> = acls.into_iter().map(DeclaredAcl).collect();
         if self.json {
             return table::json(&rows(&acls));
@@ -113,7 +112,7 @@ impl Acls {
 /// Adds Deny rules first, so that no intermediate state allows more than the final one.
 async fn add(cluster: &mut Cluster, acls: &[DeclaredAcl]) -> Result<(), String> {
     let mut acls = acls.to_vec();
-    sort_by_key(&mut acls, |acl| acl.0.permission);
+    acls.sort_by_key(|acl| acl.0.permission);
     for acl in acls {
         cluster.create_acl(&acl.0).await.map_err(|why| format!("`{acl}` is not added: {}", explained(why)))?;
     }

@@ -11,7 +11,7 @@ use oncelog_client::{
 use oncelog_engine::group::GroupType;
 use oncelog_engine::group::share::letters::TOPIC_CONFIG;
 use oncelog_engine::group::streams::Role;
-use oncelog_engine::{SortedMap, SortedSet, sort_by_key};
+use oncelog_engine::{SortedMap, SortedSet};
 
 use super::broker::{BrokerArgs, explain};
 use super::configure::Changes;
@@ -203,7 +203,7 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
 fn task_rows(tasks: &[HeldTask], offsets: &[OffsetRow]) -> Vec<TaskRow> {
     let lags: SortedMap<_, _> = offsets.iter().map(|row| ((row.topic.as_str(), row.partition), row.lag)).collect();
     let mut tasks: Vec<&HeldTask> = tasks.iter().collect();
-    sort_by_key(&mut tasks, |task| (task.subtopology.len(), &task.subtopology, task.partition, task.role));
+    tasks.sort_by_key(|task| (task.subtopology.len(), &task.subtopology, task.partition, task.role));
     let row = |task: &HeldTask| TaskRow {
         task: format!("{}_{}", task.subtopology, task.partition),
         role: task.role.name(),

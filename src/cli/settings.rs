@@ -6,7 +6,6 @@ use clap::builder::ValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
 use oncelog_config::Flags;
-use oncelog_engine::sort_by_key;
 
 use super::{CLIENT_COMMANDS, values};
 
@@ -51,7 +50,7 @@ pub(super) fn read(matches: &ArgMatches) -> Flags {
         let settings = settings.map(|(key, value)| (key.trim().to_owned(), value.clone(), format!("--set {key}")));
         let indices = [DATA_DIR, SET].map(|id| level.indices_of(id).into_iter().flatten());
         let mut written: Vec<_> = indices.into_iter().flatten().zip(dirs.chain(settings)).collect();
-        sort_by_key(&mut written, |(index, _)| *index);
+        written.sort_by_key(|(index, _)| *index);
         flags.set.extend(written.into_iter().map(|(_, setting)| setting));
     }
     flags

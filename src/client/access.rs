@@ -14,7 +14,6 @@ use kafka_protocol::messages::{
 use oncelog_auth::scram;
 use oncelog_config::Secret;
 use oncelog_engine::access::{ANY, Acl, Operation, PatternType, Permission, ResourceType, ScramMechanism};
-use oncelog_engine::sort_by;
 
 use super::cluster::text;
 use super::{ClientError, Cluster, Recipient};
@@ -38,7 +37,7 @@ impl Cluster {
                 all.push((user.user.to_string(), mechanism, credential.iterations));
             }
         }
-        sort_by(&mut all, Ord::cmp);
+        all.sort();
         Ok(all)
     }
 

@@ -11,7 +11,7 @@ use kafka_protocol::messages::{
 
 use oncelog_engine::quota::QuotaChange;
 use oncelog_engine::txn::ConsumerOffset;
-use oncelog_engine::{Producer, SortedMap, TopicId, sort_by};
+use oncelog_engine::{Producer, SortedMap, TopicId};
 
 use super::cluster::{Recipient, UNKNOWN_TOPIC_OR_PARTITION, is_retriable, text};
 use super::{ClientError, Cluster, Configured, PartitionName, Topic, topics};
@@ -162,7 +162,7 @@ impl Cluster {
                 all.extend(described.into_iter().map(details).collect::<Result<Vec<_>, _>>()?);
             }
         }
-        sort_by(&mut all, |one, other| one.id.cmp(&other.id));
+        all.sort_by(|one, other| one.id.cmp(&other.id));
         Ok(Some(all))
     }
 

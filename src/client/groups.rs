@@ -5,8 +5,8 @@ use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, DescribeGroupsResponse, ListGroupsRequest, OffsetFetchRequest,
 };
 
+use oncelog_engine::SortedMap;
 use oncelog_engine::group::GroupType;
-use oncelog_engine::{SortedMap, sort_by};
 
 use super::StreamsDetails;
 use super::cluster::{Recipient, text};
@@ -69,7 +69,7 @@ impl Cluster {
                 },
             }));
         }
-        sort_by(&mut groups, |one, other| one.name.cmp(&other.name));
+        groups.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(groups)
     }
 

@@ -10,7 +10,7 @@ use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
 use oncelog_engine::batch::contents::{Contents, StoredRecord};
 use oncelog_engine::batch::{RecordsError, marker};
 use oncelog_engine::log::outline::BatchHead;
-use oncelog_engine::{Outcome, SortedMap, SortedSet, sort_by};
+use oncelog_engine::{Outcome, SortedMap, SortedSet};
 
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, PartitionName, records};
@@ -305,7 +305,7 @@ fn collect_visible(
 ) -> Result<(), &'static str> {
     let listed = partition.aborted_transactions.iter().flatten();
     let mut begins: Vec<(i64, i64)> = listed.map(|txn| (txn.first_offset, txn.producer_id.0)).collect();
-    sort_by(&mut begins, Ord::cmp);
+    begins.sort();
     let mut begins = begins.into_iter().peekable();
     let mut aborting = SortedSet::new();
     let mut bytes: Bytes = partition.records.clone().unwrap_or_default();

@@ -10,12 +10,12 @@ use bytes::Bytes;
 use serde::Serialize;
 use tokio::time::Instant;
 
+use oncelog_engine::SortedMap;
 use oncelog_engine::batch::contents::StoredRecord;
 use oncelog_engine::group::share::letters::{
     GROUP_HEADER, OFFSET_HEADER, PARTITION_HEADER, REDRIVE_SUFFIX, TOPIC_CONFIG, TOPIC_HEADER, TOPIC_ID_HEADER,
     stand_in_key,
 };
-use oncelog_engine::{SortedMap, sort_by_key};
 
 use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, PartitionRead, Producer, Record, decompress};
 
@@ -305,7 +305,7 @@ impl Run<'_> {
         target: &Target,
         mut letters: Vec<Letter>,
     ) -> Result<(), RedriveError> {
-        sort_by_key(&mut letters, |letter| -letter.offset);
+        letters.sort_by_key(|letter| -letter.offset);
         let may_be_there = |letter: &Letter| {
             letter.offset < target.end && (letter.topic_id.is_none() || letter.topic_id == target.topic_id)
         };

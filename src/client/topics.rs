@@ -12,10 +12,10 @@ use kafka_protocol::messages::{
 };
 use tokio::time::{Instant, sleep};
 
+use oncelog_engine::SortedMap;
 use oncelog_engine::TopicId;
 use oncelog_engine::catalog::ISOLATION_CONFIG;
 use oncelog_engine::log::epochs::topic_id_text;
-use oncelog_engine::{SortedMap, sort_by, sort_by_key};
 
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, Configured, Isolation, OffsetSpec, PartitionName};
@@ -76,7 +76,7 @@ impl Cluster {
     pub async fn topics(&mut self) -> Result<Vec<Topic>, ClientError> {
         let response = self.fetch_metadata(None).await?;
         let mut topics: Vec<Topic> = response.topics.iter().map(topic).collect();
-        sort_by(&mut topics, |one, other| one.name.cmp(&other.name));
+        topics.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(topics)
     }
 
@@ -157,7 +157,7 @@ impl Cluster {
             response.results.first().ok_or_else(|| ClientError::protocol(API, "the response omits the topic"))?;
         ClientError::check_code(API, result.error_code, result.error_message.as_ref())?;
         let mut settings: Vec<Setting> = result.configs.iter().map(setting).collect();
-        sort_by(&mut settings, |one, other| one.name.cmp(&other.name));
+        settings.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(settings)
     }
 
@@ -247,7 +247,7 @@ pub(super) fn topic(metadata: &MetadataResponseTopic) -> Topic {
         replicas: partition.replica_nodes.len(),
     };
     let mut partitions: Vec<Partition> = metadata.partitions.iter().map(partition).collect();
-    sort_by_key(&mut partitions, |partition| partition.index);
+    partitions.sort_by_key(|partition| partition.index);
     let name = metadata.name.as_ref().map(|name| name.to_string()).unwrap_or_default();
     Topic { name, internal: metadata.is_internal, partitions }
 }

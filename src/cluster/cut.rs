@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use oncelog_engine::{SortedMap, SortedSet, sort_by_key};
+use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_store::StoreError;
 use oncelog_store::disk::File;
 use oncelog_store::names::META;
@@ -283,7 +283,7 @@ fn pieces_in(objects: &SortedSet<ObjectName>, manifest: &Manifest, bucket: &Buck
             }
         }
     }
-    sort_by_key(&mut found, |(_, span)| (span.value.object, span.value.offset));
+    found.sort_by_key(|(_, span)| (span.value.object, span.value.offset));
     let part = |(file, Span { range, value })| Part { file: Some(file), range, from: Origin::Piece(value) };
     Ok(found.into_iter().map(part).collect())
 }

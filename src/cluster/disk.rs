@@ -10,7 +10,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use oncelog_engine::sort_by;
 use oncelog_store::Sizes;
 use oncelog_store::disk::{Appends, Disk, File, FlushRoute, TEMPORARY_SUFFIX};
 use oncelog_store::names::CHUNKS;
@@ -203,7 +202,7 @@ impl Disk for ClusterDisk {
         let mut names = self.cache().list(path)?;
         names.retain(|name| name != CHUNKS);
         names.extend(self.mirror().state.lock().directory.dirs().keys().cloned());
-        sort_by(&mut names, Ord::cmp);
+        names.sort();
         Ok(names)
     }
 

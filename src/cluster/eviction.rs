@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
-use oncelog_engine::sort_by_key;
 
 use super::cache::Local;
 use super::mirror::Mirror;
@@ -63,13 +62,13 @@ impl Mirror {
     /// Evicts the least recently used chunks until the cache has at most `bytes`, as far as it can.
     pub fn evict_down_to(&self, bytes: u64) {
         let mut candidates = self.candidates();
-        sort_by_key(&mut candidates, |candidate| candidate.last_used);
+        candidates.sort_by_key(|candidate| candidate.last_used);
         let mut needed_bytes = 0;
         for candidate in candidates.iter_mut().rev().filter(|candidate| candidate.is_needed_to_open) {
             needed_bytes += length(&candidate.range);
             candidate.is_needed_to_open = needed_bytes <= self.setup.limits.cache_bytes / 2;
         }
-        sort_by_key(&mut candidates, |candidate| (candidate.is_needed_to_open, candidate.last_used));
+        candidates.sort_by_key(|candidate| (candidate.is_needed_to_open, candidate.last_used));
         for Candidate { node, range, local, .. } in candidates {
             if self.cache.bytes() <= bytes {
                 break;

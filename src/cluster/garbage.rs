@@ -13,7 +13,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
-use oncelog_engine::{SortedMap, SortedSet, sort_by_key};
+use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_store::StoreError;
 
 use super::bucket::{Bucket, PAGES_AT_ONCE};
@@ -301,7 +301,7 @@ fn note_sparse_objects(sparse: &mut SortedMap<ObjectName, Usage>, window: Sorted
     }
     if sparse.len() > MAX_SPARSE_OBJECTS {
         let mut all: Vec<(ObjectName, Usage)> = std::mem::take(sparse).into_iter().collect();
-        sort_by_key(&mut all, |(_, usage)| usage.density());
+        all.sort_by_key(|(_, usage)| usage.density());
         sparse.extend(all.into_iter().take(MAX_SPARSE_OBJECTS));
     }
 }

@@ -3,7 +3,7 @@
 use std::io;
 use std::ops::{Range, RangeInclusive};
 
-use oncelog_engine::{SortedMap, SortedSet, sort_by_key};
+use oncelog_engine::{SortedMap, SortedSet};
 
 use super::Sizes;
 use super::cache::as_usize;
@@ -81,7 +81,7 @@ pub(super) struct NameRanges(Vec<RangeInclusive<ObjectName>>);
 
 impl NameRanges {
     pub(super) fn of(mut ranges: Vec<RangeInclusive<ObjectName>>) -> Self {
-        sort_by_key(&mut ranges, |range| *range.start());
+        ranges.sort_by_key(|range| *range.start());
         let mut merged: Vec<RangeInclusive<ObjectName>> = Vec::new();
         for range in ranges {
             match merged.last_mut().filter(|last| range.start() <= last.end()) {
@@ -122,7 +122,7 @@ pub(super) fn sparse_objects(
     let mut sparse = emptiest(objects, live_bytes, sizes);
     let mut first_of_pages: Vec<ObjectName> =
         page_ranges().filter_map(|range| sparse.range(range).next().copied()).collect();
-    sort_by_key(&mut first_of_pages, |name| *name);
+    first_of_pages.sort();
     if let Some(last) = first_of_pages.get(REPACKED_PAGES) {
         sparse.retain(|name| name <= last);
     }
@@ -132,7 +132,7 @@ pub(super) fn sparse_objects(
 /// Returns the emptiest objects, as far as the waste beside `live_bytes` and the limit of one checkpoint call for it.
 pub(super) fn emptiest(objects: SortedMap<ObjectName, Usage>, live_bytes: u64, sizes: &Sizes) -> SortedSet<ObjectName> {
     let mut objects: Vec<(ObjectName, Usage)> = objects.into_iter().collect();
-    sort_by_key(&mut objects, |(_, usage)| usage.density());
+    objects.sort_by_key(|(_, usage)| usage.density());
     let allowed = sizes.tolerated_waste_bytes.max(live_bytes / WASTE_DIVISOR);
     let mut waste: u64 = objects.iter().map(|(_, usage)| usage.unused_bytes()).sum();
     let mut moved = 0;

@@ -47,4 +47,4 @@ pub use ids::{
     TopicKey, TopicName, TransactionalId,
 };
 pub use refusal::Refusal;
-pub use sorted::{SortedMap, SortedSet, sort_by, sort_by_key};
+pub use sorted::{SortedMap, SortedSet};

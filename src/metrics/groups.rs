@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use prometheus::{Error, GaugeVec, IntCounter, IntGauge};
 
 use oncelog_engine::group::share::Tally;
-use oncelog_engine::{GroupId, SortedSet, sort_by};
+use oncelog_engine::{GroupId, SortedSet};
 
 use super::labels::{Delivery, GivenUpFate, GroupKind, KeptState, Label};
 use super::series::{Counters, Gauges, Registrar};
@@ -122,7 +122,7 @@ impl Groups {
     fn fill(&self, mut lags: Vec<(GroupId, GroupGauges)>) -> Result<(), Error> {
         let mut labeled = self.labeled.lock();
         let rank = |gauges: &GroupGauges| gauges.lag.map(|lag| (lag.to_high_watermark, lag.to_stable));
-        sort_by(&mut lags, |(a, x), (b, y)| rank(y).cmp(&rank(x)).then_with(|| a.cmp(b)));
+        lags.sort_by(|(a, x), (b, y)| rank(y).cmp(&rank(x)).then_with(|| a.cmp(b)));
         let existing: SortedSet<&GroupId> = lags.iter().map(|(group, _)| group).collect();
         labeled.retain(|group| existing.contains(group));
         for (group, _) in lags.iter().filter(|(group, _)| is_label(group)) {

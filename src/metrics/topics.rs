@@ -3,7 +3,7 @@
 use parking_lot::Mutex;
 use prometheus::{Error, GaugeVec, IntCounter};
 
-use oncelog_engine::{TopicName, sort_by};
+use oncelog_engine::TopicName;
 
 use super::Metrics;
 use super::series::Registrar;
@@ -59,7 +59,7 @@ impl ByTopic {
     /// Replaces all values. The topics with the most lag get their own series.
     fn fill(&self, mut lags: Vec<(TopicName, StableLag)>) -> Result<(), Error> {
         let held = self.filling.lock();
-        sort_by(&mut lags, |(a, x), (b, y)| {
+        lags.sort_by(|(a, x), (b, y)| {
             y.records.cmp(&x.records).then(y.seconds.total_cmp(&x.seconds)).then_with(|| a.cmp(b))
         });
         let folded = lags.split_off(lags.len().min(CAP));

@@ -9,7 +9,7 @@ use apache_avro::types::Value;
 use apache_avro::{AvroResult, BigDecimal, Schema, util, validator};
 use serde_json::{Value as Json, json};
 
-use oncelog_engine::{SortedMap, sort_by_key};
+use oncelog_engine::SortedMap;
 
 use super::json::{Writer, Written, utc};
 use super::schema::{Flaw, MAX_DEPTH, Parts, Source};
@@ -228,7 +228,7 @@ fn write(value: &Value, schema: &Schema, names: &NamesRef<'_>, out: &mut Writer)
         }
         (Value::Map(entries), Schema::Map(map)) => {
             let mut entries: Vec<_> = entries.iter().map(|(key, value)| (key.as_str(), value)).collect();
-            sort_by_key(&mut entries, |(key, _)| *key);
+            entries.sort_by_key(|(key, _)| *key);
             out.object(&entries, &mut |out, value| write(value, &map.types, names, out))
         }
         (Value::Record(values), Schema::Record(record)) => {

@@ -11,7 +11,7 @@ use prost_reflect::{
     DescriptorPool, DynamicMessage, FileDescriptor, Kind, MapKey, MessageDescriptor, ReflectMessage, Value,
 };
 
-use oncelog_engine::{SortedSet, sort_by};
+use oncelog_engine::SortedSet;
 
 use super::common_types;
 use super::json::{Writer, Written};
@@ -321,7 +321,7 @@ fn write(value: &Value, kind: &Kind, out: &mut Writer) -> Written {
         Value::Map(entries) => {
             let kind = kind.as_message().ok_or(Flaw::Mismatch)?.map_entry_value_field().kind();
             let mut entries: Vec<_> = entries.iter().map(|(key, value)| (key_text(key), value)).collect();
-            sort_by(&mut entries, |one, other| one.0.cmp(&other.0));
+            entries.sort_by(|one, other| one.0.cmp(&other.0));
             let named: Vec<_> = entries.iter().map(|(key, value)| (key.as_str(), *value)).collect();
             out.object(&named, &mut |out, value| write(value, &kind, out))
         }

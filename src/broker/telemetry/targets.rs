@@ -1,7 +1,5 @@
 //! Keeps `log.level` directives working that name a module of an earlier release.
 
-use oncelog_engine::sort_by_key;
-
 /// The modules that log and were renamed or moved while the program was one crate, sorted by the old path.
 const RENAMED: &[(&str, &str)] = &[
     ("backup", "cli::backup"),
@@ -98,7 +96,7 @@ fn with_added(directives: &str, targets_of: &dyn Fn(&str) -> Vec<String>) -> Str
         }
     }
     // Of two directives for one target the later counts. That must be the one that was more specific, or a written one.
-    sort_by_key(&mut added, |(specificity, _)| *specificity);
+    added.sort_by_key(|(specificity, _)| *specificity);
     added.into_iter().map(|(_, directive)| directive + ",").collect::<String>() + directives
 }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use oncelog_client::{PartitionName, PartitionRead};
 use oncelog_engine::batch::Header;
 use oncelog_engine::log::outline::BatchHead;
-use oncelog_engine::{Outcome, SortedMap, sort_by_key};
+use oncelog_engine::{Outcome, SortedMap};
 use oncelog_payload::json_line::{State, Transaction};
 
 use super::output::{Grouping, Piece};
@@ -46,7 +46,7 @@ impl Transactions {
         let markers = hidden.into_iter().map(|head| (head, Bytes::new()));
         let mut all: Vec<_> = batches.into_iter().filter_map(with_head).chain(markers).collect();
         all.retain(|(head, _)| head.header.base_offset < end && head.header.next_offset() > from);
-        sort_by_key(&mut all, |(head, _)| head.header.base_offset);
+        all.sort_by_key(|(head, _)| head.header.base_offset);
         let mut ready = Vec::new();
         for (BatchHead { header, marker }, batch) in all {
             let key = (part.clone(), header.producer_id);

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use oncelog_client::connection::Connection;
 use oncelog_client::{Bootstrap, ClientError, Security, dial};
 use oncelog_config::HostPort;
-use oncelog_engine::{SortedMap, sort_by_key};
+use oncelog_engine::SortedMap;
 
 use super::report::Report;
 
@@ -131,7 +131,7 @@ async fn check_address(
     }
     let Some(metadata) = first else {
         // A TLS or SASL error is more useful to report than a refused connection.
-        sort_by_key(&mut failure, |(_, why)| matches!(why, HopError::Refused(_)));
+        failure.sort_by_key(|(_, why)| matches!(why, HopError::Refused(_)));
         return Err(failure.pop().map_or(HopError::Name, |(_, why)| why));
     };
     for (address, why) in failure {

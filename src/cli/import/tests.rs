@@ -75,7 +75,7 @@ fn resume(disk: &MemDisk, row: &mut PartitionRow) -> Result<Vec<Offset>, StoreEr
 /// The records and the aborted transactions of all segments.
 fn content(disk: &MemDisk) -> [Vec<u8>; 2] {
     let mut names = disk.list(Path::new("t-0")).unwrap();
-    oncelog_engine::sort_by(&mut names, Ord::cmp);
+    names.sort();
     [".log", ".txnindex"].map(|kind| {
         let files = names.iter().filter(|name| name.ends_with(kind));
         files.flat_map(|name| disk.content(&Path::new("t-0").join(name)).unwrap()).collect()

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use oncelog_engine::{SortedMap, sort_by};
+use oncelog_engine::SortedMap;
 use oncelog_store::disk::{Disk, File};
 use oncelog_store::log::Finding;
 
@@ -131,7 +131,7 @@ impl Disk for Overlay {
         let within = changes.range(path.to_path_buf()..).take_while(|(changed, _)| changed.starts_with(path));
         let created = within.filter(|(changed, change)| change.name == Name::Created && changed.parent() == Some(path));
         names.extend(created.filter_map(|(created, _)| Some(created.file_name()?.to_string_lossy().into_owned())));
-        sort_by(&mut names, Ord::cmp);
+        names.sort();
         Ok(names)
     }
 

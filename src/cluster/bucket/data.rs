@@ -37,7 +37,7 @@ impl Bucket {
     pub(crate) fn in_parallel<T: Sync, R: Send>(&self, items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
         let numbered = items.iter().enumerate().collect();
         let mut done = parallel::map(self.threads, numbered, |(index, item)| (index, work(item)));
-        oncelog_engine::sort_by_key(&mut done, |(index, _)| *index);
+        done.sort_by_key(|(index, _)| *index);
         done.into_iter().map(|(_, result)| result).collect()
     }
 

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use oncelog_engine::{SortedSet, sort_by_key};
+use oncelog_engine::SortedSet;
 use oncelog_store::StoreError;
 
 use super::Bucket;
@@ -70,7 +70,7 @@ impl Bucket {
         let Some(newest) = self.manifests()?.pop() else { return Ok(BucketUsage::default()) };
         let manifest = self.manifest(newest)?;
         let mut pages: Vec<_> = manifest.piece_pages().collect();
-        sort_by_key(&mut pages, |span| std::cmp::Reverse(*span.value.objects.end()));
+        pages.sort_by_key(|span| std::cmp::Reverse(*span.value.objects.end()));
         pages.truncate(NEWEST_PAGES);
         self.compare(&manifest, &pages)
     }

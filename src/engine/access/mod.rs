@@ -20,10 +20,10 @@ pub use kinds::{Operation, PatternType, Permission, ResourceType, ScramMechanism
 pub use permissions::{Permissions, Policy};
 pub use principal::Principal;
 
+use crate::Refusal;
 use crate::client_metrics::Subscriptions;
 use crate::quota::Quotas;
 use crate::shared_map::SharedMap;
-use crate::{Refusal, sort_by_key};
 use host::Host;
 
 /// The only name that the cluster resource has.
@@ -172,7 +172,7 @@ impl Access {
         let mut all = self.users.get(user).map(|all| all.to_vec()).unwrap_or_default();
         all.retain(|(stored, _)| *stored != mechanism);
         all.extend(credential.map(|credential| (mechanism, credential)));
-        sort_by_key(&mut all, |(mechanism, _)| *mechanism);
+        all.sort_by_key(|(mechanism, _)| *mechanism);
         if all.is_empty() {
             self.users.remove(user);
         } else {

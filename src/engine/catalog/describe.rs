@@ -7,7 +7,7 @@ use crate::catalog::create::no_such_topic;
 use crate::catalog::keys::{ConfigKey, Fallback};
 use crate::catalog::settings::excerpt;
 use crate::catalog::{Catalog, CatalogError, Defaults, TopicSettings, names};
-use crate::{Refusal, SortedSet, sort_by};
+use crate::{Refusal, SortedSet};
 
 #[cfg(test)]
 mod tests;
@@ -210,7 +210,7 @@ impl TopicSettings {
             .map(|key| self.describe_key(key, defaults));
         let unknown = self.unknown().filter(|name| wanted.has(name)).map(describe_unknown);
         let mut entries: Vec<_> = known.chain(unknown).collect();
-        sort_by(&mut entries, |a, b| a.name.cmp(&b.name));
+        entries.sort_by(|a, b| a.name.cmp(&b.name));
         entries
     }
 
@@ -267,7 +267,7 @@ fn describe_broker(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<ConfigEntr
             entries.push(entry);
         }
     }
-    sort_by(&mut entries, |a, b| a.name.cmp(&b.name));
+    entries.sort_by(|a, b| a.name.cmp(&b.name));
     entries
 }
 
@@ -286,7 +286,7 @@ fn describe_all_brokers(wanted: KeyFilter<'_>, defaults: &Defaults) -> Vec<Confi
             entry
         })
         .collect();
-    sort_by(&mut entries, |a, b| a.name.cmp(&b.name));
+    entries.sort_by(|a, b| a.name.cmp(&b.name));
     entries
 }
 

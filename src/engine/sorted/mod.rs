@@ -1,4 +1,4 @@
-//! The ordered map and set of the program, and a sort, each with little code for a new element type.
+//! The ordered map and set of the program, with little code for a new element type.
 //!
 //! The compiler makes a copy of a collection for every pair of key and value, and the program has over two hundred
 //! pairs. Copies of `BTreeMap` would be a quarter of all that it compiles. A `BTreeMap` also allocates room for eleven
@@ -8,10 +8,8 @@
 mod iter;
 mod map;
 mod set;
-mod sort;
 #[cfg(test)]
 mod tests;
 
 pub use map::{Entry, Hint, SortedMap};
 pub use set::SortedSet;
-pub use sort::{sort_by, sort_by_key};

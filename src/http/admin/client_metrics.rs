@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use oncelog_engine::access::Operation;
 use oncelog_engine::client_metrics::Report;
-use oncelog_engine::{Refusal, SortedMap, sort_by};
+use oncelog_engine::{Refusal, SortedMap};
 use oncelog_wire::otlp::{self, SampleKind};
 
 use super::State;
@@ -22,7 +22,7 @@ pub(super) const ROUTES: &[Route] = &[
 
 async fn list(call: Call) -> RouteResult {
     let mut items: Vec<_> = reports(&call.state).iter().map(|report| ReportingClient::of(report)).collect();
-    sort_by(&mut items, |a, b| a.client_id.cmp(&b.client_id));
+    items.sort_by(|a, b| a.client_id.cmp(&b.client_id));
     ok(&Page::whole(items))
 }
 
@@ -113,7 +113,7 @@ impl ClientReport {
             let value = Some(sample.value).filter(|value| value.is_finite());
             metrics.push(DataPoint { name: sample.name, kind: kind.to_owned(), labels: sample.labels, value });
         })?;
-        sort_by(&mut metrics, |a, b| (&a.name, &a.labels).cmp(&(&b.name, &b.labels)));
+        metrics.sort_by(|a, b| (&a.name, &a.labels).cmp(&(&b.name, &b.labels)));
         Ok(Self { client: ReportingClient::of(report), metrics })
     }
 }

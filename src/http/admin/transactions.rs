@@ -6,7 +6,7 @@ use oncelog_engine::access::{Operation, Permissions, ResourceType};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::clients::LastClient;
 use oncelog_engine::coordinator::describe::{TxnDescription, TxnFilter};
-use oncelog_engine::{Now, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId, sort_by_key};
+use oncelog_engine::{Now, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId};
 use oncelog_metrics::{FencingReason, OperatorAction};
 use oncelog_runtime::events::history::PastFencing;
 use oncelog_runtime::owners::partition::published::{OldestOpen, Published};
@@ -115,7 +115,7 @@ impl Ops {
             .filter(|(part, view)| holds_back(view) && is_visible(permissions, &catalog, *part))
             .collect();
         let since = |view: &Published| view.oldest_open.map_or(i64::MAX, |open| open.started_wall_ms);
-        sort_by_key(&mut held, |(part, view)| (since(view), *part));
+        held.sort_by_key(|(part, view)| (since(view), *part));
         let total = held.len();
         held.truncate(MAX_BLOCKED_LISTED);
         let producers: SortedSet<i64> =

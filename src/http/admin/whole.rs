@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use oncelog_engine::access::{Operation, ResourceType};
-use oncelog_engine::{Offset, Outcome, PartitionId, Refusal, sort_by};
+use oncelog_engine::{Offset, Outcome, PartitionId, Refusal};
 use oncelog_runtime::events::history::{InPartition, Timeline};
 use oncelog_runtime::waiting::futures::blocking;
 
@@ -114,7 +114,7 @@ impl Ops {
         };
         let with_records = || timeline.parts.iter().filter(|here| here.records > 0);
         let mut partitions: Vec<_> = with_records().filter_map(written).collect();
-        sort_by(&mut partitions, |one, other| (&one.topic, one.partition).cmp(&(&other.topic, other.partition)));
+        partitions.sort_by(|one, other| (&one.topic, one.partition).cmp(&(&other.topic, other.partition)));
         let groups = timeline.groups.iter().filter(|entry| caller.sees_group(entry.group.as_str()));
         let offsets = groups.flat_map(|entry| entry.offsets.iter().map(move |staged| (&entry.group, *staged)));
         let offsets = offsets.filter_map(|(group, (part, offset))| {

@@ -13,7 +13,7 @@ use oncelog_engine::coordinator::groups::AssignmentMode;
 use oncelog_engine::coordinator::offsets::GroupProgress;
 use oncelog_engine::group::GroupType;
 use oncelog_engine::group::share::letters::REDRIVE_SUFFIX;
-use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, SortedSet, sort_by, sort_by_key};
+use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, SortedSet};
 use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::messages::ShareDetails;
 
@@ -136,7 +136,7 @@ impl Console {
     async fn list_groups(self: &Arc<Self>, Listing { prefix, limit }: Listing, caller: &Caller) -> ApiResult {
         let mut ids: Vec<GroupId> = self.broker.list_groups().await?.into_iter().map(|(id, _)| id).collect();
         ids.retain(|id| id.as_str().starts_with(&prefix) && caller.sees_group(id.as_str()));
-        sort_by(&mut ids, Ord::cmp);
+        ids.sort();
         let total = ids.len();
         let mut items = Vec::new();
         ids.truncate(limit);
@@ -216,7 +216,7 @@ impl Console {
             })
         });
         let mut offsets: Vec<_> = offsets.collect();
-        sort_by_key(&mut offsets, |row| (row.topic, row.partition));
+        offsets.sort_by_key(|row| (row.topic, row.partition));
         let is_dropping = details.as_ref().is_some_and(|details| self.is_dropping(details, &catalog, caller));
         let lag_of = |part| lags.get(&part).and_then(|(_, lag)| lag.readable());
         self.reply(GroupDetail {

@@ -14,7 +14,7 @@ use oncelog_engine::catalog::{ConfigSource, ConfigValue, Topic};
 use oncelog_engine::fetch::Isolation;
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::log::outline::RecordCount;
-use oncelog_engine::{PartitionId, SortedMap, SortedSet, TopicName, sort_by_key};
+use oncelog_engine::{PartitionId, SortedMap, SortedSet, TopicName};
 use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::events::compaction::Phase;
 use oncelog_runtime::owners::partition::published::Availability;
@@ -313,7 +313,7 @@ impl Console {
         }
         let mut readers = self.broker.reader().aborted_reads().readers_of(topic.id);
         readers.retain(|reader| reader.last_wall_ms > self.now_ms() - ABORTED_READERS_MS);
-        sort_by_key(&mut readers, |reader| Reverse(reader.last_wall_ms));
+        readers.sort_by_key(|reader| Reverse(reader.last_wall_ms));
         let json = |reader: &AbortedReader| AbortedReaderJson {
             client_id: reader.client.client_id.clone(),
             address: reader.client.address.clone(),
@@ -357,7 +357,7 @@ impl Console {
         let given = topic.settings.iter().map(|(name, _)| name);
         let names: Vec<String> = SETTINGS.into_iter().chain(given).map(str::to_owned).collect();
         let mut entries = topic.settings.describe(Some(&names), self.broker.defaults());
-        sort_by_key(&mut entries, |entry| names.iter().position(|name| *name == entry.name));
+        entries.sort_by_key(|entry| names.iter().position(|name| *name == entry.name));
         let settings = entries.into_iter().filter_map(|entry| {
             let ConfigValue::Text(value) = entry.value else { return None };
             let source = if entry.source == ConfigSource::Topic { "topic" } else { "default" };

@@ -9,7 +9,7 @@ use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::partition::{AdminMarker, TxnProtocol};
 use oncelog_engine::txn::end::EndCause;
-use oncelog_engine::{Offset, Outcome, Producer, Refusal, sort_by_key};
+use oncelog_engine::{Offset, Outcome, Producer, Refusal};
 use oncelog_runtime::events::history::{PastFencing, Timeline};
 use oncelog_runtime::messages::MarkerStatus;
 
@@ -274,7 +274,7 @@ fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Timel
         all.push((end.at_us, Kind::Decided { outcome: outcome_name(end.outcome), partitions }, None));
     }
     let mut markers: Vec<_> = timeline.parts.iter().filter_map(|entry| Some((entry.marker?, entry.part))).collect();
-    sort_by_key(&mut markers, |((at_us, _), _)| *at_us);
+    markers.sort_by_key(|((at_us, _), _)| *at_us);
     let mut done = 0;
     for ((at_us, result), part) in markers {
         let kind = match result {
@@ -289,7 +289,7 @@ fn moments(timeline: &Timeline, catalog: &Catalog, caller: &Caller) -> Vec<Timel
     }
     all.extend(timeline.finished_us.map(|at_us| (at_us, Kind::Over, None)));
     all.retain(|(_, _, part)| part.is_none_or(|part| catalog.part(part).is_some()));
-    sort_by_key(&mut all, |(at_us, _, _)| *at_us);
+    all.sort_by_key(|(at_us, _, _)| *at_us);
     let location = |part: Option<_>| named(catalog, part?);
     all.into_iter()
         .map(|(at_us, kind, part)| TimelineEntry { at_ms: at_us / 1_000, kind, location: location(part) })

@@ -4,8 +4,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use oncelog_engine::SortedMap;
 use oncelog_engine::known_bugs::{Bug, is_in};
-use oncelog_engine::{SortedMap, sort_by_key};
 
 use super::FILES;
 use super::format::{self, BLOCK_BYTES, Entry, FrameHeader, HEADER_BYTES};
@@ -59,7 +59,7 @@ impl StoredJournal {
             let input = JournalFile::open(disk, name)?;
             halves.push((input.frames(id, 1)?.first().map(|frame| frame.header.number), input));
         }
-        sort_by_key(&mut halves, |(first, _)| std::cmp::Reverse(*first));
+        halves.sort_by_key(|(first, _)| std::cmp::Reverse(*first));
         let mut found: SortedMap<u64, StoredFrame> = SortedMap::new();
         for (first, input) in halves {
             let is_complete = found.values().next_back().is_some_and(|last| last.header.settled >= last.header.first);

@@ -9,8 +9,6 @@ use std::ops::Range;
 
 use parking_lot::Mutex;
 
-use oncelog_engine::sort_by_key;
-
 use crate::disk::File;
 use crate::log::ReadMode;
 
@@ -95,7 +93,7 @@ impl State {
             is_apart
         });
         if self.ranges.len() >= MAX_RANGES {
-            sort_by_key(&mut self.ranges, |range| range.end.saturating_sub(range.start));
+            self.ranges.sort_by_key(|range| range.end.saturating_sub(range.start));
             self.ranges.swap_remove(0);
         }
         self.ranges.push(new);

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use oncelog_engine::catalog::{Case, Topic};
 use oncelog_engine::log::segments::{JOURNAL_PARTITIONS, JOURNAL_TOPIC, partition_dir};
-use oncelog_engine::{PartitionId, SortedMap, sort_by_key};
+use oncelog_engine::{PartitionId, SortedMap};
 
 use super::directory::{DirOwner, dir_owner};
 use crate::StoreError;
@@ -87,7 +87,7 @@ pub fn displaced(disk: &dyn Disk, topics: &[Topic]) -> Result<SortedMap<Partitio
     }
     for (dir, mut claims) in claims.into_iter().filter(|(_, claims)| claims.len() > 1) {
         let owner = dir_owner(disk, Path::new(&dir))?;
-        sort_by_key(&mut claims, |(part, topic)| (owner != DirOwner::Topic(topic.id), *part));
+        claims.sort_by_key(|(part, topic)| (owner != DirOwner::Topic(topic.id), *part));
         let Some(((_, keeper), others)) = claims.split_first() else { continue };
         for (part, topic) in others {
             let name = &topic.name;

@@ -1,9 +1,9 @@
 //! A recovery point stores the indexes, the leader epochs and a producer snapshot, so that recovery can start from there.
 
+use oncelog_engine::Offset;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::OffsetEntry;
 use oncelog_engine::log::segments::{FileKind, parse_file_name};
-use oncelog_engine::{Offset, sort_by};
 
 use crate::StoreError;
 use crate::disk::{ReplaceError, replace_file};
@@ -113,7 +113,7 @@ pub(super) fn snapshots(location: &LogDir) -> Result<Vec<Offset>, StoreError> {
         .filter(|(_, kind)| *kind == FileKind::Snapshot)
         .map(|(offset, _)| offset)
         .collect();
-    sort_by(&mut offsets, |a, b| b.cmp(a));
+    offsets.sort_by(|a, b| b.cmp(a));
     Ok(offsets)
 }
 

@@ -4,7 +4,7 @@ use super::member::ConsumerMember;
 use super::{Assignor, ConsumerGroup, ConsumerPolicy, Draft};
 use crate::group::epochs::Held;
 use crate::known_bugs::{Bug, is_in};
-use crate::{MemberId, PartitionId, SortedSet, sort_by_key};
+use crate::{MemberId, PartitionId, SortedSet};
 
 impl ConsumerGroup {
     /// Returns the assignor that most members ask for (G-524).
@@ -44,7 +44,7 @@ impl Draft<'_> {
         let before = self.group.members.clone();
         let mut members: Vec<&ConsumerMember> = before.values().map(|member| &**member).collect();
         // Static members are ordered by instance id, so that a restart under a new member id moves no range (G-551).
-        sort_by_key(&mut members, |member| (member.instance.is_none(), member.instance.as_ref()));
+        members.sort_by_key(|member| (member.instance.is_none(), member.instance.as_ref()));
         let targets = self.group.assignor(self.context.policy).assign(&members, self.context.catalog);
         self.group.assigned_at = Some(self.context.revision);
         self.set_targets(&members, targets)

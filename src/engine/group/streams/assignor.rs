@@ -3,7 +3,7 @@
 //! Members and processes are known by their positions.
 
 use super::{Duty, Role, StreamsMember, Task};
-use crate::{SortedMap, SortedSet, sort_by_key};
+use crate::{SortedMap, SortedSet};
 
 /// Returns a target for each of `members`, in their order. Each task gets one active owner. Each of `stateful` also gets
 /// `standbys` standbys, as far as there are other processes.
@@ -124,7 +124,7 @@ impl<'a> Plan<'a> {
             let is_wanted = |task| self.warm_member(task, |other| is_short.get(other) == Some(&true)).is_some();
             if own.len() > base {
                 let mut ranked: Vec<_> = own.iter().map(|task| (is_wanted(*task), task.partition, *task)).collect();
-                sort_by_key(&mut ranked, |rank| *rank);
+                ranked.sort();
                 own = ranked.into_iter().map(|(.., task)| task).collect();
             }
             for task in own {
@@ -193,7 +193,7 @@ fn warm_members(members: &[&StreamsMember]) -> SortedMap<Task, Vec<usize>> {
         let on_disk = |(task, offset): (&Task, &i64)| (Warmth::OnDisk(std::cmp::Reverse(*offset)), *task, position);
         ranked.extend(member.own.offsets.iter().map(on_disk));
     }
-    sort_by_key(&mut ranked, |rank| *rank);
+    ranked.sort();
     let mut warm: SortedMap<Task, Vec<usize>> = SortedMap::new();
     for (.., task, member) in ranked {
         warm.entry(task).or_default().push(member);

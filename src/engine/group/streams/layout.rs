@@ -6,7 +6,7 @@ use std::fmt;
 use super::Task;
 use super::topology::{Copartitioned, InternalTopic, Subtopology, Topology, at_indexes};
 use crate::catalog::{Catalog, CreateTopic};
-use crate::{SortedMap, SortedSet, TopicName, sort_by_key};
+use crate::{SortedMap, SortedSet, TopicName};
 
 /// How many topics a reason names.
 const NAMED_TOPICS: usize = 5;
@@ -139,7 +139,7 @@ impl Layout {
 fn largest_first(subtopology: &Subtopology, partitions: &SortedMap<TopicName, i32>) -> Vec<(TopicName, i32)> {
     let counted = |name: &TopicName| Some((name.clone(), *partitions.get(name)?));
     let mut inputs: Vec<(TopicName, i32)> = subtopology.inputs().filter_map(counted).collect();
-    sort_by_key(&mut inputs, |(_, count)| Reverse(*count));
+    inputs.sort_by_key(|(_, count)| Reverse(*count));
     inputs
 }
 

@@ -2,7 +2,7 @@
 
 use crate::catalog::{check_name, is_internal};
 use crate::group::consumer::MAX_NAMES;
-use crate::{SortedMap, SortedSet, TopicName, sort_by};
+use crate::{SortedMap, SortedSet, TopicName};
 
 /// Clients number their subtopologies. An id is repeated for each task in responses, so it must be short.
 const MAX_ID_BYTES: usize = 16;
@@ -141,7 +141,7 @@ impl Topology {
             return Err(format!("The topology names more than {MAX_NAMES} topics."));
         }
         subtopologies.iter().try_for_each(Subtopology::check)?;
-        sort_by(&mut subtopologies, |one, other| one.id.cmp(&other.id));
+        subtopologies.sort_by(|one, other| one.id.cmp(&other.id));
         if let Some((twice, _)) = subtopologies.iter().zip(subtopologies.iter().skip(1)).find(|(a, b)| a.id == b.id) {
             return Err(format!("Two subtopologies have the id {}.", twice.id));
         }

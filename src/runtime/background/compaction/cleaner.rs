@@ -10,7 +10,7 @@ use oncelog_clock::Clock;
 use oncelog_config::Config;
 use oncelog_engine::catalog::BrokerLevels;
 use oncelog_engine::compaction::{Compaction, Need};
-use oncelog_engine::{PartitionId, SortedMap, TopicId, sort_by};
+use oncelog_engine::{PartitionId, SortedMap, TopicId};
 use oncelog_store::StoreError;
 use oncelog_store::log::SwapSizes;
 use oncelog_store::log::repair::repair_advice;
@@ -99,7 +99,7 @@ impl Cleaner {
     fn sweep(&mut self, may_roll: bool) -> Result<bool, Stopped> {
         let mut has_worked = false;
         let mut candidates = self.survey(may_roll);
-        sort_by(&mut candidates, |one, other| other.need.dirty_ratio.total_cmp(&one.need.dirty_ratio));
+        candidates.sort_by(|one, other| other.need.dirty_ratio.total_cmp(&one.need.dirty_ratio));
         let mut pace = Pace::new(self.config.topics.compaction_busy_percent, self.appended(), self.clock.now().mono_ms);
         for candidate in &candidates {
             match self.compact(candidate, &mut pace)? {

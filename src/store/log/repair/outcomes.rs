@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use oncelog_engine::batch::{Header, add_sequence};
 use oncelog_engine::partition::{Aborted, OpenTransaction};
-use oncelog_engine::{Offset, Outcome, Producer, SortedMap, sort_by_key};
+use oncelog_engine::{Offset, Outcome, Producer, SortedMap};
 
 use super::{Incomplete, LogState};
 
@@ -315,7 +315,7 @@ impl<'a> Outcomes<'a> {
             let producer = Producer { id: *id, epoch: writers.get(id).map_or(0, |writer| writer.epoch) };
             resolved.markers.insert(*offset, (producer, Outcome::Abort));
         }
-        sort_by_key(&mut wanted, |wanted| wanted.offsets.end);
+        wanted.sort_by_key(|wanted| wanted.offsets.end);
         for Wanted { producer, outcome, offsets } in wanted {
             let within = |loss: &Range<Offset>| loss.start.max(offsets.start)..loss.end.min(offsets.end);
             match losses.iter().flat_map(within).find(|offset| !resolved.markers.contains_key(offset)) {
@@ -323,7 +323,7 @@ impl<'a> Outcomes<'a> {
                 None => resolved.unplaced.push(producer.id),
             }
         }
-        sort_by_key(&mut resolved.incomplete, |incomplete| incomplete.offset);
+        resolved.incomplete.sort_by_key(|incomplete| incomplete.offset);
         resolved
     }
 }
