@@ -12,8 +12,8 @@ use bytes::Bytes;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::disk::Appends;
 
+use super::file::{ReplicatedFile, read_held};
 use super::format::{Entry, FileNumber, PAGED, Piece};
-use super::node::{ReplicatedFile, read_held};
 use super::packing::pack;
 use super::spans::length;
 use super::writer::{OpenName, Writer};
@@ -61,19 +61,19 @@ impl Meter {
 impl Writer {
     /// A file that was removed has none.
     pub fn unsent_bytes(&self, file: FileNumber) -> u64 {
-        let Some(node) = self.node(file) else { return 0 };
-        let content = node.content.lock();
+        let Some(replicated) = self.file(file) else { return 0 };
+        let content = replicated.content.lock();
         content.size - content.sent
     }
 
-    fn node(&self, file: FileNumber) -> Option<Arc<ReplicatedFile>> {
-        self.mirror.state.lock().directory.node(file).cloned()
+    fn file(&self, file: FileNumber) -> Option<Arc<ReplicatedFile>> {
+        self.mirror.state.lock().directory.file(file).cloned()
     }
 
     /// Counts the file's new bytes towards the database's rate, and returns whether they should go to the bucket.
-    pub(super) fn prefers_upload(&self, node: &ReplicatedFile, appends: Appends) -> bool {
+    pub(super) fn prefers_upload(&self, replicated: &ReplicatedFile, appends: Appends) -> bool {
         let sizes = self.mirror.sizes();
-        let mut content = node.content.lock();
+        let mut content = replicated.content.lock();
         let unsent_bytes = content.size - content.sent;
         if unsent_bytes < sizes.least_plain_piece_bytes.min(sizes.least_piece_bytes) {
             return false;
@@ -120,8 +120,8 @@ impl Pack {
         let mut bytes = Vec::new();
         let mut files = Vec::new();
         let mut ranges: Vec<Range<u64>> = Vec::new();
-        for node in offered.iter().filter_map(|file| writer.node(*file)) {
-            let content = node.content.lock();
+        for replicated in offered.iter().filter_map(|file| writer.file(*file)) {
+            let content = replicated.content.lock();
             let range = content.sent..content.size.min(content.sent + max_bytes - bytes.len() as u64);
             let local = content.local.part(&range);
             let truncations = content.truncations;
@@ -129,7 +129,7 @@ impl Pack {
             if !range.is_empty() {
                 bytes.reserve_exact(super::cache::as_usize(length(&range)));
                 read_held(&local, &range, &mut bytes)?;
-                files.push((node, truncations));
+                files.push((replicated, truncations));
                 ranges.push(range);
             }
         }
@@ -151,18 +151,18 @@ impl Pack {
             Err(_) if is_in(bug) => {}
             Err(error) => return Err(io::Error::other(error)),
         }
-        for ((node, truncations), piece) in self.files.iter().zip(self.pieces) {
-            let _changing = node.changing.lock();
-            let file = node.number;
+        for ((replicated, truncations), piece) in self.files.iter().zip(self.pieces) {
+            let _changing = replicated.changing.lock();
+            let file = replicated.number;
             let wall_ms = mirror.now().wall_ms;
             let mut state = mirror.state.lock();
-            if node.content.lock().truncations != *truncations || state.directory.node(file).is_none() {
+            if replicated.content.lock().truncations != *truncations || state.directory.file(file).is_none() {
                 continue;
             }
             state.send(Entry::Stored { file, used: piece.range(), piece })?;
             if self.kind == Kind::Appends {
                 // An empty write dates the file, makes a checkpoint due, and has followers download the piece.
-                let at = node.content.lock().sent;
+                let at = replicated.content.lock().sent;
                 state.send(Entry::Write { file, at, bytes: Bytes::new(), wall_ms })?;
             }
         }
@@ -179,10 +179,16 @@ impl Writer {
         let object_bytes = paths.iter().map(|_| length).sum();
         let mut state = self.mirror.state.lock();
         for (index, path) in (0..).zip(paths) {
-            let node = Arc::clone(state.directory.find(path)?);
-            let piece =
-                Piece { at: node.size(), length, crc: 0, object: object.name, offset: index * length, object_bytes };
-            state.send(Entry::Stored { file: node.number, used: piece.range(), piece })?;
+            let replicated = Arc::clone(state.directory.find(path)?);
+            let piece = Piece {
+                at: replicated.size(),
+                length,
+                crc: 0,
+                object: object.name,
+                offset: index * length,
+                object_bytes,
+            };
+            state.send(Entry::Stored { file: replicated.number, used: piece.range(), piece })?;
         }
         Ok(self.mirror.bucket.data_name(&object.name))
     }
@@ -191,7 +197,7 @@ impl Writer {
     pub fn bulk_files(&self) -> Vec<FileNumber> {
         let state = self.mirror.state.lock();
         let segments = state.directory.dirs().values().flat_map(super::view::segments);
-        let mut files: Vec<FileNumber> = segments.map(|(_, node)| node.number).collect();
+        let mut files: Vec<FileNumber> = segments.map(|(_, replicated)| replicated.number).collect();
         drop(state);
         files.retain(|file| self.unsent_bytes(*file) > 0);
         files

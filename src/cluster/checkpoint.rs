@@ -153,7 +153,7 @@ impl Checkpoint {
         let state = writer.mirror.state.lock();
         let files = &self.cut.manifest.files;
         let exists = |part: &Part| {
-            part.file.and_then(|file| files.get(file)).is_none_or(|it| state.directory.node(it.number).is_some())
+            part.file.and_then(|file| files.get(file)).is_none_or(|it| state.directory.file(it.number).is_some())
         };
         self.cut.objects.iter_mut().for_each(|parts| parts.retain(exists));
     }
@@ -193,7 +193,7 @@ impl Checkpoint {
     ) -> Result<(), StoreError> {
         let Some(listed) = file.and_then(|file| self.cut.manifest.files.get(file)) else { return Ok(()) };
         let mut state = writer.mirror.state.lock();
-        let intact = state.directory.node(listed.number).map_or(0, |node| node.content.lock().intact);
+        let intact = state.directory.file(listed.number).map_or(0, |replicated| replicated.content.lock().intact);
         let used = range.start..if is_in(Bug::TruncatedBytesStored) { range.end } else { range.end.min(intact) };
         if used.is_empty() { Ok(()) } else { state.send(entry(listed.number, used)).map_err(unreadable) }
     }

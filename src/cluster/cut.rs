@@ -16,11 +16,11 @@ use super::Sizes;
 use super::bucket::{Bucket, PAGES_AT_ONCE};
 use super::cache::{Local, as_usize};
 use super::directory::Sealing;
+use super::file::read_held;
 use super::format::{FileNumber, ObjectName, PAGED, Piece};
 use super::layers::{Key, Layers, NewLayer, Visit};
 use super::manifest::{ListedFile, Manifest};
 use super::mirror::{Mirror, State};
-use super::node::read_held;
 use super::packing::{Usage, are_close, into_objects, new_ranges, pack, sparse_objects};
 use super::spans::{Span, Spans, length};
 
@@ -41,8 +41,8 @@ pub(super) enum Origin {
 impl Part {
     /// Saves a download. The cache has the bytes of the cut only as far as the file is intact.
     fn held_if_cached(self, state: &State, manifest: &Manifest) -> Self {
-        let node = self.file.and_then(|file| state.directory.node(manifest.files.get(file)?.number));
-        match node.map(|node| node.content.lock()) {
+        let replicated = self.file.and_then(|file| state.directory.file(manifest.files.get(file)?.number));
+        match replicated.map(|replicated| replicated.content.lock()) {
             Some(content) if self.range.end <= content.intact && content.local.covers(&self.range) => {
                 Self { from: Origin::Held(content.local.part(&self.range)), ..self }
             }
@@ -163,10 +163,10 @@ fn list_files(state: &State, sizes: &Sizes) -> Files {
     let mut parts = Vec::new();
     let mut small = Vec::new();
     let mut sealed = SortedSet::new();
-    for (dir, nodes) in directory.dirs() {
-        let sealing = Sealing::of(nodes);
-        for (name, node) in nodes {
-            let mut content = node.content.lock();
+    for (dir, names) in directory.dirs() {
+        let sealing = Sealing::of(names);
+        for (name, replicated) in names {
+            let mut content = replicated.content.lock();
             content.intact = content.sent;
             let is_old = state.format >= PAGED && sealing.is_old(name);
             let inline_bytes = if is_old { sizes.old_inline_bytes } else { sizes.inline_bytes };
@@ -177,7 +177,7 @@ fn list_files(state: &State, sizes: &Sizes) -> Files {
                 let part = |range| Part { file, from: Origin::Held(content.local.part(&range)), range };
                 parts.extend(new_ranges(&content, sizes).into_iter().map(part));
             }
-            let number = node.number;
+            let number = replicated.number;
             if sealing.is_sealed(name) {
                 sealed.insert(number);
             }

@@ -7,9 +7,9 @@ use oncelog_engine::SortedMap;
 use oncelog_engine::log::segments::FileKind;
 
 use super::cache::Local;
+use super::file::{Content, ReplicatedFile};
 use super::format::{Entry, FileNumber, Place};
 use super::manifest::{ListedFile, Manifest};
-use super::node::{Content, ReplicatedFile};
 use super::spans::Spans;
 
 pub(super) type Dir = SortedMap<String, Arc<ReplicatedFile>>;
@@ -78,7 +78,7 @@ impl Directory {
         &self.dirs
     }
 
-    pub(super) fn node(&self, file: FileNumber) -> Option<&Arc<ReplicatedFile>> {
+    pub(super) fn file(&self, file: FileNumber) -> Option<&Arc<ReplicatedFile>> {
         self.files.get(&file)
     }
 
@@ -111,7 +111,7 @@ impl Directory {
             | Entry::Truncate { file, .. }
             | Entry::Stored { file, .. }
             | Entry::Paged { file, .. } => {
-                self.files.get(file).map_or(Ok(()), |node| change(&mut node.content.lock(), entry))
+                self.files.get(file).map_or(Ok(()), |replicated| change(&mut replicated.content.lock(), entry))
             }
             Entry::Rows(_) | Entry::Claim { .. } | Entry::Resign | Entry::Checkpoints(_) => Ok(()),
         }
@@ -126,27 +126,27 @@ impl Directory {
         Ok((self.dirs.get_mut(dir).ok_or(ErrorKind::NotFound)?, name))
     }
 
-    fn place(&mut self, path: &str, node: Arc<ReplicatedFile>) -> io::Result<()> {
+    fn place(&mut self, path: &str, replicated: Arc<ReplicatedFile>) -> io::Result<()> {
         let (dir, name) = self.dir_of(path)?;
-        if let Some(replaced) = dir.insert(name.to_owned(), Arc::clone(&node)) {
+        if let Some(replaced) = dir.insert(name.to_owned(), Arc::clone(&replicated)) {
             self.files.remove(&replaced.number);
         }
-        self.files.insert(node.number, node);
+        self.files.insert(replicated.number, replicated);
         Ok(())
     }
 
     fn take(&mut self, path: &str) -> io::Result<Arc<ReplicatedFile>> {
         let (dir, name) = self.dir_of(path)?;
-        let node = dir.remove(name).ok_or(ErrorKind::NotFound)?;
-        self.files.remove(&node.number);
-        Ok(node)
+        let replicated = dir.remove(name).ok_or(ErrorKind::NotFound)?;
+        self.files.remove(&replicated.number);
+        Ok(replicated)
     }
 
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
         if from.contains('/') || to.contains('/') {
             self.dir_of(to)?;
-            let node = self.take(from)?;
-            return self.place(to, node);
+            let replicated = self.take(from)?;
+            return self.place(to, replicated);
         }
         if self.dirs.contains_key(from) && from != to {
             self.check_empty(to)?;

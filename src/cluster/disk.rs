@@ -17,16 +17,16 @@ use oncelog_store::names::CHUNKS;
 use super::bulk::Pack;
 use super::cache::as_usize;
 use super::downloads::{Priority, as_io};
+use super::file::ReplicatedFile;
 use super::format::Entry;
 use super::mirror::Mirror;
-use super::node::ReplicatedFile;
 use super::writer::Writer;
 
 pub struct ClusterDisk(Arc<Writer>);
 
 struct Handle {
     writer: Arc<Writer>,
-    node: Arc<ReplicatedFile>,
+    replicated: Arc<ReplicatedFile>,
     sending: Sending,
 }
 
@@ -59,7 +59,7 @@ impl ClusterDisk {
 
     #[cfg(feature = "testing")]
     pub fn sent_bytes(&self, path: &str) -> io::Result<u64> {
-        Ok(self.node(path)?.content.lock().sent)
+        Ok(self.file(path)?.content.lock().sent)
     }
 
     fn mirror(&self) -> &Mirror {
@@ -78,7 +78,7 @@ impl ClusterDisk {
         })
     }
 
-    fn node(&self, path: &str) -> io::Result<Arc<ReplicatedFile>> {
+    fn file(&self, path: &str) -> io::Result<Arc<ReplicatedFile>> {
         self.mirror().state.lock().directory.find(path).cloned()
     }
 
@@ -86,14 +86,14 @@ impl ClusterDisk {
         self.mirror().state.lock().send(entry)
     }
 
-    fn handle(&self, node: Arc<ReplicatedFile>, path: &str, is_bulk: bool) -> Arc<dyn File> {
+    fn handle(&self, replicated: Arc<ReplicatedFile>, path: &str, is_bulk: bool) -> Arc<dyn File> {
         let may_be_torn = path.ends_with(".log") || path.ends_with(TEMPORARY_SUFFIX);
         let sending = match (is_bulk, may_be_torn) {
             (true, _) => Sending::Bulk,
             (false, true) => Sending::InParts,
             (false, false) => Sending::Whole,
         };
-        Arc::new(Handle { writer: Arc::clone(&self.0), node, sending })
+        Arc::new(Handle { writer: Arc::clone(&self.0), replicated, sending })
     }
 
     fn create_as(&self, path: &Path, is_bulk: bool) -> io::Result<Arc<dyn File>> {
@@ -117,7 +117,7 @@ impl Disk for ClusterDisk {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         match self.place(path)? {
             Place::Cache => self.cache().open(path),
-            Place::Dir(path) | Place::File(path) => Ok(self.handle(self.node(path)?, path, false)),
+            Place::Dir(path) | Place::File(path) => Ok(self.handle(self.file(path)?, path, false)),
         }
     }
 
@@ -134,26 +134,28 @@ impl Disk for ClusterDisk {
     }
 
     fn uncached_bytes(&self, path: &Path, range: Range<u64>) -> u64 {
-        text(path).and_then(|path| self.node(path)).map_or(0, |node| self.mirror().uncached_bytes(&node, &range))
+        text(path)
+            .and_then(|path| self.file(path))
+            .map_or(0, |replicated| self.mirror().uncached_bytes(&replicated, &range))
     }
 
     fn prefetch(&self, path: &Path, range: Range<u64>) {
-        if let Ok(node) = text(path).and_then(|path| self.node(path)) {
-            self.mirror().prefetch(&node, &range, Priority::Urgent);
+        if let Ok(replicated) = text(path).and_then(|path| self.file(path)) {
+            self.mirror().prefetch(&replicated, &range, Priority::Urgent);
         }
     }
 
     fn size(&self, path: &Path) -> io::Result<u64> {
         match self.place(path)? {
             Place::Cache => self.cache().size(path),
-            Place::Dir(path) | Place::File(path) => Ok(self.node(path)?.size()),
+            Place::Dir(path) | Place::File(path) => Ok(self.file(path)?.size()),
         }
     }
 
     fn modified_ms(&self, path: &Path) -> io::Result<i64> {
         match self.place(path)? {
             Place::Cache => self.cache().modified_ms(path),
-            Place::Dir(path) | Place::File(path) => Ok(self.node(path)?.content.lock().modified_ms),
+            Place::Dir(path) | Place::File(path) => Ok(self.file(path)?.content.lock().modified_ms),
         }
     }
 
@@ -161,7 +163,7 @@ impl Disk for ClusterDisk {
         match self.place(path)? {
             Place::Cache => self.cache().exists(path),
             Place::Dir(_) => Ok(true),
-            Place::File(path) => Ok(self.node(path).is_ok()),
+            Place::File(path) => Ok(self.file(path).is_ok()),
         }
     }
 
@@ -241,25 +243,25 @@ impl Handle {
 
     /// How many of the bytes below `end` are not sent.
     fn unsent(&self, end: u64) -> u64 {
-        let content = self.node.content.lock();
+        let content = self.replicated.content.lock();
         end.min(content.size).saturating_sub(content.sent)
     }
 
     /// Sends the next bytes below `end`, and returns whether more may follow.
     fn send_part(&self, end: u64) -> io::Result<bool> {
-        let _changing = self.node.changing.lock();
+        let _changing = self.replicated.changing.lock();
         let unsent = self.unsent(end);
-        let at = self.node.content.lock().sent;
+        let at = self.replicated.content.lock().sent;
         if unsent == 0 {
             return Ok(false);
         }
-        let file = self.node.number;
+        let file = self.replicated.number;
         let length = if self.sending == Sending::Whole { unsent } else { unsent.min(self.mirror().sizes().part_bytes) };
         let mut bytes = vec![0; as_usize(length)];
-        self.mirror().read(&self.node, &mut bytes, at)?;
+        self.mirror().read(&self.replicated, &mut bytes, at)?;
         let wall_ms = self.mirror().setup.timing.now().wall_ms;
         let mut state = self.mirror().state.lock();
-        if state.directory.node(file).is_none() {
+        if state.directory.file(file).is_none() {
             return Ok(false);
         }
         state.send(Entry::Write { file, at, bytes: bytes.into(), wall_ms }).map(|()| length < unsent)
@@ -268,15 +270,15 @@ impl Handle {
 
 impl File for Handle {
     fn write_at(&self, parts: &[IoSlice<'_>], pos: u64) -> io::Result<()> {
-        self.node.append(&self.mirror().cache, parts, pos)
+        self.replicated.append(&self.mirror().cache, parts, pos)
     }
 
     fn read_at(&self, buf: &mut [u8], pos: u64) -> io::Result<usize> {
-        self.mirror().read_at(&self.node, buf, pos)
+        self.mirror().read_at(&self.replicated, buf, pos)
     }
 
     fn read_at_nowait(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
-        self.mirror().read_at_nowait(&self.node, buf, pos)
+        self.mirror().read_at_nowait(&self.replicated, buf, pos)
     }
 
     fn supports_nowait(&self) -> bool {
@@ -284,7 +286,7 @@ impl File for Handle {
     }
 
     fn send_to(&self, socket: BorrowedFd<'_>, pos: u64, len: usize) -> io::Result<usize> {
-        self.mirror().send_to(&self.node, socket, pos, len)
+        self.mirror().send_to(&self.replicated, socket, pos, len)
     }
 
     fn device_reads(&self) -> Option<u64> {
@@ -292,29 +294,29 @@ impl File for Handle {
     }
 
     fn size(&self) -> io::Result<u64> {
-        Ok(self.node.size())
+        Ok(self.replicated.size())
     }
 
     fn truncate(&self, length: u64) -> io::Result<()> {
-        let _changing = self.node.changing.lock();
-        let file = self.node.number;
-        if length > self.node.size() {
+        let _changing = self.replicated.changing.lock();
+        let file = self.replicated.number;
+        if length > self.replicated.size() {
             return Err(ErrorKind::Unsupported.into());
         }
         let mut state = self.mirror().state.lock();
-        let sent = self.node.content.lock().sent;
+        let sent = self.replicated.content.lock().sent;
         if length < sent {
             state.send(Entry::Truncate { file, length })?;
         }
-        self.node.content.lock().truncate(length);
+        self.replicated.content.lock().truncate(length);
         Ok(())
     }
 
     /// Waits for the database only while the queue is longer than a frame.
     fn sync_data(&self) -> io::Result<()> {
-        let end = self.node.size();
+        let end = self.replicated.size();
         while self.sending == Sending::Bulk && self.unsent(end) > self.mirror().sizes().part_bytes {
-            let Some(pack) = Pack::of_rewritten(&self.writer, self.node.number)? else { return Ok(()) };
+            let Some(pack) = Pack::of_rewritten(&self.writer, self.replicated.number)? else { return Ok(()) };
             pack.upload()?;
         }
         while self.unsent(end) > 0 {
@@ -337,7 +339,9 @@ impl File for Handle {
     fn flush_route(&self, end: u64, appends: Appends) -> FlushRoute {
         match self.sending {
             _ if self.unsent(end) == 0 => FlushRoute::Sent,
-            Sending::InParts if self.writer.prefers_upload(&self.node, appends) => FlushRoute::Upload(self.node.number),
+            Sending::InParts if self.writer.prefers_upload(&self.replicated, appends) => {
+                FlushRoute::Upload(self.replicated.number)
+            }
             Sending::InParts | Sending::Whole | Sending::Bulk => FlushRoute::Sync,
         }
     }

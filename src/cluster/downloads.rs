@@ -17,9 +17,9 @@ use oncelog_store::StoreError;
 
 use super::backend::Unavailable;
 use super::cache::Chunk;
+use super::file::Uncached;
 use super::format::{Piece, PiecePage};
 use super::mirror::Mirror;
-use super::node::Uncached;
 use super::pages::PageCache;
 use super::spans::Spans;
 pub(super) use queue::Priority;

@@ -7,8 +7,8 @@ use std::sync::atomic::Ordering;
 use oncelog_engine::known_bugs::{Bug, is_in};
 
 use super::cache::Local;
+use super::file::{Content, ReplicatedFile};
 use super::mirror::Mirror;
-use super::node::{Content, ReplicatedFile};
 use super::spans::{Span, length};
 
 /// Eviction looks at every chunk, so it frees this share of the limit more than it must.
@@ -20,18 +20,18 @@ struct Candidate {
     /// Opening a log reads its indexes, its snapshots and its end, so those go last, up to half of the cache.
     is_needed_to_open: bool,
     last_used: u64,
-    node: Arc<ReplicatedFile>,
+    replicated: Arc<ReplicatedFile>,
     range: Range<u64>,
     local: Local,
 }
 
 impl Candidate {
-    fn of(node: &Arc<ReplicatedFile>, span: &Span<Local>, is_needed_to_open: bool) -> Option<Self> {
+    fn of(replicated: &Arc<ReplicatedFile>, span: &Span<Local>, is_needed_to_open: bool) -> Option<Self> {
         let Local::Chunk(chunk) = &span.value else { return None };
         Some(Self {
             is_needed_to_open: is_needed_to_open || chunk.is_needed_to_open.load(Ordering::Relaxed),
             last_used: chunk.last_used(),
-            node: Arc::clone(node),
+            replicated: Arc::clone(replicated),
             range: span.range.clone(),
             local: span.value.clone(),
         })
@@ -69,11 +69,11 @@ impl Mirror {
             candidate.is_needed_to_open = needed_bytes <= self.setup.limits.cache_bytes / 2;
         }
         candidates.sort_by_key(|candidate| (candidate.is_needed_to_open, candidate.last_used));
-        for Candidate { node, range, local, .. } in candidates {
+        for Candidate { replicated, range, local, .. } in candidates {
             if self.cache.bytes() <= bytes {
                 break;
             }
-            let mut content = node.content.lock();
+            let mut content = replicated.content.lock();
             let spans = content.local.overlapping(&range).iter();
             let evicted = spans.filter(|span| span.value.is_same_chunk(&local) && content.may_evict(span));
             for range in evicted.map(|span| span.range.clone()).collect::<Vec<_>>() {
@@ -87,12 +87,13 @@ impl Mirror {
         let mut candidates = Vec::new();
         for files in state.directory.dirs().values() {
             let active = files.keys().rev().find(|name| name.ends_with(".log"));
-            for (name, node) in files.iter() {
-                let content = node.content.lock();
+            for (name, replicated) in files.iter() {
+                let content = replicated.content.lock();
                 let is_end = |span: &Span<Local>| Some(name) == active && span.range.end == content.size;
                 let spans = content.local.all().iter().filter(|span| content.may_evict(span));
-                candidates
-                    .extend(spans.filter_map(|span| Candidate::of(node, span, !name.contains(".log") || is_end(span))));
+                candidates.extend(
+                    spans.filter_map(|span| Candidate::of(replicated, span, !name.contains(".log") || is_end(span))),
+                );
             }
         }
         candidates

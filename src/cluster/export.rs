@@ -17,9 +17,9 @@ use super::bucket::Bucket;
 use super::cache::as_usize;
 use super::cut::Origin;
 use super::downloads::Priority;
+use super::file::{ReplicatedFile, Source, read_held};
 use super::follower::Follower;
 use super::mirror::Mirror;
-use super::node::{ReplicatedFile, Source, read_held};
 use super::restore::{choose, refused};
 use super::spans::{Span, Spans, length};
 use super::{Progress, Setup};
@@ -57,10 +57,10 @@ pub fn export(
     let mut files = Vec::new();
     for (dir, names) in state.directory.dirs().iter().filter(|(dir, names)| *dir != DAMAGE_DIR && !names.is_empty()) {
         to.create_dir(Path::new(dir)).map_err(unwritten)?;
-        files.extend(names.iter().map(|(name, node)| (format!("{dir}/{name}"), Arc::clone(node))));
+        files.extend(names.iter().map(|(name, replicated)| (format!("{dir}/{name}"), Arc::clone(replicated))));
     }
     drop(state);
-    let total = files.iter().map(|(_, node)| node.size()).sum();
+    let total = files.iter().map(|(_, replicated)| replicated.size()).sum();
     let mut done = 0;
     let mut next = Vec::new();
     let mut copy_next = |next: &mut Vec<Part>| {
@@ -71,11 +71,11 @@ pub fn export(
             .into_iter()
             .collect::<Result<(), _>>()
     };
-    for (path, node) in &files {
+    for (path, replicated) in &files {
         let file = to.create(Path::new(path)).map_err(unwritten)?;
         let mut at = 0;
         while let Some(part) =
-            Part::at(&mirror, node, at, &file).map_err(|error| StoreError::from_read(path, &error))?
+            Part::at(&mirror, replicated, at, &file).map_err(|error| StoreError::from_read(path, &error))?
         {
             at = part.range.end;
             next.push(part);
@@ -156,8 +156,8 @@ struct Part {
 }
 
 impl Part {
-    fn at(mirror: &Mirror, node: &ReplicatedFile, at: u64, to: &Arc<dyn File>) -> io::Result<Option<Self>> {
-        let (end, from) = match node.locate(at)? {
+    fn at(mirror: &Mirror, replicated: &ReplicatedFile, at: u64, to: &Arc<dyn File>) -> io::Result<Option<Self>> {
+        let (end, from) = match replicated.locate(at)? {
             Source::Local(local, end) => {
                 let mut held = Spans::default();
                 held.put(at..end, local);

@@ -10,7 +10,7 @@
 //! | `backend`, `memory`, `bucket` | The database and the bucket; both in memory; the names of a cluster's objects |
 //! | `format`, `manifest` | The encodings of frames and of checkpoints |
 //! | `layers`, `pages` | What checkpoints share: records that have not changed, and long lists of pieces |
-//! | `mirror`, `directory`, `node`, `spans` | A broker's copy of the state, which changes only by applying entries |
+//! | `mirror`, `directory`, `file`, `spans` | A broker's copy of the state, which changes only by applying entries |
 //! | `cache`, `reading`, `downloads`, `eviction`, `warming` | The bytes on the local disk |
 //! | `view` | The disk on which a follower opens a log |
 //! | `bulk` | Appends and compacted files that go to the bucket, past the database |
@@ -39,6 +39,7 @@ mod disk;
 mod downloads;
 mod eviction;
 mod export;
+mod file;
 pub mod findings;
 mod follower;
 mod format;
@@ -51,7 +52,6 @@ pub mod members;
 #[cfg(any(test, feature = "testing"))]
 pub mod memory;
 mod mirror;
-mod node;
 mod packing;
 mod pages;
 mod reading;

@@ -19,11 +19,11 @@ use super::bucket::Bucket;
 use super::cache::{Cache, as_usize};
 use super::directory::Directory;
 use super::downloads::Downloads;
+use super::file::ReplicatedFile;
 use super::format::{Entry, Retained, check_format};
 use super::layers::{Key, decode_records};
 use super::manifest::Manifest;
 use super::members::Contact;
-use super::node::ReplicatedFile;
 use super::tails::Deletion;
 use super::unconfirmed::Unconfirmed;
 use super::view::is_segment;
@@ -178,11 +178,11 @@ impl Mirror {
             StoreError::Broken(format!("an entry of the cluster's journal cannot be applied: {error}"))
         };
         if let Entry::Write { file, at, bytes, .. } = entry {
-            let node = self.state.lock().directory.node(*file).cloned();
-            match node {
+            let replicated = self.state.lock().directory.file(*file).cloned();
+            match replicated {
                 // It follows the piece of a bulk append, which a reader or a take-over will need.
-                Some(node) if bytes.is_empty() => self.state.lock().new_pieces.push((node, *at)),
-                Some(node) => node.append(&self.cache, &[IoSlice::new(bytes)], *at).map_err(broken)?,
+                Some(replicated) if bytes.is_empty() => self.state.lock().new_pieces.push((replicated, *at)),
+                Some(replicated) => replicated.append(&self.cache, &[IoSlice::new(bytes)], *at).map_err(broken)?,
                 None => {}
             }
         }
@@ -244,14 +244,14 @@ impl Mirror {
 
     /// Reads all that is cached, and fails with `Broken` if the local disk has changed any of it.
     pub fn verify_cache(&self) -> Result<(), StoreError> {
-        let nodes: Vec<_> =
+        let files: Vec<_> =
             self.state.lock().directory.dirs().values().flat_map(|files| files.values().cloned()).collect();
         let mut bytes = Vec::new();
-        for node in nodes {
-            let ranges: Vec<_> = node.content.lock().local.all().iter().map(|span| span.range.clone()).collect();
+        for replicated in files {
+            let ranges: Vec<_> = replicated.content.lock().local.all().iter().map(|span| span.range.clone()).collect();
             // Only one chunk is held at a time, so that eviction can go on.
             for range in ranges {
-                let held = node.content.lock().local.part(&range);
+                let held = replicated.content.lock().local.part(&range);
                 for span in held.all() {
                     bytes.clear();
                     let verified = span.value.read_verified(&span.range, &mut bytes);

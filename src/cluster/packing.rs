@@ -7,9 +7,9 @@ use oncelog_engine::{SortedMap, SortedSet};
 
 use super::Sizes;
 use super::cache::as_usize;
+use super::file::Content;
 use super::format::{ObjectName, Piece};
 use super::manifest::ListedFile;
-use super::node::Content;
 use super::spans::length;
 
 /// One checkpoint uploads at most this many full objects again to free objects that are partly unused.

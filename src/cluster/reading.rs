@@ -8,9 +8,9 @@ use std::sync::Arc;
 use super::backend::Unavailable;
 use super::cache::{Local, as_usize};
 use super::downloads::{Priority, Wanted, as_io};
+use super::file::{ReplicatedFile, Source, Uncached};
 use super::format::{Piece, Place};
 use super::mirror::Mirror;
-use super::node::{ReplicatedFile, Source, Uncached};
 use super::spans::{Span, intersection};
 
 /// A read of this size is taken for that of a consumer or a scan.
@@ -25,10 +25,10 @@ const MAX_REQUESTED: usize = 1_024;
 /// Finding the bytes that the cache lacks.
 impl Mirror {
     /// Returns what must be downloaded next for a range: its first uncached pieces, or the pages that list them.
-    fn wanted(&self, node: &Arc<ReplicatedFile>, range: &Range<u64>, most: usize) -> Vec<Wanted> {
-        let content = node.content.lock();
+    fn wanted(&self, replicated: &Arc<ReplicatedFile>, range: &Range<u64>, most: usize) -> Vec<Wanted> {
+        let content = replicated.content.lock();
         let truncations = content.truncations;
-        let of = |used, piece| Wanted::Piece(Uncached { node: Arc::clone(node), piece, used, truncations });
+        let of = |used, piece| Wanted::Piece(Uncached { replicated: Arc::clone(replicated), piece, used, truncations });
         let mut wanted = Vec::new();
         for gap in content.local.gaps(&intersection(range, &(0..content.size))) {
             for Span { range, value } in content.pieces.overlapping(&gap) {
@@ -59,19 +59,20 @@ impl Mirror {
     }
 
     /// Reads until `buf` is full or the file ends.
-    pub(super) fn read(&self, node: &Arc<ReplicatedFile>, buf: &mut [u8], pos: u64) -> io::Result<usize> {
+    pub(super) fn read(&self, replicated: &Arc<ReplicatedFile>, buf: &mut [u8], pos: u64) -> io::Result<usize> {
         let priority = if buf.len() >= SEQUENTIAL_BYTES { Priority::Sequential } else { Priority::Urgent };
         let end = pos.saturating_add(buf.len() as u64);
         let mut filled = 0;
         while let Some(rest) = buf.get_mut(filled..).filter(|rest| !rest.is_empty()) {
             let at = pos.saturating_add(filled as u64);
-            let (local, local_end) = match node.locate(at)? {
+            let (local, local_end) = match replicated.locate(at)? {
                 Source::Local(local, end) => (local, end),
                 Source::Bucket(span, truncations) => {
                     let Span { range: used, value: piece } = self.piece_at(&span, at, priority)?;
                     let used_end = used.end;
-                    self.request_ahead(self.wanted(node, &(used_end..end), AHEAD_PIECES));
-                    let chunk = self.download(Uncached { node: Arc::clone(node), piece, used, truncations }, priority);
+                    self.request_ahead(self.wanted(replicated, &(used_end..end), AHEAD_PIECES));
+                    let chunk = self
+                        .download(Uncached { replicated: Arc::clone(replicated), piece, used, truncations }, priority);
                     (Local::Chunk(chunk.map_err(|error| as_io(&error))?), used_end)
                 }
                 Source::End => break,
@@ -84,49 +85,50 @@ impl Mirror {
     }
 
     /// Starts the downloads that a sequential reader at `pos` needs next.
-    fn read_ahead(&self, node: &Arc<ReplicatedFile>, pos: u64) {
+    fn read_ahead(&self, replicated: &Arc<ReplicatedFile>, pos: u64) {
         let range = pos..pos.saturating_add(AHEAD_CHUNKS * self.sizes().chunk_bytes);
-        self.request_ahead(self.wanted(node, &range, AHEAD_PIECES));
+        self.request_ahead(self.wanted(replicated, &range, AHEAD_PIECES));
     }
 
     /// Starts the downloads of the pieces that end at these positions, all at once, so that neighbors share a request.
     pub(super) fn read_new_pieces(&self, ends: &[(Arc<ReplicatedFile>, u64)]) {
-        let wanted = ends.iter().flat_map(|(node, end)| self.wanted(node, &(end.saturating_sub(1)..*end), 1));
+        let wanted =
+            ends.iter().flat_map(|(replicated, end)| self.wanted(replicated, &(end.saturating_sub(1)..*end), 1));
         self.request_ahead(wanted.collect());
     }
 
     /// Returns up to where the bytes from `pos` on can be read without a wait, and starts the download that comes next.
-    pub(super) fn cached_end(&self, node: &Arc<ReplicatedFile>, pos: u64) -> u64 {
-        let content = node.content.lock();
+    pub(super) fn cached_end(&self, replicated: &Arc<ReplicatedFile>, pos: u64) -> u64 {
+        let content = replicated.content.lock();
         let gap = content.local.gaps(&(pos.min(content.size)..content.size)).first().map(|gap| gap.start);
         let Some(end) = gap.filter(|_| self.setup.has_download_threads) else { return content.size };
         drop(content);
-        self.request(self.wanted(node, &(end..end + 1), 1), Priority::Sequential);
-        self.read_ahead(node, end);
+        self.request(self.wanted(replicated, &(end..end + 1), 1), Priority::Sequential);
+        self.read_ahead(replicated, end);
         end
     }
 
     /// See [`Disk::uncached_bytes`](oncelog_store::disk::Disk::uncached_bytes).
-    pub(super) fn uncached_bytes(&self, node: &Arc<ReplicatedFile>, range: &Range<u64>) -> u64 {
+    pub(super) fn uncached_bytes(&self, replicated: &Arc<ReplicatedFile>, range: &Range<u64>) -> u64 {
         let bytes = |wanted: &Wanted| match wanted {
             Wanted::Piece(uncached) => u64::from(uncached.piece.length),
             Wanted::Page(page) => {
                 super::spans::length(&intersection(&page.covered, range)).max(self.sizes().part_bytes)
             }
         };
-        self.wanted(node, range, usize::MAX).iter().map(bytes).sum()
+        self.wanted(replicated, range, usize::MAX).iter().map(bytes).sum()
     }
 
     /// See [`Disk::prefetch`](oncelog_store::disk::Disk::prefetch). The read that follows reports any error.
-    pub(super) fn prefetch(&self, node: &Arc<ReplicatedFile>, range: &Range<u64>, priority: Priority) {
+    pub(super) fn prefetch(&self, replicated: &Arc<ReplicatedFile>, range: &Range<u64>, priority: Priority) {
         if !self.setup.has_download_threads {
             return;
         }
-        let wanted = self.wanted(node, range, MAX_REQUESTED);
+        let wanted = self.wanted(replicated, range, MAX_REQUESTED);
         self.request(wanted.clone(), priority);
         let pages = wanted.iter().filter_map(|it| if let Wanted::Page(page) = it { Some(page) } else { None });
         for page in pages.take_while(|page| self.load_page(page, priority).is_ok()) {
-            self.request(self.wanted(node, &intersection(&page.covered, range), MAX_REQUESTED), priority);
+            self.request(self.wanted(replicated, &intersection(&page.covered, range), MAX_REQUESTED), priority);
         }
     }
 }
@@ -138,26 +140,26 @@ impl Mirror {
         if self.cache.check().is_err() { io::Error::other(Unavailable::new(error.to_string())) } else { error }
     }
 
-    pub(super) fn read_at(&self, node: &Arc<ReplicatedFile>, buf: &mut [u8], pos: u64) -> io::Result<usize> {
+    pub(super) fn read_at(&self, replicated: &Arc<ReplicatedFile>, buf: &mut [u8], pos: u64) -> io::Result<usize> {
         if buf.len() >= SEQUENTIAL_BYTES {
-            self.read_ahead(node, pos);
+            self.read_ahead(replicated, pos);
         }
-        self.read(node, buf, pos).map_err(|error| self.as_read_error(error))
+        self.read(replicated, buf, pos).map_err(|error| self.as_read_error(error))
     }
 
     pub(super) fn read_at_nowait(
         &self,
-        node: &Arc<ReplicatedFile>,
+        replicated: &Arc<ReplicatedFile>,
         buf: &mut [u8],
         pos: u64,
     ) -> io::Result<Option<usize>> {
         if buf.len() >= SEQUENTIAL_BYTES {
-            self.read_ahead(node, pos);
+            self.read_ahead(replicated, pos);
         }
         let mut filled = 0;
         while let Some(rest) = buf.get_mut(filled..).filter(|rest| !rest.is_empty()) {
             let at = pos.saturating_add(filled as u64);
-            let (local, end) = match node.locate(at)? {
+            let (local, end) = match replicated.locate(at)? {
                 Source::Local(local, end) => (local, end),
                 Source::Bucket(..) => return Ok((filled > 0).then_some(filled)),
                 Source::End => break,
@@ -180,13 +182,13 @@ impl Mirror {
 
     pub(super) fn send_to(
         &self,
-        node: &Arc<ReplicatedFile>,
+        replicated: &Arc<ReplicatedFile>,
         socket: BorrowedFd<'_>,
         pos: u64,
         len: usize,
     ) -> io::Result<usize> {
-        self.read_ahead(node, pos);
-        let Source::Local(Local::Chunk(chunk), end) = node.locate(pos)? else {
+        self.read_ahead(replicated, pos);
+        let Source::Local(Local::Chunk(chunk), end) = replicated.locate(pos)? else {
             return Err(ErrorKind::Unsupported.into());
         };
         chunk.file()?.send_to(socket, pos - chunk.at, len.min(as_usize(end - pos)))

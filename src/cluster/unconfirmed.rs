@@ -10,9 +10,9 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 
 use super::backend::Position;
 use super::directory::{Dir, Directory};
+use super::file::{Content, ReplicatedFile};
 use super::format::{Entry, FileNumber};
 use super::mirror::State;
-use super::node::{Content, ReplicatedFile};
 
 /// The files of a directory, by name.
 type Names = SortedMap<String, FileNumber>;
@@ -51,12 +51,12 @@ pub(super) struct Confirmed {
 }
 
 fn names_of(dir: &Dir) -> Names {
-    dir.iter().map(|(name, node)| (name.clone(), node.number)).collect()
+    dir.iter().map(|(name, replicated)| (name.clone(), replicated.number)).collect()
 }
 
 /// The sent bytes of a file. Later changes leave the copy as it is, because chunks only grow.
-fn copy_of(node: &ReplicatedFile) -> Content {
-    let content = node.content.lock();
+fn copy_of(replicated: &ReplicatedFile) -> Content {
+    let content = replicated.content.lock();
     Content {
         sent: content.sent,
         modified_ms: content.modified_ms,
@@ -66,17 +66,17 @@ fn copy_of(node: &ReplicatedFile) -> Content {
     }
 }
 
-fn note_file(node: &Arc<ReplicatedFile>) -> Before {
-    Before::File(node.number, Box::new(copy_of(node)))
+fn note_file(replicated: &Arc<ReplicatedFile>) -> Before {
+    Before::File(replicated.number, Box::new(copy_of(replicated)))
 }
 
 /// Notes what a path leads to.
 fn note_path(directory: &Directory, path: &str, notes: &mut Vec<Before>) {
     if !path.contains('/') {
         notes.push(Before::Dir(path.to_owned(), directory.dirs().get(path).map(names_of)));
-    } else if let Ok(node) = directory.find(path) {
-        notes.push(Before::Name(path.to_owned(), Some(node.number)));
-        notes.push(note_file(node));
+    } else if let Ok(replicated) = directory.find(path) {
+        notes.push(Before::Name(path.to_owned(), Some(replicated.number)));
+        notes.push(note_file(replicated));
     } else {
         notes.push(Before::Name(path.to_owned(), None));
     }
@@ -122,9 +122,11 @@ impl State {
             Entry::Write { file, at, .. } => notes.push(Before::Length(*file, *at)),
             // The piece may stay where it replaces others, because it has the same bytes and is in the bucket already.
             Entry::Stored { file, .. } => {
-                notes.extend(directory.node(*file).map(|node| Before::Length(*file, node.content.lock().sent)));
+                notes.extend(
+                    directory.file(*file).map(|replicated| Before::Length(*file, replicated.content.lock().sent)),
+                );
             }
-            Entry::Truncate { file, .. } => notes.extend(directory.node(*file).map(note_file)),
+            Entry::Truncate { file, .. } => notes.extend(directory.file(*file).map(note_file)),
             Entry::Paged { .. } | Entry::Resign | Entry::Checkpoints(_) => {}
         }
         notes
@@ -138,7 +140,11 @@ impl State {
             wall_ms: self.unconfirmed.wall_ms,
             format: self.format,
             dirs: dirs.iter().map(|(name, dir)| (name.clone(), names_of(dir))).collect(),
-            files: dirs.values().flat_map(Dir::values).map(|node| (node.number, copy_of(node))).collect(),
+            files: dirs
+                .values()
+                .flat_map(Dir::values)
+                .map(|replicated| (replicated.number, copy_of(replicated)))
+                .collect(),
         };
         if !is_in(Bug::UnconfirmedEntriesRescued) {
             self.unconfirmed.notes.iter().rev().for_each(|(_, note)| confirmed.undo(note));

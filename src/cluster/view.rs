@@ -21,8 +21,8 @@ use super::backend::Unavailable;
 use super::cache::{Local, as_usize};
 use super::directory::Dir;
 use super::downloads::Priority;
+use super::file::ReplicatedFile;
 use super::mirror::Mirror;
-use super::node::ReplicatedFile;
 use super::spans::{Span, Spans, length};
 
 /// Only the interval matters, because nothing is appended.
@@ -71,7 +71,7 @@ struct ViewedFile {
     mirror: Arc<Mirror>,
     purpose: Purpose,
     /// `None` for a new file.
-    node: Option<Arc<ReplicatedFile>>,
+    replicated: Option<Arc<ReplicatedFile>>,
     truncations: u64,
     size: AtomicU64,
     /// The ranges that warming has needed.
@@ -87,8 +87,8 @@ pub(super) fn segments(files: &Dir) -> impl Iterator<Item = (&String, &Arc<Repli
 }
 
 /// Tells eviction which chunks to keep longest.
-fn mark(node: &ReplicatedFile, range: &Range<u64>, is_needed: bool) {
-    for span in node.content.lock().local.overlapping(range) {
+fn mark(replicated: &ReplicatedFile, range: &Range<u64>, is_needed: bool) {
+    for span in replicated.content.lock().local.overlapping(range) {
         if let Local::Chunk(chunk) = &span.value {
             chunk.is_needed_to_open.store(is_needed, Ordering::Relaxed);
         }
@@ -109,18 +109,18 @@ impl View {
     }
 
     pub(super) fn of(mirror: &Arc<Mirror>, dir: &str, files: &Dir, purpose: Purpose) -> Self {
-        let file = |(name, node): (&String, &Arc<ReplicatedFile>)| {
+        let file = |(name, replicated): (&String, &Arc<ReplicatedFile>)| {
             if purpose == Purpose::Warming {
-                mark(node, &(0..u64::MAX), false);
+                mark(replicated, &(0..u64::MAX), false);
             }
             let mirror = Arc::clone(mirror);
-            let content = node.content.lock();
+            let content = replicated.content.lock();
             let size = content.size.into();
             let truncations = content.truncations;
             let file = ViewedFile {
                 mirror,
                 purpose,
-                node: Some(Arc::clone(node)),
+                replicated: Some(Arc::clone(replicated)),
                 truncations,
                 size,
                 needed: Mutex::default(),
@@ -143,16 +143,17 @@ impl View {
 
     /// Lets the last segment reach as far as it can be read without a download. Returns whether it has grown.
     pub fn grow(&self) -> bool {
-        let Some(ViewedFile { node: Some(node), size, .. }) = self.segments.last().map(|last| &**last) else {
+        let Some(ViewedFile { replicated: Some(replicated), size, .. }) = self.segments.last().map(|last| &**last)
+        else {
             return false;
         };
-        let end = self.mirror.cached_end(node, size.load(Ordering::Relaxed));
+        let end = self.mirror.cached_end(replicated, size.load(Ordering::Relaxed));
         size.fetch_max(end, Ordering::Relaxed) < end
     }
 
     /// Returns the length of the last segment in the view, and in the journal.
     pub fn lengths(&self) -> (u64, u64) {
-        let of = |last: &Arc<ViewedFile>| Some((last.size.load(Ordering::Relaxed), last.node.as_ref()?.size()));
+        let of = |last: &Arc<ViewedFile>| Some((last.size.load(Ordering::Relaxed), last.replicated.as_ref()?.size()));
         self.segments.last().and_then(of).unwrap_or_default()
     }
 
@@ -168,14 +169,20 @@ impl View {
 
     fn compare(&self) -> Freshness {
         let is_cut = |file: &Arc<ViewedFile>| {
-            file.node.as_ref().is_some_and(|it| it.content.lock().truncations != file.truncations)
+            file.replicated.as_ref().is_some_and(|it| it.content.lock().truncations != file.truncations)
         };
         if self.files.lock().values().any(is_cut) {
             return Freshness::Void;
         }
         let state = self.mirror.state.lock();
-        let now = state.directory.dirs().get(&self.dir).into_iter().flat_map(segments).map(|(_, node)| node.number);
-        let then = self.segments.iter().filter_map(|file| Some(file.node.as_ref()?.number));
+        let now = state
+            .directory
+            .dirs()
+            .get(&self.dir)
+            .into_iter()
+            .flat_map(segments)
+            .map(|(_, replicated)| replicated.number);
+        let then = self.segments.iter().filter_map(|file| Some(file.replicated.as_ref()?.number));
         if now.eq(then) { Freshness::Current } else { Freshness::Outdated }
     }
 
@@ -207,7 +214,7 @@ impl Disk for View {
         let purpose = self.purpose;
         purpose.write()?;
         let needed = Mutex::default();
-        Ok(Arc::new(ViewedFile { mirror, purpose, node: None, truncations: 0, size: AtomicU64::new(0), needed }))
+        Ok(Arc::new(ViewedFile { mirror, purpose, replicated: None, truncations: 0, size: AtomicU64::new(0), needed }))
     }
 
     fn is_replicated(&self) -> bool {
@@ -215,18 +222,18 @@ impl Disk for View {
     }
 
     fn uncached_bytes(&self, path: &Path, range: Range<u64>) -> u64 {
-        let node = self.file(path).ok().and_then(|file| file.node.clone());
-        node.map_or(0, |node| self.mirror.uncached_bytes(&node, &range))
+        let replicated = self.file(path).ok().and_then(|file| file.replicated.clone());
+        replicated.map_or(0, |replicated| self.mirror.uncached_bytes(&replicated, &range))
     }
 
     fn prefetch(&self, path: &Path, range: Range<u64>) {
         let Ok(file) = self.file(path) else { return };
-        let Some(node) = &file.node else { return };
+        let Some(replicated) = &file.replicated else { return };
         match self.purpose {
-            Purpose::Reading => self.mirror.prefetch(node, &range, Priority::Urgent),
+            Purpose::Reading => self.mirror.prefetch(replicated, &range, Priority::Urgent),
             Purpose::Warming => {
-                self.mirror.prefetch(node, &range, Priority::Ahead);
-                file.note_needed(node, range);
+                self.mirror.prefetch(replicated, &range, Priority::Ahead);
+                file.note_needed(replicated, range);
             }
         }
     }
@@ -236,7 +243,7 @@ impl Disk for View {
     }
 
     fn modified_ms(&self, path: &Path) -> io::Result<i64> {
-        Ok(self.file(path)?.node.as_ref().map_or(0, |node| node.content.lock().modified_ms))
+        Ok(self.file(path)?.replicated.as_ref().map_or(0, |replicated| replicated.content.lock().modified_ms))
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
@@ -279,8 +286,8 @@ impl Disk for View {
 }
 
 impl ViewedFile {
-    fn note_needed(&self, node: &ReplicatedFile, range: Range<u64>) {
-        mark(node, &range, true);
+    fn note_needed(&self, replicated: &ReplicatedFile, range: Range<u64>) {
+        mark(replicated, &range, true);
         let mut needed = self.needed.lock();
         // Ranges that are close share a chunk.
         let near = self.mirror.sizes().block_bytes as u64;
@@ -292,13 +299,13 @@ impl ViewedFile {
 
     /// Copies the needed bytes out of the chunks that are much larger, which may then be evicted.
     fn keep_only_needed(&self) -> io::Result<()> {
-        let Some(node) = &self.node else { return Ok(()) };
+        let Some(replicated) = &self.replicated else { return Ok(()) };
         let needed = self.needed.lock();
         let is_wasteful = |span: &&Span<Local>| {
             let needed_bytes: u64 = needed.within(&span.range).map(|it| length(&it.range)).sum();
             needed_bytes > 0 && length(&span.range) > 2 * needed_bytes + self.mirror.sizes().block_bytes as u64
         };
-        let content = node.content.lock();
+        let content = replicated.content.lock();
         let stored = content.local.all().iter().filter(|span| content.pieces.covers(&span.range));
         let wasteful: Vec<Span<Local>> = stored.filter(is_wasteful).cloned().collect();
         drop(content);
@@ -307,14 +314,14 @@ impl ViewedFile {
                 let mut bytes = Vec::new();
                 value.read_verified(&range, &mut bytes)?;
                 let chunk = self.mirror.cache.chunk(range.start, &[IoSlice::new(&bytes)])?;
-                let mut content = node.content.lock();
+                let mut content = replicated.content.lock();
                 if content.truncations == self.truncations {
                     content.local.put(range, Local::Chunk(chunk));
                 }
             }
         }
-        wasteful.iter().for_each(|span| mark(node, &span.range, false));
-        needed.all().iter().for_each(|span| mark(node, &span.range, true));
+        wasteful.iter().for_each(|span| mark(replicated, &span.range, false));
+        needed.all().iter().for_each(|span| mark(replicated, &span.range, true));
         Ok(())
     }
 
@@ -323,8 +330,8 @@ impl ViewedFile {
     }
 
     /// A short or changed transaction index would show aborted records, so a read that a truncation has met must fail.
-    fn unless_cut<T>(&self, node: &ReplicatedFile, read: io::Result<T>) -> io::Result<T> {
-        let is_whole = self.purpose == Purpose::Warming || node.content.lock().truncations == self.truncations;
+    fn unless_cut<T>(&self, replicated: &ReplicatedFile, read: io::Result<T>) -> io::Result<T> {
+        let is_whole = self.purpose == Purpose::Warming || replicated.content.lock().truncations == self.truncations;
         if is_whole {
             read
         } else {
@@ -339,20 +346,20 @@ impl File for ViewedFile {
     }
 
     fn read_at(&self, buf: &mut [u8], pos: u64) -> io::Result<usize> {
-        let Some(node) = &self.node else { return Ok(0) };
+        let Some(replicated) = &self.replicated else { return Ok(0) };
         let buf = buf.split_at_mut(self.within(pos, buf.len())).0;
         if self.purpose == Purpose::Reading {
-            return self.unless_cut(node, self.mirror.read_at(node, buf, pos));
+            return self.unless_cut(replicated, self.mirror.read_at(replicated, buf, pos));
         }
-        let read = self.mirror.read(node, buf, pos)?;
-        self.note_needed(node, pos..pos + read as u64);
+        let read = self.mirror.read(replicated, buf, pos)?;
+        self.note_needed(replicated, pos..pos + read as u64);
         Ok(read)
     }
 
     fn read_at_nowait(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
-        let Some(node) = &self.node else { return Ok(None) };
+        let Some(replicated) = &self.replicated else { return Ok(None) };
         let buf = buf.split_at_mut(self.within(pos, buf.len())).0;
-        self.unless_cut(node, self.mirror.read_at_nowait(node, buf, pos))
+        self.unless_cut(replicated, self.mirror.read_at_nowait(replicated, buf, pos))
     }
 
     fn supports_nowait(&self) -> bool {
@@ -360,9 +367,9 @@ impl File for ViewedFile {
     }
 
     fn send_to(&self, socket: BorrowedFd<'_>, pos: u64, len: usize) -> io::Result<usize> {
-        let node = self.node.as_ref().ok_or(ErrorKind::Unsupported)?;
-        self.unless_cut(node, Ok(()))?;
-        self.mirror.send_to(node, socket, pos, self.within(pos, len))
+        let replicated = self.replicated.as_ref().ok_or(ErrorKind::Unsupported)?;
+        self.unless_cut(replicated, Ok(()))?;
+        self.mirror.send_to(replicated, socket, pos, self.within(pos, len))
     }
 
     fn device_reads(&self) -> Option<u64> {

@@ -54,10 +54,10 @@ struct Fingerprint {
 impl Fingerprint {
     fn of(files: &Dir) -> Self {
         let mut sums = Self::default();
-        for node in files.values() {
-            let content = node.content.lock();
+        for replicated in files.values() {
+            let content = replicated.content.lock();
             let cached: u64 = content.local.all().iter().map(|span| length(&span.range)).sum();
-            let weight = node.number.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
+            let weight = replicated.number.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
             sums.of_sizes = sums.of_sizes.wrapping_add(content.size.wrapping_mul(weight));
             sums.of_uncached = sums.of_uncached.wrapping_add((content.size - cached).wrapping_mul(weight));
         }

@@ -38,7 +38,8 @@ pub(super) fn of_manifest(manifest: &Manifest) -> Segments {
 pub(super) fn of_mirror(mirror: &Mirror) -> Segments {
     let mut all = Segments::new();
     for (dir, files) in mirror.state.lock().directory.dirs().iter() {
-        let own = segments(files).map(|(name, node)| (name.clone(), Segment { file: node.number, bytes: node.size() }));
+        let own = segments(files)
+            .map(|(name, replicated)| (name.clone(), Segment { file: replicated.number, bytes: replicated.size() }));
         all.insert(dir.clone(), own.collect());
     }
     all

@@ -50,7 +50,7 @@ pub(super) enum Source {
 /// A piece that the cache lacks.
 #[derive(Clone)]
 pub(super) struct Uncached {
-    pub(super) node: Arc<ReplicatedFile>,
+    pub(super) replicated: Arc<ReplicatedFile>,
     pub(super) piece: Piece,
     /// The part of it that the file had, at this count of truncations.
     pub(super) used: Range<u64>,
@@ -119,7 +119,7 @@ impl Uncached {
     /// Caches the piece's bytes, and returns their chunk.
     pub(super) fn install(&self, cache: &Arc<Cache>, bytes: &[u8]) -> io::Result<Arc<Chunk>> {
         // A chunk is a file, so small pieces share one. That must not keep an append waiting.
-        let changing = self.node.changing.try_lock().filter(|_| bytes.len() as u64 <= cache.sizes.part_bytes);
+        let changing = self.replicated.changing.try_lock().filter(|_| bytes.len() as u64 <= cache.sizes.part_bytes);
         let before = changing.as_ref().and_then(|_| self.chunk_before(cache));
         let (start, chunk) = match before {
             Some(Span { range, value: chunk }) => (range.start, chunk.append_unread(bytes).map(|()| chunk)?),
@@ -129,7 +129,7 @@ impl Uncached {
                 (self.used.start, chunk.append_unread(bytes).map(|()| chunk)?)
             }
         };
-        let mut content = self.node.content.lock();
+        let mut content = self.replicated.content.lock();
         if content.truncations == self.truncations {
             content.local.put(start..self.used.end, Local::Chunk(Arc::clone(&chunk)));
         }
@@ -139,7 +139,7 @@ impl Uncached {
     /// Returns the chunk that ends where the piece begins, if that may take it.
     fn chunk_before(&self, cache: &Cache) -> Option<Span<Arc<Chunk>>> {
         let at = self.piece.at;
-        let content = self.node.content.lock();
+        let content = self.replicated.content.lock();
         let Span { range, value: Local::Chunk(chunk) } = content.local.find(at.checked_sub(1)?)? else { return None };
         let is_adjacent = self.used.start == at && range.end == at && chunk.end() == at;
         let has_room = self.used.end - chunk.at <= cache.chunk_limit(true);
