@@ -5,92 +5,52 @@
 //! Every change to a partition's files, and every commit of the coordinator, is an *entry* of one journal in the database.
 //! Every prefix of that journal is a state that a power cut could leave, so a take-over is ordinary recovery.
 //!
-//! | Files | Job |
+//! | Folder | Job |
 //! |---|---|
-//! | `backend`, `memory`, `bucket` | The database and the bucket; both in memory; the names of a cluster's objects |
-//! | `format`, `manifest` | The encodings of frames and of checkpoints |
-//! | `layers`, `pages` | What checkpoints share: records that have not changed, and long lists of pieces |
-//! | `mirror`, `directory`, `file`, `spans` | A broker's copy of the state, which changes only by applying entries |
-//! | `cache`, `reading`, `downloads`, `eviction`, `warming` | The bytes on the local disk |
-//! | `view` | The disk on which a follower opens a log |
-//! | `bulk` | Appends and compacted files that go to the bucket, past the database |
-//! | `witness` | Checking that the bucket is not an empty mount point or a stale copy |
-//! | `members`, `settings`, `differences` | What brokers tell each other, and where they disagree |
-//! | `chain`, `follower`, `writer` | Appending and its repair; reading and claiming; queueing and confirming |
-//! | `disk`, `rows` | The leader's [`Disk`] and `CoordinatorStore` |
-//! | `checkpoint`, `cut`, `packing`, `history`, `garbage`, `restore` | Moving bytes to the bucket, deleting them there, and starting over from it |
-//! | `tails` | Keeping the state before a topic's deletion, and going back to it |
-//! | `signs`, `rescue`, `unconfirmed` | What a leader leaves in the bucket for a restore: that it lives, and its confirmed state |
-//! | `adopt`, `export` | Moving a single node's files in and out |
+//! | `services` | The database and the bucket, both also in memory, and the checks that they are the right ones |
+//! | `journal` | Encoding, appending, confirming and following frames; the leader's [`Disk`] and `CoordinatorStore` |
+//! | `state` | A broker's copy of the files and rows, which changes only by applying entries |
+//! | `cache` | The bytes on the local disk, and the view on which a follower opens a log |
+//! | `checkpoints` | Moving bytes to the bucket, keeping earlier states, and deleting what is no longer needed |
+//! | `members` | What brokers tell each other, and where they disagree |
+//! | `restore` | Starting over from the bucket, what a leader leaves there for that, and moving a single node's files in and out |
 //!
 //! Nothing here starts a thread, except for parallel transfers. `runtime/cluster` says when each step is due.
 
-mod adopt;
-pub mod backend;
-mod bucket;
-mod bulk;
 mod cache;
-mod chain;
-mod checkpoint;
-mod cut;
-pub mod differences;
-mod directory;
-mod disk;
-mod downloads;
-mod eviction;
-mod export;
-mod file;
-pub mod findings;
-mod follower;
-mod format;
-mod garbage;
-mod halt;
-mod history;
-mod layers;
-mod manifest;
+mod checkpoints;
+mod journal;
 pub mod members;
-#[cfg(any(test, feature = "testing"))]
-pub mod memory;
-mod mirror;
-mod packing;
-mod pages;
-mod reading;
-mod rescue;
 mod restore;
-mod rows;
-pub mod settings;
-mod signs;
+mod services;
 mod sizes;
-mod spans;
-mod tails;
-mod unconfirmed;
-mod view;
-mod warming;
-mod witness;
-mod writer;
+mod state;
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
-pub use adopt::{Adopted, Adoption, adopt};
-pub use bucket::{Bucket, BucketUsage};
-pub use bulk::Pack;
-pub use chain::REPAIR_MS;
-pub use checkpoint::{Checkpoint, Finished};
-pub use disk::ClusterDisk;
-pub use export::{Exported, export};
-pub use follower::{Claimed, Follower, JoinError, Polled};
-pub use format::{FORMAT, FileNumber, Retained};
-pub use garbage::{Collected, Collection};
-pub use mirror::{Counts, Mirror};
-pub use rescue::Rescue;
+pub use cache::view::{Freshness, VIEW_SETTINGS, View};
+pub use cache::warming::Warmer;
+pub use checkpoints::checkpoint::{Checkpoint, Finished};
+pub use checkpoints::garbage::{Collected, Collection};
+pub use journal::bulk::Pack;
+pub use journal::chain::REPAIR_MS;
+pub use journal::disk::ClusterDisk;
+pub use journal::follower::{Claimed, Follower, JoinError, Polled};
+pub use journal::format::{FORMAT, FileNumber, Retained};
+pub use journal::rows::ClusterRows;
+pub use journal::writer::{DEPOSED, Writer};
+pub use restore::adopt::{Adopted, Adoption, adopt};
+pub use restore::export::{Exported, export};
+pub use restore::rescue::Rescue;
+pub use restore::signs::{Pace, Sign, Signer};
 pub use restore::{Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into};
-pub use rows::ClusterRows;
-pub use signs::{Pace, Sign, Signer};
+pub use services::bucket::{Bucket, BucketUsage};
+#[cfg(any(test, feature = "testing"))]
+pub use services::memory;
+pub use services::{backend, findings};
 pub use sizes::Sizes;
-pub use view::{Freshness, VIEW_SETTINGS, View};
-pub use warming::Warmer;
-pub use writer::{DEPOSED, Writer};
+pub use state::mirror::{Counts, Mirror};
 
 use backend::{Objects, SharedJournal};
 use members::Contact;
@@ -177,7 +137,7 @@ pub struct Transfers {
 
 impl Transfers {
     pub fn within(memory_bytes: u64) -> Self {
-        let threads = |bytes_each: u64| cache::as_usize(memory_bytes / bytes_each);
+        let threads = |bytes_each: u64| cache::chunks::as_usize(memory_bytes / bytes_each);
         Self {
             download_threads: threads(8 << 20).clamp(4, 32),
             download_bytes: (memory_bytes / 8).clamp(8 << 20, 128 << 20),

@@ -6,19 +6,19 @@ use bytes::Bytes;
 
 use oncelog_engine::fields::Writer;
 
-use super::backend::{Position, Row};
-use super::bucket::Bucket;
-use super::cache::Local;
-use super::file::Content;
-use super::format::{Entry, FORMAT, Frame, ObjectName, Page, Piece, PiecePage, Place, Retained, seal};
-use super::history::{MAX_TAILS, read_history, retain};
-use super::manifest::{ListedFile, Manifest, MetaLayers};
-use super::memory::MemObjects;
-use super::packing::{new_ranges, pack, sparse_objects};
-use super::pages::due_runs;
-use super::restore::LEAP;
-use super::spans::Spans;
-use super::tails::Reaches;
+use crate::cache::chunks::Local;
+use crate::checkpoints::history::{MAX_TAILS, read_history, retain};
+use crate::checkpoints::manifest::{ListedFile, Manifest, MetaLayers};
+use crate::checkpoints::packing::{new_ranges, pack, sparse_objects};
+use crate::checkpoints::pages::due_runs;
+use crate::checkpoints::tails::Reaches;
+use crate::journal::format::{Entry, FORMAT, Frame, ObjectName, Page, Piece, PiecePage, Place, Retained, seal};
+use crate::restore::LEAP;
+use crate::services::backend::{Position, Row};
+use crate::services::bucket::Bucket;
+use crate::services::memory::MemObjects;
+use crate::state::file::Content;
+use crate::state::spans::Spans;
 use oncelog_engine::SortedMap;
 use oncelog_store::StoreError;
 
@@ -141,7 +141,7 @@ fn a_history_that_is_rebuilt_from_an_older_manifest_keeps_a_root() {
 
 #[test]
 fn long_runs_of_pieces_and_parts_of_pages_become_pages() {
-    let sizes = super::Sizes { active_page_pieces: 3, sealed_page_pieces: 2, ..super::Sizes::REAL };
+    let sizes = crate::Sizes { active_page_pieces: 3, sealed_page_pieces: 2, ..crate::Sizes::REAL };
     // Each character is ten bytes: a piece, a whole page, or a part of one.
     for (layout, is_sealed, expected) in [
         ("pp", false, "[]"),
@@ -209,7 +209,7 @@ fn a_span_replaces_what_it_overlaps() {
     assert_eq!((listed(&spans).as_str(), spans.gaps(&(1..13))), ("a0..2 d4..12 ", vec![2..4, 12..13]));
 }
 
-const SMALL: super::Sizes = super::Sizes { object_bytes: 700, tolerated_waste_bytes: 1, ..super::Sizes::REAL };
+const SMALL: crate::Sizes = crate::Sizes { object_bytes: 700, tolerated_waste_bytes: 1, ..crate::Sizes::REAL };
 
 #[test]
 fn small_cached_pieces_are_uploaded_again_with_the_new_bytes() {

@@ -3,7 +3,7 @@
 
 use ring::digest::{SHA256, digest};
 
-use oncelog_cluster::settings::{Login, Settings, Strictness};
+use oncelog_cluster::members::settings::{Login, Settings, Strictness};
 use oncelog_config::{ClientAuth, Config, IsolationLevel, Jwks, Listener, Mechanism, OAuth, Tls};
 use oncelog_engine::{SortedMap, SortedSet};
 

@@ -78,21 +78,33 @@ const IN_CRATES: &[(&str, &str)] = &[
     ("wire", "oncelog_wire"),
 ];
 
+/// The modules of `oncelog_cluster` that logged before it had folders, each with its folder.
+const IN_CLUSTER_FOLDERS: &[(&str, &str)] = &[
+    ("bucket", "services"),
+    ("checkpoint", "checkpoints"),
+    ("follower", "journal"),
+    ("garbage", "checkpoints"),
+    ("history", "checkpoints"),
+    ("tails", "checkpoints"),
+    ("witness", "services"),
+];
+
 /// Adds a directive for each module that one of `directives` covered under its old path.
 pub(super) fn with_current_names(directives: &str) -> String {
-    let in_one_crate =
-        with_added(directives, &|target| renamed(target).iter().map(|name| format!("oncelog::{name}")).collect());
-    with_added(&in_one_crate, &in_crates)
+    let in_one_crate = |target: &str| renamed(target).iter().map(|name| format!("oncelog::{name}")).collect();
+    let directives = with_added(directives, "oncelog::", &in_one_crate);
+    let directives = with_added(&directives, "oncelog::", &in_crates);
+    with_added(&directives, "oncelog_cluster::", &in_cluster_folders)
 }
 
-/// `targets_of` gets what follows `oncelog::` in a directive.
-fn with_added(directives: &str, targets_of: &dyn Fn(&str) -> Vec<String>) -> String {
+/// `targets_of` gets what follows `prefix` in a directive.
+fn with_added(directives: &str, prefix: &str, targets_of: &dyn Fn(&str) -> Vec<String>) -> String {
     let mut added = Vec::new();
     for directive in directives.split(',') {
-        let target = directive.split(['=', '[']).next().and_then(|target| target.trim().strip_prefix("oncelog::"));
+        let target = directive.split(['=', '[']).next().and_then(|target| target.trim().strip_prefix(prefix));
         let Some(target) = target else { continue };
         for current in targets_of(target) {
-            added.push((target.len(), directive.replacen(&format!("oncelog::{target}"), &current, 1)));
+            added.push((target.len(), directive.replacen(&format!("{prefix}{target}"), &current, 1)));
         }
     }
     // Of two directives for one target the later counts. That must be the one that was more specific, or a written one.
@@ -130,6 +142,11 @@ fn in_crates(path: &str) -> Vec<String> {
     targets
 }
 
+fn in_cluster_folders(path: &str) -> Vec<String> {
+    let moved = IN_CLUSTER_FOLDERS.iter().filter(|(module, _)| is_within(path, module));
+    moved.map(|(_, folder)| format!("oncelog_cluster::{folder}::{path}")).collect()
+}
+
 fn is_within(path: &str, module: &str) -> bool {
     path.strip_prefix(module).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
 }
@@ -158,7 +175,9 @@ mod tests {
             ("warn,oncelog::runtime::reading=debug", "oncelog_runtime::reading::log_reads", true),
             ("debug,oncelog::runtime::partition=off", "oncelog_runtime::events::warnings", true),
             ("warn,oncelog=debug", "oncelog_store::log", true),
-            ("warn,oncelog::store=debug", "oncelog_cluster::follower", true),
+            ("warn,oncelog::store=debug", "oncelog_cluster::journal::follower", true),
+            ("warn,oncelog_cluster::follower=debug", "oncelog_cluster::journal::follower", true),
+            ("debug,oncelog::store::cluster::bucket=off", "oncelog_cluster::services::bucket::data", false),
             ("debug,oncelog::store::cluster=off", "oncelog_store::log", true),
             ("debug,oncelog::postgres=off", "oncelog_backends::postgres::connect", false),
             ("debug,oncelog::postgres=off", "oncelog_backends::bucket", true),
@@ -188,7 +207,8 @@ mod tests {
     #[test]
     fn every_current_path_is_a_module() {
         let renamed = RENAMED.iter().filter(|(_, new)| !new.starts_with("cli")).flat_map(|(_, new)| in_crates(new));
-        for target in renamed.chain(IN_CRATES.iter().map(|(_, new)| (*new).to_owned())) {
+        let in_folders = IN_CLUSTER_FOLDERS.iter().flat_map(|(module, _)| in_cluster_folders(module));
+        for target in renamed.chain(in_folders).chain(IN_CRATES.iter().map(|(_, new)| (*new).to_owned())) {
             let below_src = target.trim_start_matches("oncelog_").replace("::", "/");
             let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(below_src);
             assert!(path.is_dir() || path.with_extension("rs").is_file(), "{target}");

@@ -1,9 +1,9 @@
 //! The doctor's checks of the database and the bucket.
 
 use oncelog_cluster::backend::{Identity, Objects, Unavailable};
-use oncelog_cluster::differences::{differences, unfit_members};
 use oncelog_cluster::findings::{Finding, ServerFacts, try_requests};
 use oncelog_cluster::members::Description;
+use oncelog_cluster::members::differences::{differences, unfit_members};
 use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_server::{open_bucket, open_database};
 

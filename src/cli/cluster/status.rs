@@ -3,8 +3,8 @@
 use serde::Serialize;
 
 use oncelog_cluster::backend::{Halt, Position, SharedJournal, Unavailable};
-use oncelog_cluster::differences::{differences, unfit_members};
 use oncelog_cluster::findings::Finding;
+use oncelog_cluster::members::differences::{differences, unfit_members};
 use oncelog_cluster::members::{Contact, Description};
 use oncelog_cluster::{Bucket, BucketUsage};
 use oncelog_config::{Config, DatabaseReplication};

@@ -4,11 +4,11 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
 use super::refused;
-use crate::backend::{Halt, Position};
-use crate::bucket::Bucket;
-use crate::format::Retained;
-use crate::manifest::Manifest;
-use crate::tails::Moment;
+use crate::checkpoints::manifest::Manifest;
+use crate::checkpoints::tails::Moment;
+use crate::journal::format::Retained;
+use crate::services::backend::{Halt, Position};
+use crate::services::bucket::Bucket;
 
 pub(crate) struct Choice {
     pub(super) checkpoints: Vec<Retained>,

@@ -12,13 +12,13 @@ use oncelog_store::StoreError;
 use super::plan::{Objections, Plan, missing_advice, not_final};
 use super::survey::Survey;
 use super::{Fenced, LEAP, RestoreRequest, Restored, database, put_root, refused};
-use crate::backend::{Objects, Unavailable};
-use crate::bucket::Bucket;
-use crate::follower::first_row;
-use crate::format::{ObjectName, Piece};
-use crate::manifest::Manifest;
-use crate::packing::Usage;
-use crate::spans::{Span, length};
+use crate::checkpoints::manifest::Manifest;
+use crate::checkpoints::packing::Usage;
+use crate::journal::follower::first_row;
+use crate::journal::format::{ObjectName, Piece};
+use crate::services::backend::{Objects, Unavailable};
+use crate::services::bucket::Bucket;
+use crate::state::spans::{Span, length};
 use crate::{Progress, Setup};
 
 /// How many objects are copied side by side. Each is in memory meanwhile.

@@ -3,12 +3,12 @@
 use oncelog_store::StoreError;
 
 use super::refused;
-use crate::backend::{Bounds, Halt, Position, SharedJournal};
-use crate::bucket::Bucket;
-use crate::checkpoint::Checkpoint;
-use crate::follower::{Claimed, Follower};
-use crate::format::{Entry, Frame};
-use crate::history::KEEP_ALL;
+use crate::checkpoints::checkpoint::Checkpoint;
+use crate::checkpoints::history::KEEP_ALL;
+use crate::journal::follower::{Claimed, Follower};
+use crate::journal::format::{Entry, Frame};
+use crate::services::backend::{Bounds, Halt, Position, SharedJournal};
+use crate::services::bucket::Bucket;
 use crate::{FIRST_RETRY_MS, Limits, Progress, Setup};
 
 pub(super) const LEADING: &str = "a broker is leading this cluster: stop all brokers first";

@@ -2,10 +2,10 @@
 
 use oncelog_engine::SortedMap;
 
-use crate::format::FileNumber;
-use crate::manifest::Manifest;
-use crate::mirror::Mirror;
-use crate::view::{is_segment, segments};
+use crate::cache::view::{is_segment, segments};
+use crate::checkpoints::manifest::Manifest;
+use crate::journal::format::FileNumber;
+use crate::state::mirror::Mirror;
 
 /// The records that a partition loses.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,12 +8,12 @@ use super::choice::{Rescued, find_rescues};
 use super::losses::{self, Loss, Segments};
 use super::survey::Survey;
 use super::{Fenced, RescueUse, RestoreRequest, Restored, refused};
-use crate::backend::{Halt, Position};
-use crate::bucket::BucketUsage;
-use crate::cut::outline;
-use crate::follower::{Follower, STALE_BUCKET};
-use crate::manifest::Manifest;
-use crate::tails::{Moment, empty_cache};
+use crate::checkpoints::cut::outline;
+use crate::checkpoints::manifest::Manifest;
+use crate::checkpoints::tails::{Moment, empty_cache};
+use crate::journal::follower::{Follower, STALE_BUCKET};
+use crate::services::backend::{Halt, Position};
+use crate::services::bucket::BucketUsage;
 use crate::{Progress, Setup};
 
 const FORKED: &str = "another leader has gone on without it";

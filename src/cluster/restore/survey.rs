@@ -4,9 +4,9 @@ use oncelog_store::StoreError;
 
 use super::choice::{Choice, choose};
 use super::database::Database;
-use crate::bucket::Bucket;
-use crate::format::ObjectName;
-use crate::signs::Sign;
+use crate::journal::format::ObjectName;
+use crate::restore::signs::Sign;
+use crate::services::bucket::Bucket;
 
 #[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(super) struct Survey {

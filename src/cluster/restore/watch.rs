@@ -6,8 +6,8 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
 use super::survey::Survey;
-use crate::bucket::Bucket;
-use crate::signs::Pace;
+use crate::restore::signs::Pace;
+use crate::services::bucket::Bucket;
 use crate::{Progress, Setup};
 
 const POLL_MS: i64 = 500;

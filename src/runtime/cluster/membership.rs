@@ -12,9 +12,9 @@ use tokio::sync::{SetOnce, watch};
 
 use oncelog_cluster::Timing;
 use oncelog_cluster::backend::Roster;
-use oncelog_cluster::differences::{differences, unfit_members};
+use oncelog_cluster::members::differences::{differences, unfit_members};
+use oncelog_cluster::members::settings::{Settings, Strictness};
 use oncelog_cluster::members::{Contact, Description, Fitness, Standing};
-use oncelog_cluster::settings::{Settings, Strictness};
 use oncelog_engine::SortedMap;
 use oncelog_metrics::Metrics;
 use oncelog_store::meta::ClientRules;

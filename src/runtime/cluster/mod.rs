@@ -44,8 +44,8 @@ pub use rescuer::Rescuer;
 pub use signing::Signing;
 pub use warming::{PASS_MS, Warming};
 
+pub use oncelog_cluster::members::settings::{Login, Settings, Strictness};
 pub use oncelog_cluster::members::{Address, BucketAccess, Contact, Description, Fitness, Served, Standing};
-pub use oncelog_cluster::settings::{Login, Settings, Strictness};
 pub use oncelog_store::meta::ClientRules;
 
 use oncelog_clock::Clock;

@@ -12,8 +12,8 @@ use oncelog_cluster::backend::{
     Bounds, Halt, Identity, Listed, Member, Objects, Position, Roster, Row, SharedJournal, Unavailable,
 };
 use oncelog_cluster::members::Contact;
+use oncelog_cluster::members::settings::Settings;
 use oncelog_cluster::memory::{JournalFault, MemJournal, MemObjects, first_entries};
-use oncelog_cluster::settings::Settings;
 use oncelog_cluster::{FORMAT, Limits, Setup, Timing, Writer};
 use oncelog_engine::Now;
 use oncelog_store::faults::Operation;

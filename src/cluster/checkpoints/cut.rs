@@ -1,0 +1,329 @@
+//! Lists the state at a checkpoint's cut, and uploads the bytes that the bucket lacks of it.
+
+use std::io::{self, IoSlice};
+use std::ops::Range;
+use std::path::Path;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use oncelog_engine::{SortedMap, SortedSet};
+use oncelog_store::StoreError;
+use oncelog_store::disk::File;
+use oncelog_store::names::META;
+
+use crate::Sizes;
+use crate::cache::chunks::{Local, as_usize};
+use crate::checkpoints::layers::{Key, Layers, NewLayer, Visit};
+use crate::checkpoints::manifest::{ListedFile, Manifest};
+use crate::checkpoints::packing::{Usage, are_close, into_objects, new_ranges, pack, sparse_objects};
+use crate::journal::format::{FileNumber, ObjectName, PAGED, Piece};
+use crate::services::bucket::{Bucket, PAGES_AT_ONCE};
+use crate::state::directory::Sealing;
+use crate::state::file::read_held;
+use crate::state::mirror::{Mirror, State};
+use crate::state::spans::{Span, Spans, length};
+
+/// A range of a file that becomes a piece.
+pub(crate) struct Part {
+    /// The file's index in the manifest, or `None` for `meta.db`.
+    pub(crate) file: Option<usize>,
+    pub(crate) range: Range<u64>,
+    pub(crate) from: Origin,
+}
+
+pub(crate) enum Origin {
+    Held(Spans<Local>),
+    /// An object that is mostly unused.
+    Piece(Piece),
+}
+
+impl Part {
+    /// Saves a download. The cache has the bytes of the cut only as far as the file is intact.
+    fn held_if_cached(self, state: &State, manifest: &Manifest) -> Self {
+        let replicated = self.file.and_then(|file| state.directory.file(manifest.files.get(file)?.number));
+        match replicated.map(|replicated| replicated.content.lock()) {
+            Some(content) if self.range.end <= content.intact && content.local.covers(&self.range) => {
+                Self { from: Origin::Held(content.local.part(&self.range)), ..self }
+            }
+            Some(_) | None => self,
+        }
+    }
+}
+
+pub(crate) fn unreadable(error: io::Error) -> StoreError {
+    StoreError::from_write("a checkpoint", &error)
+}
+
+/// The state at one position.
+#[derive(Default)]
+pub(crate) struct Cut {
+    /// It lacks the new pieces.
+    pub(crate) manifest: Manifest,
+    /// The contents of the objects that are still to be uploaded, the next one last.
+    pub(crate) objects: Vec<Vec<Part>>,
+    /// The changes of `meta.db`, unless the objects have all of it.
+    pub(crate) meta_layer: Option<NewLayer>,
+    pub(crate) sealed: SortedSet<FileNumber>,
+}
+
+/// What a cut needs of a leader.
+pub(crate) struct Leading<'a> {
+    /// Runs under the lock of the state.
+    pub(crate) at_cut: &'a mut dyn FnMut(&mut State),
+    pub(crate) confirm: &'a dyn Fn() -> Result<(), StoreError>,
+    pub(crate) meta_layers: &'a Layers,
+    /// See [`sparse_objects`]. The cut removes those that it repacks.
+    pub(crate) measured: &'a mut SortedMap<ObjectName, Usage>,
+}
+
+impl Cut {
+    pub(crate) fn take(mirror: &Mirror, mut leading: Option<Leading<'_>>) -> Result<Self, StoreError> {
+        let mut state = mirror.state.lock();
+        if let Some(leading) = &mut leading {
+            (leading.at_cut)(&mut state);
+        }
+        state.mark_cut();
+        let Files { mut manifest, mut parts, small, sealed } = list_files(&state, mirror.sizes());
+        drop(state);
+        // The replica gets only confirmed commits, because a rescue cannot undo the others.
+        leading.iter().try_for_each(|leading| (leading.confirm)())?;
+        let mut replica = mirror.replica.lock();
+        let commits = mirror.state.lock().take_commits_of_cut();
+        let commits = commits.ok_or_else(|| StoreError::Busy("the replica has passed the cut".to_owned()))?;
+        replica.apply(&commits)?;
+        replica.shrink_if_sparse()?;
+        replica.verify()?;
+        let mut cut = Self { sealed, ..Self::default() };
+        match leading.as_ref().filter(|_| manifest.format >= PAGED) {
+            Some(leading) => {
+                let meta = MetaFile::open(mirror).map_err(unreadable)?;
+                let layer = NewLayer::above(leading.meta_layers, &|visit| meta.each_block(visit), mirror);
+                cut.meta_layer = Some(layer.map_err(unreadable)?);
+                manifest.meta_layers.bytes = meta.bytes;
+            }
+            None => cut.objects = copy_meta(mirror).map_err(unreadable)?,
+        }
+        drop(replica);
+        for (file, length, held) in small {
+            let mut bytes = Vec::new();
+            read_held(&held, &(0..length), &mut bytes).map_err(unreadable)?;
+            if let Some(file) = manifest.files.get_mut(file) {
+                file.inline = std::mem::take(&mut bytes).into();
+            }
+        }
+        remove_replaced(&mut manifest, &parts);
+        let unmeasured = &mut SortedMap::new();
+        let measured = leading.map_or(unmeasured, |leading| leading.measured);
+        let sparse = sparse_objects(&manifest.files, measured, mirror.sizes());
+        let moved = match pieces_in(&sparse, &manifest, &mirror.bucket) {
+            // Repacking can wait for a later checkpoint, but the journal cannot wait for repacking.
+            Err(StoreError::Busy(_)) => Vec::new(),
+            moved => {
+                measured.retain(|name, _| !sparse.contains(name));
+                moved?
+            }
+        };
+        parts.extend(moved.into_iter().map(|part| part.held_if_cached(&mirror.state.lock(), &manifest)));
+        cut.objects.extend(into_objects(parts, |part| length(&part.range), mirror.sizes()).into_iter().rev());
+        Ok(Self { manifest, ..cut })
+    }
+}
+
+/// Returns the state's manifest without `meta.db` and without what is not uploaded, and the size of all its files.
+pub(crate) fn outline(mirror: &Mirror) -> (Manifest, u64) {
+    let Files { manifest, parts, .. } = list_files(&mirror.state.lock(), mirror.sizes());
+    let bytes = manifest.live_bytes() + parts.iter().map(|part| length(&part.range)).sum::<u64>();
+    (manifest, bytes)
+}
+
+/// Uploads what the bucket lacks of a state that no leader has, under the names from `first` on, and returns its manifest.
+pub(crate) fn upload_state(mirror: &Mirror, first: ObjectName) -> Result<Manifest, StoreError> {
+    let Cut { mut manifest, objects, .. } = Cut::take(mirror, None)?;
+    for (counter, parts) in (first.counter..).zip(objects.iter().rev()) {
+        for (file, piece) in upload(mirror, ObjectName { counter, ..first }, parts)? {
+            manifest.put(file, piece);
+        }
+    }
+    Ok(manifest)
+}
+
+struct Files {
+    /// It lacks the new pieces.
+    manifest: Manifest,
+    parts: Vec<Part>,
+    /// The files that the manifest holds itself, each with its index there, its length and its bytes.
+    small: Vec<(usize, u64, Spans<Local>)>,
+    sealed: SortedSet<FileNumber>,
+}
+
+fn list_files(state: &State, sizes: &Sizes) -> Files {
+    let directory = &state.directory;
+    let mut files = Vec::new();
+    let mut parts = Vec::new();
+    let mut small = Vec::new();
+    let mut sealed = SortedSet::new();
+    for (dir, names) in directory.dirs() {
+        let sealing = Sealing::of(names);
+        for (name, replicated) in names {
+            let mut content = replicated.content.lock();
+            content.intact = content.sent;
+            let is_old = state.format >= PAGED && sealing.is_old(name);
+            let inline_bytes = if is_old { sizes.old_inline_bytes } else { sizes.inline_bytes };
+            if content.sent < inline_bytes && content.pieces.all().is_empty() {
+                small.push((files.len(), content.sent, content.local.clone()));
+            } else {
+                let file = Some(files.len());
+                let part = |range| Part { file, from: Origin::Held(content.local.part(&range)), range };
+                parts.extend(new_ranges(&content, sizes).into_iter().map(part));
+            }
+            let number = replicated.number;
+            if sealing.is_sealed(name) {
+                sealed.insert(number);
+            }
+            let modified_ms = content.modified_ms;
+            let pieces = Arc::clone(&content.pieces);
+            files.push(ListedFile { path: format!("{dir}/{name}"), number, modified_ms, inline: Bytes::new(), pieces });
+        }
+    }
+    let manifest = Manifest {
+        format: state.format,
+        checkpoints: state.checkpoints.clone(),
+        next_file: directory.next_file,
+        dirs: directory.dirs().keys().cloned().collect(),
+        files,
+        ..Manifest::default()
+    };
+    Files { manifest, parts, small, sealed }
+}
+
+/// The replica's file, while the caller holds the replica.
+struct MetaFile<'a> {
+    mirror: &'a Mirror,
+    file: Arc<dyn File>,
+    bytes: u64,
+}
+
+impl<'a> MetaFile<'a> {
+    fn open(mirror: &'a Mirror) -> io::Result<Self> {
+        let failed = |error| mirror.cache.failed(error);
+        let file = mirror.cache.disk.open(Path::new(META)).map_err(failed)?;
+        Ok(Self { mirror, bytes: file.size().map_err(failed)?, file })
+    }
+
+    /// Passes on its consecutive ranges of `step` bytes.
+    fn each_range(&self, step: u64, visit: &mut dyn FnMut(u64, &[u8]) -> io::Result<()>) -> io::Result<()> {
+        let failed = |error| self.mirror.cache.failed(error);
+        let mut bytes = Vec::new();
+        for start in (0..self.bytes).step_by(as_usize(step)) {
+            bytes.resize(as_usize(step.min(self.bytes - start)), 0);
+            if self.file.read_at(&mut bytes, start).map_err(failed)? < bytes.len() {
+                return Err(failed(io::ErrorKind::UnexpectedEof.into()));
+            }
+            visit(start, &bytes)?;
+        }
+        Ok(())
+    }
+
+    fn each_block(&self, visit: Visit<'_>) -> io::Result<()> {
+        let block_bytes = self.mirror.sizes().meta_block_bytes;
+        self.each_range(64 * block_bytes as u64, &mut |start, bytes| {
+            let mut blocks = (start..).step_by(block_bytes).zip(bytes.chunks(block_bytes));
+            blocks.try_for_each(|(at, block)| visit(Key::Block(at), block))
+        })
+    }
+}
+
+/// Copies the replica's file into chunks, so that commits can be folded again while it is uploaded. Returns the contents of
+/// its objects. The copy is garbage after the next checkpoint, so it shares none with anything else.
+pub(crate) fn copy_meta(mirror: &Mirror) -> io::Result<Vec<Vec<Part>>> {
+    let mut objects = Vec::new();
+    MetaFile::open(mirror)?.each_range(mirror.sizes().meta_object_bytes, &mut |start, bytes| {
+        let range = start..start + bytes.len() as u64;
+        let mut held = Spans::default();
+        held.put(range.clone(), Local::Chunk(mirror.cache.chunk(start, &[IoSlice::new(bytes)])?));
+        objects.push(vec![Part { file: None, range, from: Origin::Held(held) }]);
+        Ok(())
+    })?;
+    Ok(objects)
+}
+
+/// Takes the pieces out of the manifest that `new` replaces.
+fn remove_replaced(manifest: &mut Manifest, new: &[Part]) {
+    for Part { file, range, .. } in new {
+        let replaced = file
+            .and_then(|file| manifest.files.get_mut(file))
+            .filter(|file| !file.pieces.overlapping(range).is_empty());
+        if let Some(file) = replaced {
+            Arc::make_mut(&mut file.pieces).remove(range.clone());
+        }
+    }
+}
+
+/// Returns the parts that empty these objects, in the order in which they lie there.
+fn pieces_in(objects: &SortedSet<ObjectName>, manifest: &Manifest, bucket: &Bucket) -> Result<Vec<Part>, StoreError> {
+    let mut found: Vec<(usize, Span<Piece>)> = Vec::new();
+    let mut keep = |file, span: Span<Piece>| {
+        if objects.contains(&span.value.object) {
+            found.push((file, span));
+        }
+    };
+    let mut pages = Vec::new();
+    for (file, listed) in manifest.files.iter().enumerate().filter(|_| !objects.is_empty()) {
+        listed.loose_pieces().for_each(|span| keep(file, span));
+        let may_name = listed.piece_pages().filter(|span| objects.range(span.value.objects.clone()).next().is_some());
+        pages.extend(may_name.map(|span| (file, span)));
+    }
+    for pages in pages.chunks(PAGES_AT_ONCE) {
+        let spans: Vec<_> = pages.iter().map(|(_, span)| span.clone()).collect();
+        for ((file, _), pieces) in pages.iter().zip(bucket.read_pages(&spans)) {
+            match pieces {
+                Err(StoreError::Damaged(_)) => {}
+                pieces => pieces?.into_iter().for_each(|span| keep(*file, span)),
+            }
+        }
+    }
+    found.sort_by_key(|(_, span)| (span.value.object, span.value.offset));
+    let part = |(file, Span { range, value })| Part { file: Some(file), range, from: Origin::Piece(value) };
+    Ok(found.into_iter().map(part).collect())
+}
+
+/// Downloads the pieces that the parts move, and no more of their objects than lies closely between them.
+fn download_moved(bucket: &Bucket, parts: &[Part]) -> Result<Vec<Result<Bytes, StoreError>>, StoreError> {
+    let moved = |part: &Part| if let Origin::Piece(piece) = part.from { Some(piece) } else { None };
+    let pieces: Vec<Piece> = parts.iter().filter_map(moved).collect();
+    let requests: Vec<&[Piece]> = pieces.chunk_by(are_close).collect();
+    let mut all = Vec::new();
+    for read in bucket.in_parallel(&requests, |pieces| bucket.close_pieces(pieces)) {
+        all.extend(read?);
+    }
+    Ok(all)
+}
+
+/// Uploads one object, and returns its pieces with their files. A piece that is lost stays where the manifest has it.
+pub(crate) fn upload(
+    mirror: &Mirror,
+    name: ObjectName,
+    parts: &[Part],
+) -> Result<Vec<(Option<usize>, Piece)>, StoreError> {
+    let mut moved = download_moved(&mirror.bucket, parts)?.into_iter();
+    let mut bytes = Vec::with_capacity(as_usize(parts.iter().map(|part| length(&part.range)).sum()));
+    let mut included: Vec<&Part> = Vec::new();
+    for part in parts {
+        match &part.from {
+            Origin::Held(held) => read_held(held, &part.range, &mut bytes).map_err(unreadable)?,
+            Origin::Piece(piece) => {
+                let Some(Ok(own)) = moved.next() else { continue };
+                bytes.extend_from_slice(
+                    &own.slice(as_usize(part.range.start - piece.at)..as_usize(part.range.end - piece.at)),
+                );
+            }
+        }
+        included.push(part);
+    }
+    let pieces = pack(name, &bytes, included.iter().map(|part| part.range.clone())).map_err(unreadable)?;
+    if !included.is_empty() {
+        mirror.upload(&name, &bytes.into())?;
+    }
+    Ok(included.iter().map(|part| part.file).zip(pieces).collect())
+}

@@ -1,0 +1,307 @@
+//! Deletes the objects that no retained checkpoint needs.
+//!
+//! An object is garbage if it is below the oldest checkpoint's floor, and neither that checkpoint nor a root names it. No
+//! retained or later state can name it then, so even a deposed leader may finish a collection.
+//!
+//! A rescue beyond the newest checkpoint is such a later state, and the others are garbage. So are all signs but the last.
+//!
+//! A collection lists a window of objects, reads the pages that may name them, deletes, and goes on with the next window.
+//! It lists only the names around what has changed since this leader's last one, so old data costs it nothing. The first
+//! lists all, and so does one each day, which finds what a deposed leader has uploaded late.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::{SortedMap, SortedSet};
+use oncelog_store::StoreError;
+
+use crate::checkpoints::checkpoint::{Finished, check_layers};
+use crate::checkpoints::manifest::Manifest;
+use crate::checkpoints::packing::{NameRanges, Usage};
+use crate::checkpoints::tails::TailName;
+use crate::journal::format::{ObjectName, PiecePage, Retained};
+use crate::journal::writer::Writer;
+use crate::services::bucket::{Bucket, PAGES_AT_ONCE};
+use crate::state::spans::{Span, length};
+
+const FULL_COLLECTION_MS: i64 = 86_400_000;
+/// A leader remembers this many sparse objects for its checkpoints to repack.
+const MAX_SPARSE_OBJECTS: usize = 16_384;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Collected {
+    pub deleted_objects: usize,
+    /// The size of the objects that are left.
+    pub stored_bytes: u64,
+}
+
+/// What the oldest checkpoint and the roots name, as far as their manifests tell.
+#[derive(Default)]
+struct Named {
+    of_loose_pieces: SortedMap<ObjectName, Usage>,
+    piece_pages: Vec<Span<Arc<PiecePage>>>,
+    /// Each object with pages, and the other one that has them.
+    copies: SortedMap<ObjectName, ObjectName>,
+}
+
+impl Named {
+    fn add(&mut self, manifest: &Manifest) {
+        for span in manifest.loose_pieces() {
+            self.of_loose_pieces.entry(span.value.object).or_default().add(length(&span.range), &span.value);
+        }
+        self.piece_pages.extend(manifest.piece_pages());
+        self.copies.extend(manifest.pages().flat_map(|it| [(it.piece.object, it.copy), (it.copy, it.piece.object)]));
+    }
+
+    /// Returns the names of which `later` may use less.
+    fn given_up(&self, later: &Self) -> Vec<RangeInclusive<ObjectName>> {
+        let identity = |span: &Span<Arc<PiecePage>>| {
+            let piece = span.value.page.piece;
+            (piece.object, piece.offset, span.range.start, span.range.end)
+        };
+        let kept_pages: SortedSet<_> = later.piece_pages.iter().map(identity).collect();
+        let pages = self.piece_pages.iter().filter(|span| !kept_pages.contains(&identity(span)));
+        let loose =
+            self.of_loose_pieces.iter().filter(|(name, usage)| later.of_loose_pieces.get(*name) != Some(*usage));
+        let of_pages = self.copies.keys().filter(|name| !later.copies.contains_key(*name));
+        let single = loose.map(|(name, _)| name).chain(of_pages).map(|name| *name..=*name);
+        single.chain(pages.map(|span| span.value.objects.clone())).collect()
+    }
+}
+
+/// The objects below a name that no upload gets any more.
+#[derive(Clone, Copy, Default)]
+struct Total {
+    below: ObjectName,
+    objects: usize,
+    bytes: u64,
+}
+
+/// What a leader remembers of its last collection.
+pub(crate) struct LastCollection {
+    named: Named,
+    floor: ObjectName,
+    total: Total,
+    /// When the last one began that has listed all objects.
+    full_mono_ms: i64,
+    layers_read_mono_ms: i64,
+}
+
+enum Stage {
+    /// The window takes in the objects from this name on.
+    Listing(ObjectName),
+    /// The pages that may name objects of the window. Afterwards the listing goes on, unless it has ended.
+    Reading { pages: Vec<Span<Arc<PiecePage>>>, next: Option<ObjectName> },
+}
+
+/// A collection under way. A leader runs one at a time, and may take checkpoints between its steps.
+pub struct Collection {
+    /// What is known once it has ended.
+    own: LastCollection,
+    /// The total has the objects below this name already.
+    counted: ObjectName,
+    due: NameRanges,
+    stage: Stage,
+    /// The listed objects below the floor.
+    window: SortedMap<ObjectName, Usage>,
+    collected: Collected,
+}
+
+impl Collection {
+    /// Deletes all but the objects with pieces and pages. If a manifest cannot be read, nothing is deleted.
+    pub fn begin(writer: &Writer, finished: &Finished) -> Result<Self, StoreError> {
+        let bucket = &writer.mirror.bucket;
+        let (Some(oldest), Some(newest)) = (finished.checkpoints.first(), finished.checkpoints.last()) else {
+            return Err(StoreError::broken_invariant(&"a checkpoint does not list itself"));
+        };
+        let mono_ms = writer.mirror.now().mono_ms;
+        // A small bucket is listed with one request.
+        let is_of_use = |last: &LastCollection| {
+            mono_ms - last.full_mono_ms < FULL_COLLECTION_MS && last.total.objects > bucket.sizes.listed_objects / 5
+        };
+        // If this collection does not end, the next one lists everything.
+        let last = writer.last_collection.lock().take();
+        let is_recent = |then_ms: &i64| mono_ms - then_ms < FULL_COLLECTION_MS;
+        let layers_read = last.as_ref().map(|last| last.layers_read_mono_ms).filter(is_recent);
+        check_layers(writer, layers_read.is_none())?;
+        let last = last.filter(is_of_use);
+
+        let mut named = Named::default();
+        let is_source = |it: &&Retained| it.at == oldest.at || it.is_root && !is_in(Bug::RootsCollected);
+        for checkpoint in finished.checkpoints.iter().filter(is_source) {
+            named.add(&bucket.manifest(checkpoint.at)?);
+        }
+        let collected = delete_manifests(bucket, finished)?;
+
+        let total = last.as_ref().map(|last| last.total).unwrap_or_default();
+        let mut due = vec![total.below..=ObjectName::HIGHEST];
+        if let Some(last) = &last {
+            due.extend(last.named.given_up(&named));
+            if last.floor < oldest.floor {
+                due.push(last.floor..=oldest.floor);
+            }
+        }
+        let full_mono_ms = last.map_or(mono_ms, |last| last.full_mono_ms);
+        let own = LastCollection {
+            named,
+            floor: oldest.floor,
+            total: Total { below: newest.floor, ..total },
+            full_mono_ms,
+            layers_read_mono_ms: layers_read.unwrap_or(mono_ms),
+        };
+        let stage = Stage::Listing(ObjectName::default());
+        Ok(Self { own, counted: total.below, due: NameRanges::of(due), stage, window: SortedMap::new(), collected })
+    }
+
+    /// Returns the outcome after the last step. After `Busy` the step can be repeated.
+    pub fn step(&mut self, writer: &Writer) -> Result<Option<Collected>, StoreError> {
+        let bucket = &writer.mirror.bucket;
+        match &mut self.stage {
+            Stage::Listing(from) => {
+                let from = *from;
+                self.list(bucket, from)?;
+            }
+            Stage::Reading { pages, .. } if !pages.is_empty() => read_next_pages(bucket, pages, &mut self.window)?,
+            Stage::Reading { next, .. } => {
+                let next = *next;
+                self.delete(writer)?;
+                let Some(next) = next else { return Ok(Some(self.end(writer))) };
+                self.stage = Stage::Listing(next);
+            }
+        }
+        Ok(None)
+    }
+
+    fn list(&mut self, bucket: &Bucket, from: ObjectName) -> Result<(), StoreError> {
+        let listed = bucket.data_from(self.due.first_from(from).unwrap_or(from), bucket.sizes.listed_objects)?;
+        for (name, object_bytes) in listed.objects.into_iter().filter(|(name, _)| self.due.contains(*name)) {
+            if name >= self.own.total.below {
+                self.collected.stored_bytes += object_bytes;
+            } else if name >= self.counted {
+                self.own.total.objects += 1;
+                self.own.total.bytes += object_bytes;
+            }
+            if name < self.own.floor || is_in(Bug::CollectedAboveFloor) {
+                let usage = self.own.named.of_loose_pieces.get(&name).copied().unwrap_or_default();
+                self.window.insert(name, Usage { object_bytes, ..usage });
+            }
+        }
+        self.stage = match listed.next {
+            Some(next) if self.window.len() < bucket.sizes.window_objects => Stage::Listing(next),
+            next => {
+                let may_name = |span: &&Span<Arc<PiecePage>>| {
+                    self.window.range(span.value.objects.clone()).next().is_some() && !is_in(Bug::PagedPiecesCollected)
+                };
+                Stage::Reading { pages: self.own.named.piece_pages.iter().filter(may_name).cloned().collect(), next }
+            }
+        };
+        Ok(())
+    }
+
+    fn delete(&mut self, writer: &Writer) -> Result<(), StoreError> {
+        let bucket = &writer.mirror.bucket;
+        let copies = &self.own.named.copies;
+        for (name, copy) in self.window.keys().filter_map(|name| Some((name, copies.get(name)?))) {
+            if !self.window.contains_key(copy) {
+                replace_if_lost(bucket, copy, name)?;
+            }
+        }
+        let has_pages = |name: &ObjectName| copies.contains_key(name) && !is_in(Bug::NamedPageCollected);
+        let is_garbage = |(name, usage): &(&ObjectName, &Usage)| usage.pieces == 0 && !has_pages(name);
+        let garbage: Vec<(&ObjectName, &Usage)> = self.window.iter().filter(is_garbage).collect();
+        bucket.delete_data(&garbage.iter().map(|(name, _)| **name).collect::<Vec<ObjectName>>())?;
+        self.collected.deleted_objects += garbage.len();
+        let total = &mut self.own.total;
+        total.objects = total.objects.saturating_sub(garbage.len());
+        total.bytes = total.bytes.saturating_sub(garbage.iter().map(|(_, usage)| usage.object_bytes).sum());
+        note_sparse_objects(&mut writer.sparse_objects.lock(), std::mem::take(&mut self.window));
+        Ok(())
+    }
+
+    fn end(&mut self, writer: &Writer) -> Collected {
+        let named = std::mem::take(&mut self.own.named);
+        *writer.last_collection.lock() = Some(LastCollection { named, ..self.own });
+        Collected { stored_bytes: self.collected.stored_bytes + self.own.total.bytes, ..self.collected }
+    }
+}
+
+/// The manifests go before their objects, so that every one that is there has them. Counts the tails.
+fn delete_manifests(bucket: &Bucket, finished: &Finished) -> Result<Collected, StoreError> {
+    let newest = finished.at.number;
+    let retained: SortedSet<i64> = finished.checkpoints.iter().map(|checkpoint| checkpoint.at.number).collect();
+    let mut manifests = bucket.manifests()?;
+    if !manifests.contains(&finished.at) && !is_in(Bug::BucketTakenOnTrust) {
+        return Err(StoreError::Busy(format!("the bucket does not list checkpoint {newest}")));
+    }
+    let is_dropped = |number: i64| number < newest && !retained.contains(&number);
+    manifests.retain(|at| is_dropped(at.number));
+    let mut rescues = bucket.rescues()?;
+    rescues.retain(|at| at.number <= newest || is_in(Bug::LatestRescueCollected));
+    bucket.delete_manifests(&manifests)?;
+    let (old_tails, tails): (Vec<_>, Vec<_>) = bucket.tails()?.into_iter().partition(|(name, _)| is_dropped(name.base));
+    bucket.delete_tails(&old_tails.iter().map(|(name, _)| *name).collect::<Vec<TailName>>())?;
+    bucket.delete_rescues(&rescues)?;
+    let mut signs = bucket.signs()?;
+    signs.pop();
+    bucket.delete_signs(&signs)?;
+    Ok(Collected { deleted_objects: old_tails.len(), stored_bytes: tails.iter().map(|(_, bytes)| bytes).sum() })
+}
+
+/// Counts the pieces of the next pages. A page that is lost may be put back, so it keeps all objects that it could name.
+fn read_next_pages(
+    bucket: &Bucket,
+    pages: &mut Vec<Span<Arc<PiecePage>>>,
+    window: &mut SortedMap<ObjectName, Usage>,
+) -> Result<(), StoreError> {
+    let next = pages.split_off(pages.len().saturating_sub(PAGES_AT_ONCE));
+    let mut outcome = Ok(());
+    for (pieces, page) in bucket.read_pages(&next).into_iter().zip(next) {
+        match pieces {
+            Ok(pieces) => pieces.iter().for_each(|Span { range, value }| {
+                if let Some(usage) = window.get_mut(&value.object) {
+                    usage.add(length(range), value);
+                }
+            }),
+            Err(StoreError::Damaged(_)) => {
+                for (_, usage) in window.iter_mut().filter(|(name, _)| page.value.objects.contains(name)) {
+                    *usage = Usage { used_bytes: usage.object_bytes, pieces: 1, ..*usage };
+                }
+            }
+            Err(error) => {
+                pages.push(page);
+                outcome = Err(error);
+            }
+        }
+    }
+    outcome
+}
+
+fn replace_if_lost(bucket: &Bucket, name: &ObjectName, copy: &ObjectName) -> Result<(), StoreError> {
+    if !bucket.has(&bucket.data_name(name))?
+        && let Some(bytes) = bucket.object(copy)?
+    {
+        bucket.put_data(name, bytes)?;
+        tracing::warn!(
+            object = bucket.data_name(name),
+            "an object with pages was missing, and its copy has replaced it"
+        );
+    }
+    Ok(())
+}
+
+/// No later state uses more of an object below the floor than the checkpoints that were read.
+fn note_sparse_objects(sparse: &mut SortedMap<ObjectName, Usage>, window: SortedMap<ObjectName, Usage>) {
+    for (name, usage) in window {
+        if usage.pieces > 0 && usage.is_sparse() {
+            sparse.insert(name, usage);
+        } else {
+            sparse.remove(&name);
+        }
+    }
+    if sparse.len() > MAX_SPARSE_OBJECTS {
+        let mut all: Vec<(ObjectName, Usage)> = std::mem::take(sparse).into_iter().collect();
+        all.sort_by_key(|(_, usage)| usage.density());
+        sparse.extend(all.into_iter().take(MAX_SPARSE_OBJECTS));
+    }
+}

@@ -1,0 +1,11 @@
+//! Copies the state to the bucket, chooses the copies to retain, and deletes the objects that none of them needs.
+
+pub(crate) mod checkpoint;
+pub(crate) mod cut;
+pub(crate) mod garbage;
+pub(crate) mod history;
+pub(crate) mod layers;
+pub(crate) mod manifest;
+pub(crate) mod packing;
+pub(crate) mod pages;
+pub(crate) mod tails;

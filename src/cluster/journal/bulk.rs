@@ -1,0 +1,228 @@
+//! Takes bytes to the bucket that are not in the journal, so that only their locations enter it.
+//!
+//! An upload holds no lock, so its files may be appended to, sent, truncated or removed meanwhile. `Stored` is right for
+//! bytes that were sent meanwhile too. So an upload that fails or is late costs nothing: a flush sends the same bytes.
+
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_store::disk::Appends;
+
+use crate::checkpoints::packing::pack;
+use crate::journal::format::{Entry, FileNumber, PAGED, Piece};
+use crate::journal::writer::{OpenName, Writer};
+use crate::state::file::{ReplicatedFile, read_held};
+use crate::state::spans::length;
+
+/// Appends go to the bucket once they are this far ahead of the rate, and count until they are that far.
+const BURST_MS: u64 = 250;
+const MEMORY_MS: u64 = 2_000;
+/// How long the measured rate of the database counts. Bulk appends then try it again.
+const MEASURED_MS: i64 = 60_000;
+
+/// Measures how far large appends are ahead of `cluster.database_bytes_per_second`. Those that go to the bucket count too.
+/// Otherwise the database would always get that rate, and small commits would wait behind its large frames.
+#[derive(Default)]
+pub(crate) struct Meter {
+    ahead_bytes: u64,
+    mono_ms: i64,
+    is_beyond: bool,
+    /// The bytes per second of the last large frame, and when it was confirmed.
+    measured: Option<(u64, i64)>,
+}
+
+impl Meter {
+    /// A database that is slower than the setting would hold producers below it for ever. It gets half of its rate at most.
+    pub(crate) fn measure(&mut self, bytes: u64, began_mono_ms: i64, mono_ms: i64) {
+        let rate = bytes.saturating_mul(1_000).checked_div(mono_ms.abs_diff(began_mono_ms));
+        self.measured = rate.map(|rate| (rate, mono_ms));
+    }
+
+    /// Returns whether the rate is exceeded.
+    fn add(&mut self, bytes: u64, bytes_per_second: u64, mono_ms: i64) -> bool {
+        self.measured.take_if(|(_, at)| mono_ms - *at > MEASURED_MS);
+        let bytes_per_second = self.measured.map_or(bytes_per_second, |(rate, _)| bytes_per_second.min(rate / 2));
+        let within = |ms: u64| bytes_per_second.saturating_mul(ms) / 1_000;
+        let passed_ms = u64::try_from(mono_ms.saturating_sub(self.mono_ms)).unwrap_or(0);
+        // The bucket's latency slows producers, and that must not send them back at once.
+        let passed_ms = if self.is_beyond { passed_ms.div_ceil(2) } else { passed_ms };
+        let ahead_bytes = self.ahead_bytes.saturating_sub(within(passed_ms)).saturating_add(bytes);
+        self.ahead_bytes = ahead_bytes.min(within(MEMORY_MS));
+        self.mono_ms = mono_ms.max(self.mono_ms);
+        self.is_beyond = ahead_bytes >= within(BURST_MS);
+        self.is_beyond
+    }
+}
+
+impl Writer {
+    /// A file that was removed has none.
+    pub fn unsent_bytes(&self, file: FileNumber) -> u64 {
+        let Some(replicated) = self.file(file) else { return 0 };
+        let content = replicated.content.lock();
+        content.size - content.sent
+    }
+
+    fn file(&self, file: FileNumber) -> Option<Arc<ReplicatedFile>> {
+        self.mirror.state.lock().directory.file(file).cloned()
+    }
+
+    /// Counts the file's new bytes towards the database's rate, and returns whether they should go to the bucket.
+    pub(crate) fn prefers_upload(&self, replicated: &ReplicatedFile, appends: Appends) -> bool {
+        let sizes = self.mirror.sizes();
+        let mut content = replicated.content.lock();
+        let unsent_bytes = content.size - content.sent;
+        if unsent_bytes < sizes.least_plain_piece_bytes.min(sizes.least_piece_bytes) {
+            return false;
+        }
+        let new_bytes = content.size.saturating_sub(content.metered.max(content.sent));
+        content.metered = content.size;
+        drop(content);
+        let rate = self.mirror.limits().database_bytes_per_second;
+        let is_beyond = self.meter.lock().add(new_bytes, rate, self.mirror.now().mono_ms);
+        let may_be_small = || appends == Appends::Plain && self.mirror.format() >= PAGED;
+        is_beyond && (unsent_bytes >= sizes.least_piece_bytes || may_be_small())
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Appends,
+    /// A file that compaction writes.
+    Rewritten,
+}
+
+/// One object before its upload.
+pub struct Pack {
+    writer: Arc<Writer>,
+    kind: Kind,
+    object: OpenName,
+    bytes: Bytes,
+    /// The file of each piece, and how often it had been truncated.
+    files: Vec<(Arc<ReplicatedFile>, u64)>,
+    pieces: Vec<Piece>,
+}
+
+impl Pack {
+    /// Reads the next unsent bytes of as many files as fit. Returns `None` if there are none.
+    pub fn of(writer: &Arc<Writer>, files: &[FileNumber]) -> io::Result<Option<Self>> {
+        Self::read(writer, files, Kind::Appends, writer.mirror.sizes().pack_bytes())
+    }
+
+    pub(crate) fn of_rewritten(writer: &Arc<Writer>, file: FileNumber) -> io::Result<Option<Self>> {
+        Self::read(writer, &[file], Kind::Rewritten, writer.mirror.sizes().object_bytes)
+    }
+
+    fn read(writer: &Arc<Writer>, offered: &[FileNumber], kind: Kind, max_bytes: u64) -> io::Result<Option<Self>> {
+        let mut bytes = Vec::new();
+        let mut files = Vec::new();
+        let mut ranges: Vec<Range<u64>> = Vec::new();
+        for replicated in offered.iter().filter_map(|file| writer.file(*file)) {
+            let content = replicated.content.lock();
+            let range = content.sent..content.size.min(content.sent + max_bytes - bytes.len() as u64);
+            let local = content.local.part(&range);
+            let truncations = content.truncations;
+            drop(content);
+            if !range.is_empty() {
+                bytes.reserve_exact(crate::cache::chunks::as_usize(length(&range)));
+                read_held(&local, &range, &mut bytes)?;
+                files.push((replicated, truncations));
+                ranges.push(range);
+            }
+        }
+        if files.is_empty() {
+            return Ok(None);
+        }
+        let object = writer.open_name();
+        let pieces = pack(object.name, &bytes, ranges)?;
+        Ok(Some(Self { writer: Arc::clone(writer), kind, object, bytes: bytes.into(), files, pieces }))
+    }
+
+    /// Uploads the object, and only then sends its pieces. Returns its size.
+    pub fn upload(self) -> io::Result<usize> {
+        let mirror = &self.writer.mirror;
+        let size = self.bytes.len();
+        let bug = if self.kind == Kind::Appends { Bug::BulkStoredBeforeUpload } else { Bug::StoredBeforeUpload };
+        match mirror.upload(&self.object.name, &self.bytes) {
+            Ok(()) => {}
+            Err(_) if is_in(bug) => {}
+            Err(error) => return Err(io::Error::other(error)),
+        }
+        for ((replicated, truncations), piece) in self.files.iter().zip(self.pieces) {
+            let _changing = replicated.changing.lock();
+            let file = replicated.number;
+            let wall_ms = mirror.now().wall_ms;
+            let mut state = mirror.state.lock();
+            if replicated.content.lock().truncations != *truncations || state.directory.file(file).is_none() {
+                continue;
+            }
+            state.send(Entry::Stored { file, used: piece.range(), piece })?;
+            if self.kind == Kind::Appends {
+                // An empty write dates the file, makes a checkpoint due, and has followers download the piece.
+                let at = replicated.content.lock().sent;
+                state.send(Entry::Write { file, at, bytes: Bytes::new(), wall_ms })?;
+            }
+        }
+        Ok(size)
+    }
+}
+
+#[cfg(feature = "testing")]
+impl Writer {
+    /// Lengthens each file by a piece of one new object, and returns the object's name. Nothing is uploaded, so a benchmark
+    /// can build terabytes, of which it must read nothing.
+    pub fn append_stand_ins(&self, paths: &[String], length: u32) -> io::Result<String> {
+        let object = self.open_name();
+        let object_bytes = paths.iter().map(|_| length).sum();
+        let mut state = self.mirror.state.lock();
+        for (index, path) in (0..).zip(paths) {
+            let replicated = Arc::clone(state.directory.find(path)?);
+            let piece = Piece {
+                at: replicated.size(),
+                length,
+                crc: 0,
+                object: object.name,
+                offset: index * length,
+                object_bytes,
+            };
+            state.send(Entry::Stored { file: replicated.number, used: piece.range(), piece })?;
+        }
+        Ok(self.mirror.bucket.data_name(&object.name))
+    }
+
+    /// Returns the segments that have unsent bytes.
+    pub fn bulk_files(&self) -> Vec<FileNumber> {
+        let state = self.mirror.state.lock();
+        let segments = state.directory.dirs().values().flat_map(crate::cache::view::segments);
+        let mut files: Vec<FileNumber> = segments.map(|(_, replicated)| replicated.number).collect();
+        drop(state);
+        files.retain(|file| self.unsent_bytes(*file) > 0);
+        files
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Meter;
+
+    #[test]
+    fn the_bucket_is_used_from_a_burst_until_the_appends_have_slowed() {
+        let mut meter = Meter::default();
+        for (mono_ms, bytes, is_beyond) in [
+            (0, 200, false),
+            (200, 200, false),
+            (200, 100, true),
+            (300, 1_000_000, true),
+            (2_000, 0, true),
+            (4_000, 0, false),
+        ] {
+            assert_eq!(meter.add(bytes, 1_000, mono_ms), is_beyond, "at {mono_ms} ms");
+        }
+        assert!(meter.add(0, 0, 9_000), "a rate of 0 leaves nothing to the database");
+        meter.measure(400, 9_000, 10_000);
+        assert_eq!([10_000, 80_000].map(|mono_ms| meter.add(100, 1_000, mono_ms)), [true, false], "a slow database");
+    }
+}

@@ -1,0 +1,394 @@
+//! Every broker starts as a follower: it loads the newest checkpoint, applies the journal from there, and may claim the lead.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_store::StoreError;
+use oncelog_store::meta::{CatalogChange, ClientRules, Replica, catalog_change, changes_rules, deletes_topic};
+
+use crate::Setup;
+use crate::checkpoints::manifest::Manifest;
+use crate::checkpoints::tails::Deletion;
+use crate::journal::chain::{Chain, Resync};
+use crate::journal::format::{Entry, Frame};
+use crate::journal::writer::Writer;
+use crate::members::settings::Strictness;
+use crate::members::{Condition, announce};
+use crate::services::backend::{Position, Roster, Row, SharedJournal, Unavailable};
+use crate::services::bucket::Bucket;
+use crate::state::mirror::Mirror;
+
+/// Every method fails with `Busy` while a back end is away, and can then be called again. After any other error the process
+/// must restart.
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
+pub struct Follower {
+    mirror: Arc<Mirror>,
+    chain: Chain,
+    /// The frames that were read and may be unconfirmed.
+    unapplied: VecDeque<(Position, Frame)>,
+    step: Step,
+    /// Whether nobody leads after the last frame that was read.
+    is_vacant: bool,
+    /// Whether the bucket is known to be the one that this cluster writes to.
+    knows_bucket: bool,
+    /// Whether [`new_rules`](Self::new_rules) has something to return.
+    has_new_rules: bool,
+    catalog_change: CatalogChange,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Step {
+    Read,
+    Resync,
+    /// The claim in the frame with this number may be in the journal.
+    Claim(i64),
+}
+
+/// What one poll has found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Polled {
+    pub frames: usize,
+    pub entries: usize,
+}
+
+pub enum Claimed {
+    Won(Arc<Writer>),
+    /// Another writer was quicker, or it is not known yet who was.
+    NotYet(Box<Follower>, Option<StoreError>),
+}
+
+/// Why a broker could not join its cluster.
+#[derive(Debug)]
+pub enum JoinError {
+    /// The cause lasts until the database or the bucket is put right, or the cluster is restored.
+    NeedsRestore(String),
+    Store(StoreError),
+}
+
+impl From<StoreError> for JoinError {
+    fn from(error: StoreError) -> Self {
+        Self::Store(error)
+    }
+}
+
+impl From<Unavailable> for JoinError {
+    fn from(error: Unavailable) -> Self {
+        Self::Store(error.into())
+    }
+}
+
+impl Follower {
+    /// Like [`join`](Self::join), for a caller that tries again in every case that may pass.
+    pub fn start(setup: &Setup) -> Result<Self, StoreError> {
+        Self::join(setup).map_err(|error| match error {
+            JoinError::NeedsRestore(why) => StoreError::Busy(why),
+            JoinError::Store(error) => error,
+        })
+    }
+
+    /// Joins the cluster, and creates it if both the database and the bucket are empty. With `Busy` or
+    /// `NeedsRestore`, the cache is still usable for another attempt.
+    pub fn join(setup: &Setup) -> Result<Self, JoinError> {
+        let mut journal = (setup.connect)();
+        let bucket = find_cluster(setup, &mut *journal)?;
+        // The manifest is chosen first. A checkpoint that ends after the database was asked would look like a loss.
+        let positions = bucket.manifests()?;
+        let newest = positions.last().copied();
+        let at = newest.unwrap_or_default();
+        if !journal.contains(at)? {
+            return Err(missing_checkpoint(&mut *journal, newest)?);
+        }
+        if journal.has_several_servers() {
+            check_not_left_behind(&bucket, &mut *journal)?;
+        }
+        let damaged = || {
+            JoinError::NeedsRestore(format!(
+                "the manifest or the meta.db of checkpoint {} is missing or damaged in the bucket: put it back, or run \
+                 `oncelog cluster restore`",
+                at.number
+            ))
+        };
+        // If that checkpoint is damaged, an earlier one serves as well, as long as the journal reaches back to it.
+        let load = |start, manifest: Manifest| {
+            if start != at && !journal.contains(start)? {
+                return Ok(None);
+            }
+            let is_vacant = manifest.checkpoints.last().is_none_or(|own| own.is_root);
+            Ok(Some((start, is_vacant, Mirror::load(setup.clone(), bucket.clone(), Some(manifest))?)))
+        };
+        let (start, is_vacant, mirror) = match bucket.newest_whole(&positions, load) {
+            Ok(Some(Some(loaded))) => loaded,
+            Ok(None) => (Position::default(), true, Mirror::load(setup.clone(), bucket, None)?),
+            Ok(Some(None)) | Err(StoreError::Damaged(_)) => return Err(damaged()),
+            Err(error) => return Err(error.into()),
+        };
+        if start != at {
+            mirror.counters.lost_pieces.fetch_add(1, Ordering::Relaxed);
+            tracing::warn!(
+                damaged = at.number,
+                "an object of the newest checkpoint is lost, so an earlier one is used"
+            );
+        }
+        let chain = Chain::new(journal, &mirror, start);
+        let mirror = Arc::new(mirror);
+        let knows_bucket = newest.is_some();
+        let unapplied = VecDeque::new();
+        let step = Step::Read;
+        Ok(Self {
+            mirror,
+            chain,
+            unapplied,
+            step,
+            is_vacant,
+            knows_bucket,
+            has_new_rules: true,
+            catalog_change: CatalogChange::Topics,
+        })
+    }
+
+    pub fn mirror(&self) -> &Arc<Mirror> {
+        &self.mirror
+    }
+
+    /// The last frame that is applied.
+    pub fn position(&self) -> Position {
+        self.chain.confirmed
+    }
+
+    pub fn last_read(&self) -> Position {
+        self.chain.end()
+    }
+
+    /// Returns the state with all frames that were read, although a fail-over can still lose the last of them.
+    pub(crate) fn into_last_read(mut self) -> Result<Arc<Mirror>, StoreError> {
+        self.apply_all_read().map(|()| self.mirror)
+    }
+
+    /// Only a command may do this, because a fail-over can still lose the last frames.
+    pub(crate) fn apply_all_read(&mut self) -> Result<(), StoreError> {
+        self.apply_up_to(i64::MAX)
+    }
+
+    /// Whether the last leader has resigned, or there has been none. A claim then need not wait for a lease.
+    pub fn is_vacant(&self) -> bool {
+        self.is_vacant
+    }
+
+    /// The least that a broker must enforce in order to lead after the last frame that was read.
+    pub fn strictness(&self) -> Strictness {
+        let unapplied = self.unapplied.iter().flat_map(|(_, frame)| &frame.entries).map(Strictness::marked_by);
+        unapplied.filter(|_| !is_in(Bug::UnappliedStrictnessIgnored)).fold(self.mirror.strictness(), Ord::max)
+    }
+
+    /// Whether [`claim`](Self::claim) must be called again, and not [`poll`](Self::poll).
+    pub fn is_claiming(&self) -> bool {
+        matches!(self.step, Step::Claim(_))
+    }
+
+    pub fn announce(&mut self, condition: Condition) -> Result<Roster, Unavailable> {
+        announce(&mut *self.chain.journal, &self.mirror.setup, false, self.chain.confirmed.number, condition)
+    }
+
+    /// Withdraws the row of this process, or of an earlier one with its node id.
+    pub fn withdraw(&mut self, writer: i64) -> Result<(), Unavailable> {
+        self.chain.journal.withdraw(self.mirror.setup.node, writer)
+    }
+
+    /// Asks for the number of the journal's last frame. An empty read does not show it, because a table may be trimmed.
+    pub fn journal_end(&mut self) -> Result<i64, Unavailable> {
+        Ok(self.chain.journal.bounds()?.last.number)
+    }
+
+    /// Returns the credentials and ACLs at first, and whenever an applied frame may have changed them.
+    pub fn new_rules(&mut self) -> Result<Option<ClientRules>, StoreError> {
+        let rules = self.has_new_rules.then(|| self.mirror.with_replica(Replica::client_rules)).transpose()?;
+        self.has_new_rules = false;
+        Ok(rules)
+    }
+
+    /// Returns the most that the applied frames have changed since the last call.
+    pub fn take_catalog_change(&mut self) -> CatalogChange {
+        std::mem::replace(&mut self.catalog_change, CatalogChange::None)
+    }
+
+    /// Reads the next frames, and applies those that are known to be confirmed.
+    pub fn poll(&mut self) -> Result<Polled, StoreError> {
+        if self.step != Step::Read {
+            self.resync()?;
+        }
+        self.step = Step::Resync;
+        let mut polled = Polled::default();
+        for row in self.chain.journal.read(self.chain.end())? {
+            let end = self.chain.end();
+            let frame = Frame::decode(&row, self.mirror.setup.format)?;
+            if (row.at.number, frame.predecessor) != (end.number + 1, end.writer) {
+                return Err(StoreError::Busy("the journal does not continue where this broker has read".to_owned()));
+            }
+            polled = Polled { frames: polled.frames + 1, entries: polled.entries + frame.entries.len() };
+            let lead = frame.entries.iter().rfind(|entry| matches!(entry, Entry::Claim { .. } | Entry::Resign));
+            self.is_vacant = lead.map_or(self.is_vacant, |last| *last == Entry::Resign);
+            let confirmed = if is_in(Bug::UnconfirmedFrameApplied) { row.at.number } else { frame.confirmed };
+            self.unapplied.push_back((row.at, frame));
+            self.chain.push(row);
+            self.apply_up_to(confirmed)?;
+        }
+        self.step = Step::Read;
+        self.mirror.tidy().map(|()| polled)
+    }
+
+    fn apply_up_to(&mut self, number: i64) -> Result<(), StoreError> {
+        while let Some((at, frame)) = self.unapplied.pop_front_if(|(at, _)| at.number <= number) {
+            frame.entries.iter().try_for_each(|entry| self.mirror.follow(entry))?;
+            self.has_new_rules |= frame.entries.iter().any(|it| matches!(it, Entry::Rows(rows) if changes_rules(rows)));
+            let commits =
+                frame.entries.iter().filter_map(|it| if let Entry::Rows(rows) = it { Some(rows) } else { None });
+            if commits.clone().any(|rows| deletes_topic(rows)) && !is_in(Bug::DeletionLostInTakeOver) {
+                self.mirror.state.lock().last_deletion = Some(Deletion { frame: at.number, wall_ms: frame.wall_ms });
+            }
+            self.catalog_change = commits.map(|rows| catalog_change(rows)).fold(self.catalog_change, Ord::max);
+            self.chain.confirmed = self.chain.confirmed.max(at);
+        }
+        Ok(())
+    }
+
+    /// Returns whether the journal ends with the last frame that this follower has read or formed.
+    fn resync(&mut self) -> Result<bool, StoreError> {
+        match self.chain.resync(self.mirror.now().mono_ms)? {
+            Resync::Continues { resent } => {
+                self.mirror.counters.resent_frames.fetch_add(resent, Ordering::Relaxed);
+                Ok(true)
+            }
+            Resync::Overtaken => {
+                self.unapplied.clear();
+                self.chain.forget_unconfirmed();
+                self.step = Step::Read;
+                self.is_vacant = false;
+                Ok(false)
+            }
+            Resync::Trimmed => {
+                Err(StoreError::Broken("this broker has fallen behind the journal's oldest frame".to_owned()))
+            }
+            Resync::Ended(why) => Err(StoreError::Broken(why)),
+        }
+    }
+
+    /// Tries to lead from the last frame that was read. This is safe at any time, but deposes a leader that is idle.
+    pub fn claim(mut self: Box<Self>) -> Result<Claimed, StoreError> {
+        match self.try_claim() {
+            Ok(Some(claim)) => {
+                self.apply_up_to(i64::MAX)?;
+                Ok(Claimed::Won(Writer::new(self.mirror, self.chain, claim)))
+            }
+            Ok(None) => Ok(Claimed::NotYet(self, None)),
+            Err(error @ StoreError::Busy(_)) => Ok(Claimed::NotYet(self, Some(error))),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Returns the number of the claim's frame once it is confirmed.
+    fn try_claim(&mut self) -> Result<Option<i64>, StoreError> {
+        if self.step != Step::Read && !self.resync()? {
+            return Ok(None);
+        }
+        let setup = &self.mirror.setup;
+        let end = self.chain.end();
+        let at = Position { number: end.number + 1, writer: setup.writer, lap: end.lap };
+        let wall_ms = setup.timing.now().wall_ms;
+        let confirmed = self.chain.confirmed.number;
+        // A newer release keeps the cluster's format, so that the one before it can still take over.
+        let claimed = self.unapplied.iter().rev().find_map(|(_, frame)| frame.claimed_format());
+        let format = if is_in(Bug::ClaimInOwnFormat) { setup.format } else { claimed.unwrap_or(self.mirror.format()) };
+        // A claim that was found in the journal is confirmed by one more frame.
+        let (claim, entries) = match self.step {
+            Step::Claim(claim) => (claim, Vec::new()),
+            Step::Read | Step::Resync => (at.number, vec![Entry::Claim { node: setup.node, format }]),
+        };
+        self.check_bucket()?;
+        self.step = Step::Claim(claim);
+        if self.chain.append(Frame { format, predecessor: end.writer, wall_ms, confirmed, entries }.encode(at))? {
+            return Ok(Some(claim));
+        }
+        self.resync().map(|_| None)
+    }
+
+    /// A young journal alone has the whole state. A leader with another bucket would trim it, and lose what is in this one.
+    fn check_bucket(&mut self) -> Result<(), StoreError> {
+        let mut unapplied = self.unapplied.iter().flat_map(|(_, frame)| &frame.entries);
+        let has_checkpoint =
+            self.mirror.counts().last_checkpoint.is_some() || unapplied.any(|it| matches!(it, Entry::Checkpoints(_)));
+        if has_checkpoint && !self.knows_bucket {
+            self.knows_bucket = !self.mirror.bucket.manifests()?.is_empty();
+            return if self.knows_bucket { Ok(()) } else { Err(StoreError::Busy(WRONG_BUCKET.to_owned())) };
+        }
+        Ok(())
+    }
+}
+
+/// The journal is only trimmed up to a checkpoint that the bucket has.
+pub(crate) const STALE_BUCKET: &str =
+    "the bucket is a stale copy, because it lacks the checkpoint from which the database's journal goes on";
+const WRONG_BUCKET: &str =
+    "the bucket has no checkpoint of the cluster in this database: check cluster.bucket and its prefix";
+
+/// A new process cannot tell an old primary from the new one while that is away. If the old one can commit, a claim there would
+/// make a second leader. Only the bucket shows that the journal has gone on elsewhere.
+fn check_not_left_behind(bucket: &Bucket, journal: &mut dyn SharedJournal) -> Result<(), JoinError> {
+    // The sign is read first, so it is never ahead of a journal that goes on.
+    let Some(sign) = bucket.last_sign()? else { return Ok(()) };
+    let last = journal.bounds()?.last.number;
+    if sign.at.number <= last {
+        return Ok(());
+    }
+    Err(JoinError::NeedsRestore(format!(
+        "the database ends with frame {last}, but node {} has confirmed frame {}. After a fail-over, check that the new \
+         primary can be reached, and stop the old one. If the database has lost data, run `oncelog cluster restore`",
+        sign.node, sign.at.number
+    )))
+}
+
+/// Says why the journal does not have the bucket's `newest` checkpoint.
+fn missing_checkpoint(journal: &mut dyn SharedJournal, newest: Option<Position>) -> Result<JoinError, Unavailable> {
+    let waits = |why: String| JoinError::Store(StoreError::Busy(why));
+    if let Some(halt) = journal.identity()?.and_then(|identity| identity.halted) {
+        let advice = halt.advice();
+        return Ok(if halt.needs_restore() { JoinError::NeedsRestore(advice) } else { waits(advice) });
+    }
+    let first = journal.bounds()?.first;
+    Ok(match newest {
+        None => waits(WRONG_BUCKET.to_owned()),
+        Some(at) if at.number < first.number => waits(format!("{STALE_BUCKET}: bring the real one back")),
+        Some(at) => JoinError::NeedsRestore(format!(
+            "the database lacks the bucket's newest checkpoint ({}). After a fail-over, check that cluster.database \
+             leads to the new primary. If it was lost or restored from a backup, run `oncelog cluster restore`",
+            at.number
+        )),
+    })
+}
+
+fn find_cluster(setup: &Setup, journal: &mut dyn SharedJournal) -> Result<Bucket, JoinError> {
+    let folders = setup.objects.folders()?;
+    let mut identity = journal.identity()?;
+    if identity.is_none() && folders.is_empty() {
+        journal.create(&setup.fresh_id, &first_row(Position::default(), setup.timing.now().wall_ms))?;
+        identity = journal.identity()?;
+    }
+    match identity {
+        Some(identity) if folders.is_empty() || folders.contains(&identity.id) => Ok(Bucket::of(setup, &identity.id)),
+        Some(_) => Err(StoreError::Busy(
+            "the bucket holds another cluster than the database: check cluster.bucket and cluster.database".to_owned(),
+        )
+        .into()),
+        None => Err(JoinError::NeedsRestore(
+            "the database is empty, but the bucket is not. Check cluster.database. If the database was lost, stop its \
+             brokers and run `oncelog cluster restore`; for a new cluster, choose an empty prefix in cluster.bucket"
+                .to_owned(),
+        )),
+    }
+}
+
+/// The empty frame with which a journal begins.
+pub(crate) fn first_row(at: Position, wall_ms: i64) -> Row {
+    Frame { format: 1, wall_ms, confirmed: at.number, ..Frame::default() }.encode(at)
+}

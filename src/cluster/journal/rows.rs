@@ -1,0 +1,73 @@
+//! The coordinator's store on a leader. A commit is one entry of the journal, and reaches the replica later.
+
+use std::sync::Arc;
+
+use oncelog_engine::coordinator::recover::LoadedRows;
+use oncelog_engine::coordinator::rows::Rows;
+use oncelog_engine::log::Incarnations;
+use oncelog_store::StoreError;
+use oncelog_store::meta::{CoordinatorStore, Startup, changes_rules, deletes_topic, encode_commit};
+
+use crate::journal::format::Entry;
+use crate::journal::writer::Writer;
+
+pub struct ClusterRows {
+    writer: Arc<Writer>,
+    written: u64,
+    before_deletion_wall_ms: Option<i64>,
+}
+
+impl ClusterRows {
+    /// Reads all rows, and sends the commit that begins this leader's incarnation.
+    pub fn open(writer: &Arc<Writer>) -> Result<(Self, LoadedRows, Incarnations), StoreError> {
+        let mirror = &writer.mirror;
+        let mut store = Self { writer: Arc::clone(writer), written: 0, before_deletion_wall_ms: None };
+        let wall_ms = mirror.setup.timing.now().wall_ms;
+        let Startup { rows, starts, commit } =
+            mirror.with_replica(|replica| replica.startup(mirror.cluster_id(), wall_ms))?;
+        store.send(commit, false)?;
+        Ok((store, rows, starts))
+    }
+
+    fn send(&mut self, commit: Vec<u8>, has_rules: bool) -> Result<(), StoreError> {
+        let is_deletion = deletes_topic(&commit);
+        let mut state = self.writer.mirror.state.lock();
+        if state.queue.bytes.max(state.unfolded_bytes) > self.writer.mirror.sizes().max_waiting_bytes {
+            return Err(StoreError::Busy("too many commits wait for the database or for the cache's disk".to_owned()));
+        }
+        state.send(Entry::Rows(commit)).map_err(|error| StoreError::from_sync("a commit", &error))?;
+        if has_rules {
+            state.queue.mark_rules();
+        }
+        if is_deletion {
+            self.before_deletion_wall_ms = Some(state.queue.mark_deletion(self.writer.mirror.now().wall_ms));
+        }
+        Ok(())
+    }
+}
+
+impl CoordinatorStore for ClusterRows {
+    fn commit(&mut self, rows: &Rows) -> Result<u64, StoreError> {
+        let commit = encode_commit(self.written + 1, rows)?;
+        let has_rules = changes_rules(&commit);
+        self.send(commit, has_rules)?;
+        self.written += 1;
+        Ok(self.written)
+    }
+
+    fn checkpoint_if_due(&mut self, _idle: bool) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    fn before_deletion_wall_ms(&self) -> Option<i64> {
+        self.before_deletion_wall_ms
+    }
+
+    fn written(&self) -> u64 {
+        self.written
+    }
+
+    fn close(self: Box<Self>) -> Result<(), StoreError> {
+        self.writer.resign()
+    }
+}

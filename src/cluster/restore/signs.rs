@@ -1,0 +1,108 @@
+//! A leader shows that it lives by putting a small object into the bucket every few seconds: a *sign*.
+//!
+//! Each sign has a new name. A command that sees a new name appear knows that a leader lives, without its database and without
+//! comparing clocks.
+
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+
+use oncelog_engine::fields;
+use oncelog_store::StoreError;
+
+use crate::journal::format::{ObjectName, seal, unseal};
+use crate::journal::writer::Writer;
+use crate::services::backend::{Position, Unavailable};
+
+const VERSION: u8 = 1;
+const SHORTEST_PERIOD_MS: i64 = 1_000;
+const LONGEST_PERIOD_MS: i64 = 10_000;
+/// After an outage of the database, a cold follower waits this many leases before it claims.
+const TAKE_OVER_LEASES: i64 = 4;
+
+/// The settings of a leader that say how soon the bucket shows it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Pace {
+    pub checkpoint_interval_ms: i64,
+    pub lease_ms: i64,
+}
+
+impl Pace {
+    /// The pause between two signs.
+    pub fn period_ms(self) -> i64 {
+        self.checkpoint_interval_ms.clamp(SHORTEST_PERIOD_MS, LONGEST_PERIOD_MS)
+    }
+
+    /// A running cluster gives a sign within this time, even if one is lost or its leader has just died.
+    pub(crate) fn silence_ms(self) -> i64 {
+        self.lease_ms.saturating_mul(TAKE_OVER_LEASES).saturating_add(2 * self.period_ms())
+    }
+}
+
+/// What a leader has said about itself. Later releases may add fields at the end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Sign {
+    pub node: i32,
+    /// Its last confirmed frame.
+    pub at: Position,
+    pub wall_ms: i64,
+    pub pace: Pace,
+    /// Whether it has not reached its database for a lease.
+    pub is_cut_off: bool,
+}
+
+/// The checksum covers the name.
+fn place(name: ObjectName) -> Position {
+    Position { number: name.claim, writer: name.writer, lap: name.counter }
+}
+
+impl Sign {
+    fn encode(&self, name: ObjectName) -> Bytes {
+        let mut out = fields::Writer::versioned(VERSION);
+        out.i32(self.node).i64(self.at.number).i64(self.at.writer).i64(self.at.lap).i64(self.wall_ms);
+        out.i64(self.pace.checkpoint_interval_ms).i64(self.pace.lease_ms).u8(self.is_cut_off.into());
+        seal(out, place(name))
+    }
+
+    pub(crate) fn decode(bytes: &[u8], name: ObjectName) -> Result<Self, StoreError> {
+        unseal(bytes, place(name), VERSION, &|| format!("the sign {name} in the bucket"), |_, mut from| {
+            Some(Self {
+                node: from.i32()?,
+                at: Position { number: from.i64()?, writer: from.i64()?, lap: from.i64()? },
+                wall_ms: from.i64()?,
+                pace: Pace { checkpoint_interval_ms: from.i64()?, lease_ms: from.i64()? },
+                is_cut_off: from.u8()? != 0,
+            })
+        })
+    }
+}
+
+/// Writes the signs of one leader.
+pub struct Signer {
+    pace: Pace,
+    next_counter: i64,
+    /// The sign that the next one replaces.
+    last: Option<ObjectName>,
+}
+
+impl Signer {
+    pub fn new(pace: Pace) -> Self {
+        Self { pace, next_counter: 0, last: None }
+    }
+
+    pub fn pace(&self) -> Pace {
+        self.pace
+    }
+
+    /// Puts the next sign, and then deletes the one before. Garbage collection deletes what a failure leaves.
+    pub fn sign(&mut self, writer: &Writer, is_cut_off: bool) -> Result<(), Unavailable> {
+        let mirror = &writer.mirror;
+        let name = ObjectName { counter: self.next_counter, ..writer.floor() };
+        self.next_counter += 1;
+        let at = mirror.state.lock().unconfirmed.last_confirmed();
+        let sign = Sign { node: mirror.setup.node, at, wall_ms: mirror.now().wall_ms, pace: self.pace, is_cut_off };
+        mirror.bucket.put_sign(name, sign.encode(name))?;
+        mirror.counters.sign_wall_ms.store(sign.wall_ms, Ordering::Relaxed);
+        mirror.bucket.delete_signs(self.last.replace(name).as_slice())
+    }
+}

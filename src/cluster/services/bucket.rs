@@ -1,0 +1,270 @@
+//! The objects of one cluster: `ID/data/…` holds pieces and pages, `ID/checkpoints/…` and `ID/rescues/…` manifests, `ID/tails/…` the
+//! frames before a deletion, and `ID/signs/…` the leaders' signs of life. None of these ever changes.
+
+mod data;
+mod usage;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use oncelog_store::StoreError;
+
+pub(crate) use data::PAGES_AT_ONCE;
+pub use usage::BucketUsage;
+
+use crate::checkpoints::manifest::Manifest;
+use crate::checkpoints::tails::{TailName, reaches};
+use crate::journal::format::{FORMAT, ObjectName, Page, Retained, numbers};
+use crate::restore::signs::Sign;
+use crate::services::backend::{Objects, Position, Unavailable};
+use crate::{Setup, Sizes};
+
+const CHECKPOINTS: &str = "checkpoints";
+const RESCUES: &str = "rescues";
+
+/// `data` has its methods for pieces and pages, and `usage` compares a manifest with the objects.
+#[derive(Clone)]
+pub struct Bucket {
+    objects: Arc<dyn Objects>,
+    id: String,
+    /// The highest format that this process knows.
+    pub(crate) known_format: u8,
+    pub(crate) sizes: Sizes,
+    /// How many requests one call may make side by side.
+    threads: usize,
+}
+
+fn position_text(at: &Position) -> String {
+    format!("{:020}-{:020}-{:020}", at.number, at.writer, at.lap)
+}
+
+impl Bucket {
+    pub fn new(objects: Arc<dyn Objects>, id: &str) -> Self {
+        let threads = oncelog_store::Sizes::REAL.threads;
+        Self { objects, id: id.to_owned(), known_format: FORMAT, sizes: Sizes::REAL, threads }
+    }
+
+    pub(crate) fn of(setup: &Setup, id: &str) -> Self {
+        Self::new(Arc::clone(&setup.objects), id).used_by(setup)
+    }
+
+    pub(crate) fn used_by(self, setup: &Setup) -> Self {
+        Self { known_format: setup.format, sizes: setup.sizes, threads: setup.cache.sizes().threads, ..self }
+    }
+
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
+    pub(crate) fn data_name(&self, name: &ObjectName) -> String {
+        format!("{}/data/{name}", self.id)
+    }
+
+    pub(crate) fn checkpoint_name(&self, at: &Position) -> String {
+        self.manifest_name(CHECKPOINTS, at)
+    }
+
+    fn manifest_name(&self, folder: &str, at: &Position) -> String {
+        format!("{}/{folder}/{}", self.id, position_text(at))
+    }
+
+    fn draft_name(&self) -> String {
+        format!("{}/draft", self.id)
+    }
+
+    /// Takes the whole name of an object, and downloads nothing.
+    pub(crate) fn has(&self, name: &str) -> Result<bool, Unavailable> {
+        Ok(self.objects.get(name, Some(0..0))?.is_some())
+    }
+
+    /// Whether the checkpoints are those of an adoption that is not final. This holds whatever database is used.
+    pub(crate) fn is_draft(&self) -> Result<bool, Unavailable> {
+        Ok(self.objects.get(&self.draft_name(), None)?.is_some())
+    }
+
+    pub(crate) fn mark_draft(&self) -> Result<(), Unavailable> {
+        self.objects.put(&self.draft_name(), Bytes::from_static(b"An adoption is not final yet.\n"))
+    }
+
+    pub(crate) fn end_draft(&self) -> Result<(), Unavailable> {
+        self.objects.delete(&[self.draft_name()])
+    }
+
+    fn left_name(&self) -> String {
+        format!("{}/left", self.id)
+    }
+
+    /// Notes that the checkpoint `at` has all that the cluster's halted database had.
+    pub(crate) fn note_leaving(&self, at: Position) -> Result<(), Unavailable> {
+        self.objects.put(&self.left_name(), position_text(&at).into())
+    }
+
+    pub(crate) fn has_left_at(&self, at: Position) -> Result<bool, Unavailable> {
+        Ok(self.objects.get(&self.left_name(), None)?.is_some_and(|noted| noted == position_text(&at)))
+    }
+
+    pub(crate) fn forget_leaving(&self) -> Result<(), Unavailable> {
+        self.objects.delete(&[self.left_name()])
+    }
+
+    fn copying_name(&self) -> String {
+        format!("{}/copying", self.id)
+    }
+
+    /// Notes whose objects this folder gets, so that an interrupted copy can go on.
+    pub(crate) fn begin_copy_of(&self, original: &Self) -> Result<(), Unavailable> {
+        self.objects.put(&self.copying_name(), original.id.clone().into())
+    }
+
+    pub(crate) fn is_copy_of(&self, original: &Self) -> Result<bool, Unavailable> {
+        Ok(self.objects.get(&self.copying_name(), None)?.is_some_and(|noted| noted == original.id))
+    }
+
+    pub(crate) fn end_copy(&self) -> Result<(), Unavailable> {
+        self.objects.delete(&[self.copying_name()])
+    }
+
+    /// Writes and deletes an object. A failure leaves at most one for each node id.
+    pub(crate) fn probe(&self, node: i32) -> Result<(), Unavailable> {
+        let name = format!("{}/probes/{node}", self.id);
+        self.objects.put(&name, Bytes::from_static(b"A follower tests its access.\n"))?;
+        self.objects.delete(&[name])
+    }
+
+    fn sign_name(&self, name: &ObjectName) -> String {
+        format!("{}/signs/{name}", self.id)
+    }
+
+    pub(crate) fn put_sign(&self, name: ObjectName, bytes: Bytes) -> Result<(), Unavailable> {
+        self.objects.put(&self.sign_name(&name), bytes)
+    }
+
+    /// Returns the names of all signs. The last is the last leader's newest.
+    pub(crate) fn signs(&self) -> Result<Vec<ObjectName>, Unavailable> {
+        let listed = self.objects.list(&format!("{}/signs", self.id))?;
+        Ok(listed.iter().filter_map(|object| ObjectName::parse(&object.name)).collect())
+    }
+
+    /// Returns the last leader's newest sign. A damaged one counts as none, which makes a restore more careful.
+    pub fn last_sign(&self) -> Result<Option<Sign>, StoreError> {
+        let mut replaced = None;
+        while let Some(name) = self.signs()?.pop().filter(|name| Some(*name) != replaced) {
+            match self.objects.get(&self.sign_name(&name), None)?.map(|bytes| Sign::decode(&bytes, name)) {
+                Some(Err(StoreError::Damaged(_))) => break,
+                Some(decoded) => return decoded.map(Some),
+                None => replaced = Some(name),
+            }
+        }
+        Ok(None)
+    }
+
+    pub(crate) fn delete_signs(&self, names: &[ObjectName]) -> Result<(), Unavailable> {
+        self.objects.delete(&names.iter().map(|name| self.sign_name(name)).collect::<Vec<String>>())
+    }
+
+    /// Loads the newest of `positions` for which neither the manifest nor `load` finds damage, or reports the damage of the
+    /// newest.
+    pub(crate) fn newest_whole<T>(
+        &self,
+        positions: &[Position],
+        mut load: impl FnMut(Position, Manifest) -> Result<T, StoreError>,
+    ) -> Result<Option<T>, StoreError> {
+        let mut damage = None;
+        for at in positions.iter().rev() {
+            match self.manifest(*at).and_then(|manifest| load(*at, manifest)) {
+                Err(error @ StoreError::Damaged(_)) => damage = damage.or(Some(error)),
+                loaded => return loaded.map(Some),
+            }
+        }
+        damage.map_or(Ok(None), Err)
+    }
+
+    /// Returns the positions of all manifests, oldest first.
+    pub fn manifests(&self) -> Result<Vec<Position>, Unavailable> {
+        self.positions(CHECKPOINTS)
+    }
+
+    /// Returns the positions of all rescues, oldest first.
+    pub fn rescues(&self) -> Result<Vec<Position>, Unavailable> {
+        self.positions(RESCUES)
+    }
+
+    fn positions(&self, folder: &str) -> Result<Vec<Position>, Unavailable> {
+        let listed = self.objects.list(&format!("{}/{folder}", self.id))?;
+        let positions = listed.iter().filter_map(|object| numbers(&object.name));
+        Ok(positions.map(|[number, writer, lap]| Position { number, writer, lap }).collect())
+    }
+
+    pub(crate) fn manifest(&self, at: Position) -> Result<Manifest, StoreError> {
+        self.manifest_in(CHECKPOINTS, at)
+    }
+
+    pub(crate) fn rescue(&self, at: Position) -> Result<Manifest, StoreError> {
+        self.manifest_in(RESCUES, at)
+    }
+
+    /// Returns the time of the newest rescue, if it is beyond the newest checkpoint.
+    pub fn rescued_wall_ms(&self) -> Result<Option<i64>, StoreError> {
+        let newest = self.manifests()?.pop().unwrap_or_default();
+        let Some(at) = self.rescues()?.pop().filter(|at| at.number > newest.number) else { return Ok(None) };
+        Ok(self.rescue(at)?.checkpoints.last().map(|own| own.wall_ms))
+    }
+
+    /// A missing manifest is `Busy`, because garbage collection may have deleted it since it was listed.
+    fn manifest_in(&self, folder: &str, at: Position) -> Result<Manifest, StoreError> {
+        let name = self.manifest_name(folder, &at);
+        let bytes = self.objects.get(&name, None)?;
+        Manifest::decode(
+            &bytes.ok_or_else(|| StoreError::Busy(format!("object {name} is missing from the bucket")))?,
+            at,
+            self.known_format,
+            &|page| self.page(page),
+        )
+    }
+
+    /// See [`Manifest::encode`].
+    pub(crate) fn put_manifest(&self, at: Position, manifest: &Manifest, layers: &[Page]) -> Result<(), Unavailable> {
+        self.objects.put(&self.manifest_name(CHECKPOINTS, &at), manifest.encode(at, layers))
+    }
+
+    pub(crate) fn put_rescue(&self, at: Position, manifest: &Manifest) -> Result<(), Unavailable> {
+        self.objects.put(&self.manifest_name(RESCUES, &at), manifest.encode(at, &[]))
+    }
+
+    pub(crate) fn delete_rescues(&self, positions: &[Position]) -> Result<(), Unavailable> {
+        self.objects.delete(&positions.iter().map(|at| self.manifest_name(RESCUES, at)).collect::<Vec<String>>())
+    }
+
+    pub(crate) fn delete_manifests(&self, positions: &[Position]) -> Result<(), Unavailable> {
+        self.objects.delete(&positions.iter().map(|at| self.manifest_name(CHECKPOINTS, at)).collect::<Vec<String>>())
+    }
+
+    pub(crate) fn tail_name(&self, name: &TailName) -> String {
+        format!("{}/tails/{name}", self.id)
+    }
+
+    /// Returns the objects of all tails in order, each with its size.
+    pub(crate) fn tails(&self) -> Result<Vec<(TailName, u64)>, Unavailable> {
+        let listed = self.objects.list(&format!("{}/tails", self.id))?;
+        Ok(listed.iter().filter_map(|object| Some((TailName::parse(&object.name)?, object.bytes))).collect())
+    }
+
+    /// Returns the time of the last state that each of these checkpoints' tails has, which is just before a deletion.
+    pub fn times_before_deletions(&self, checkpoints: &[Retained]) -> Result<Vec<i64>, Unavailable> {
+        let reaches = reaches(&self.tails()?);
+        Ok(checkpoints.iter().filter_map(|base| reaches.get(&base.at.number).copied()).collect())
+    }
+
+    pub(crate) fn tail(&self, name: &TailName) -> Result<Option<Bytes>, Unavailable> {
+        self.objects.get(&self.tail_name(name), None)
+    }
+
+    pub(crate) fn put_tail(&self, name: &TailName, bytes: Bytes) -> Result<(), Unavailable> {
+        self.objects.put(&self.tail_name(name), bytes)
+    }
+
+    pub(crate) fn delete_tails(&self, names: &[TailName]) -> Result<(), Unavailable> {
+        self.objects.delete(&names.iter().map(|name| self.tail_name(name)).collect::<Vec<String>>())
+    }
+}
