@@ -1,4 +1,4 @@
-//! Records the compiler and the commit from which the program is built.
+//! Records the compiler, the optimization level and the commit from which the program is built.
 
 #![allow(clippy::print_stdout, reason = "Cargo reads a build script's standard output")]
 
@@ -10,6 +10,7 @@ fn main() {
     let rustc = env::var("RUSTC").unwrap_or_else(|_| "rustc".to_owned());
     let version = output_of(&rustc, &["--version"]).unwrap_or_default();
     println!("cargo::rustc-env=BUILT_WITH_RUSTC={}", version.split(' ').nth(1).unwrap_or("unknown"));
+    println!("cargo::rustc-env=BUILT_WITH_OPT_LEVEL={}", env::var("OPT_LEVEL").unwrap_or_default());
 
     println!("cargo::rerun-if-env-changed=ONCELOG_REVISION");
     // An image's build passes `unknown` if it was given no commit.

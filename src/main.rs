@@ -250,6 +250,9 @@ fn serve(loaded: LoadedConfig) -> Result<(), Failure> {
     for note in &loaded.notes {
         tracing::warn!("{note}");
     }
+    if env!("BUILT_WITH_OPT_LEVEL") == "0" {
+        tracing::warn!("this build is unoptimized: for production and for measuring, build it with --release");
+    }
     log_memory(&loaded);
     raise_open_files();
     let runtime = tokio::runtime::Builder::new_multi_thread()

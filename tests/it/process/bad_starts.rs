@@ -38,6 +38,12 @@ fn fails(command: &mut Command, code: i32, words: &[&str]) {
 }
 
 #[test]
+fn only_an_unoptimized_build_says_that_it_is() {
+    let log = super::serve(&[]).log();
+    assert_eq!(log.contains("this build is unoptimized"), cfg!(debug_assertions), "{log}");
+}
+
+#[test]
 fn invalid_settings_are_refused() {
     let dir = TempDir::new().unwrap();
     let rows: [(&str, &[&str]); 8] = [
