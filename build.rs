@@ -26,15 +26,14 @@ fn archived_commit() -> Option<String> {
 }
 
 /// Sources that were unpacked inside another repository must not get that one's commit.
+///
+/// A commit alone must not link the program again, so a working copy names the commit at which it last built changed sources.
 fn checked_out_commit() -> Option<String> {
     if !Path::new(".git").exists() {
         return None;
     }
-    for name in ["HEAD", "logs/HEAD"] {
-        let path = output_of("git", &["rev-parse", "--git-path", name])?;
-        if Path::new(&path).exists() {
-            println!("cargo::rerun-if-changed={path}");
-        }
+    for source in ["Cargo.lock", "Cargo.toml", "console", "src"] {
+        println!("cargo::rerun-if-changed={source}");
     }
     output_of("git", &["rev-parse", "--short=12", "HEAD"])
 }

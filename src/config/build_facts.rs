@@ -1,6 +1,6 @@
 //! What the program knows about how it was built.
 
-/// Only the program's own crate is compiled again for each commit, so it passes these down.
+/// Only the program's own crate knows these, so that another revision compiles no other crate again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BuildFacts {
     pub revision: &'static str,
