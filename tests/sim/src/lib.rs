@@ -20,6 +20,7 @@ pub mod replays;
 pub mod run;
 pub mod scheduler;
 pub mod seeds;
+pub mod simulations;
 pub mod sizes;
 pub mod swarm;
 pub mod sweep;

@@ -7,8 +7,10 @@ use std::time::{Duration, Instant};
 
 use oncelog_engine::known_bugs::Bug;
 use oncelog_sim::bugs::{ALL, OF_CLUSTER_RUNS, OF_FAILURES, OF_RESTORES};
+use oncelog_sim::dice::first_seed;
 use oncelog_sim::run::Mode;
-use oncelog_sim::seeds::{Verdict, run_in};
+use oncelog_sim::seeds::{Verdict, run_in, violation_of};
+use oncelog_sim::simulations::{self, finding, in_mode};
 use oncelog_sim::sweep::{self, Selection};
 
 /// The command-line options.
@@ -17,8 +19,9 @@ struct Options {
     seconds: u64,
     seed: Option<u64>,
     first: u64,
+    simulation: Option<String>,
     bug: Option<(Bug, &'static str)>,
-    /// Fresh seeds run until this many turns are reached, however long that takes.
+    /// Seeds run until this many turns are reached, however long that takes.
     turns: Option<u64>,
     mode: Mode,
     sweeps: bool,
@@ -37,6 +40,7 @@ struct Totals {
 }
 
 const USAGE: &str = "usage: oncelog-sim [--cluster] [--seconds S | --turns N] [--seed N] [--from N] [--mutant NAME]
+       oncelog-sim --simulation NAME --seed N
        oncelog-sim --sweep [--script NAME [--point N]] [--every N] [--mutant NAME]
        oncelog-sim --list-mutants";
 /// The simulator stops after this many violations.
@@ -47,6 +51,7 @@ const TRACED: usize = 3_000;
 fn main() -> ExitCode {
     match asked() {
         Ok(Some(asked)) if asked.sweeps => sweep(&asked),
+        Ok(Some(Options { simulation: Some(name), seed, first, .. })) => play(&name, seed.unwrap_or(first)),
         Ok(Some(asked)) => go(&asked),
         Ok(None) => ExitCode::SUCCESS,
         Err(why) => {
@@ -57,11 +62,11 @@ fn main() -> ExitCode {
 }
 
 fn asked() -> Result<Option<Options>, String> {
-    let fresh = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).map_or(1, |since| since.as_secs());
     let mut asked = Options {
         seconds: 60,
         seed: None,
-        first: fresh << 20,
+        first: first_seed(),
+        simulation: None,
         bug: None,
         turns: None,
         mode: Mode::Node,
@@ -91,6 +96,7 @@ fn asked() -> Result<Option<Options>, String> {
             "--sweep" => asked.sweeps = true,
             "--point" => asked.point = Some(number()? as usize),
             "--every" => asked.every = number()?.max(1) as usize,
+            "--simulation" => asked.simulation = Some(words.next().ok_or("--simulation wants a name")?),
             "--script" => asked.script = Some(words.next().ok_or("--script wants a name")?),
             "--mutant" => {
                 let name = words.next().ok_or("--mutant wants a name")?;
@@ -106,6 +112,20 @@ fn asked() -> Result<Option<Options>, String> {
         }
     }
     Ok(Some(asked))
+}
+
+/// Plays one seed of any simulation.
+fn play(name: &str, seed: u64) -> ExitCode {
+    let Some(play) = simulations::named(name) else {
+        eprintln!("no simulation is called {name}; tests/sim/src/simulations.rs names them");
+        return ExitCode::from(2);
+    };
+    if let Some(violation) = violation_of(seed, None, || play(seed)) {
+        println!("{violation}");
+        return ExitCode::from(1);
+    }
+    println!("{name}, seed {seed}: no violation");
+    ExitCode::SUCCESS
 }
 
 /// Runs the sweep on all cores.
@@ -165,16 +185,17 @@ fn run_seeds(asked: &Options, sum: &mut Totals) {
         sum.add(verdict.turns, verdict.counts);
         if verdict.violation.is_some() {
             sum.violations += 1;
-            report(&verdict);
+            report(asked.mode, &verdict);
         }
         seed = seed.wrapping_add(1);
     }
 }
 
-fn report(verdict: &Verdict) {
+fn report(mode: Mode, verdict: &Verdict) {
     let last = verdict.trace.len().saturating_sub(TRACED);
     for line in &verdict.trace[last..] {
         println!("  {line}");
     }
-    println!("seed {}: {}", verdict.seed, verdict.violation.as_deref().unwrap_or_default());
+    let violation = verdict.violation.as_deref().unwrap_or_default();
+    println!("{}", finding(&in_mode(mode, "transactions"), verdict.seed, violation));
 }

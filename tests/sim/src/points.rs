@@ -26,7 +26,7 @@ use oncelog_store::journal::FILES;
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
 
 use crate::cluster::{Cluster, Rates};
-use crate::seeds::violation_of;
+use crate::seeds::{limit_time, violation_of};
 use crate::sizes::small_disk;
 use crate::sizes::small_options;
 pub(crate) use play::is_retriable;
@@ -139,7 +139,7 @@ pub fn run_take_overs(every: usize, skip: usize) -> Report {
         let entries = play(None);
         report.changes.push((format!("{scenario:?}, {order:?}"), entries));
         for after in (skip..=entries).step_by(every) {
-            let violation = violation_of(None, || _ = play(Some(after)));
+            let violation = violation_of(after as u64, None, || _ = play(Some(after)));
             report.points += 1;
             report.findings.extend(violation.map(|why| format!("{scenario:?}, {order:?}, after entry {after}: {why}")));
         }
@@ -239,6 +239,7 @@ fn recovery_points(stage: &Arc<Stage>, at: usize, after: CrashKind, changes: &[C
 impl Stage {
     /// Plays it to its end, and judges; the error says what must not be.
     fn play(&self, strikes: (Option<Strike>, Option<Strike>), tracing: bool) -> Result<Played, String> {
+        let _limit = limit_time(format!("{:?} with {strikes:?}", self.scenario));
         let begun =
             catch_unwind(AssertUnwindSafe(|| Play::on(self.how, self.order, self.disk.killed(), strikes, tracing)));
         let mut play = begun.map_err(|why| said(&*why))?;

@@ -102,7 +102,12 @@ pub fn run(selection: Selection<'_>, threads: usize, bug: Option<Bug>) -> Report
 }
 
 /// Runs a script and checks the outcome. Returns its calls, or the violation and the end of the trace.
-fn play((_, prepare, steps): &Script, fault: Option<&Fault>, tracing: bool) -> Result<Vec<Change>, (String, String)> {
+fn play(
+    (name, prepare, steps): &Script,
+    fault: Option<&Fault>,
+    tracing: bool,
+) -> Result<Vec<Change>, (String, String)> {
+    let _limit = crate::seeds::limit_time(format!("{name} with {:?}", fault.map(Fault::to_string)));
     let mut client = Client::new(tracing);
     let played = catch_unwind(AssertUnwindSafe(|| {
         prepare(&mut client);

@@ -1,4 +1,4 @@
-//! Restores under living clients. Fresh seeds have them too, so this shows that they happen, and that their bugs are found.
+//! Restores under living clients. Other seeds have them too, so this shows that they happen, and that their bugs are found.
 
 use oncelog_engine::known_bugs::Bug;
 use oncelog_sim::bugs::OF_RESTORES;
@@ -41,7 +41,7 @@ fn every_known_bug_of_restores_is_seen() {
         for (bug, name) in OF_RESTORES {
             let play = |seed, put_in| match bug {
                 Bug::RestoreKeepsMembers => {
-                    violation_of(put_in, || compaction::run(mode, seed, &mut compaction::Totals::default()))
+                    violation_of(seed, put_in, || compaction::run(mode, seed, &mut compaction::Totals::default()))
                 }
                 _ => run_in(mode, seed, put_in, false).violation,
             };

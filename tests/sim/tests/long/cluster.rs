@@ -1,0 +1,145 @@
+//! Cluster mode: seeds of each simulation, a take-over after every entry, and the known bugs.
+
+use oncelog_engine::known_bugs::Bug;
+use oncelog_sim::bugs::{
+    OF_CLUSTER_AGEING, OF_CLUSTER_ANSWERS, OF_CLUSTER_BUCKETS, OF_CLUSTER_CAPACITY, OF_CLUSTER_DELETIONS,
+    OF_CLUSTER_FILES, OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS, OF_CLUSTER_RESCUES, OF_CLUSTER_RUNS, OF_CLUSTER_SIGNS,
+};
+use oncelog_sim::cluster::{ageing, answers, buckets, deletions, files, losses, members, reading, schedule, signs};
+use oncelog_sim::dice::first_seed;
+use oncelog_sim::run::Mode;
+use oncelog_sim::seeds::{run_in, violation_of};
+use oncelog_sim::{compaction, points};
+
+use super::{SEEN_WITHIN, play_seeds, say, transactions};
+
+/// The bugs that few seeds show, and a seed that did. The search begins there, which only saves time.
+/// `SIM_CLUSTER_BUG=NAME` searches for one bug from `TEST_SEED` on.
+const RARE: &[(&str, u64)] = &[("trim-without-position", 940), ("trim-of-live-table", 302)];
+
+#[test]
+fn files_and_rows_survive_take_overs() {
+    let mut restored = 0;
+    let is_enough = play_seeds("cluster-files", 100, |seed| restored += files::run(seed));
+    assert!(!is_enough || restored > 0);
+}
+
+#[test]
+fn a_rescue_has_exactly_what_was_confirmed() {
+    let mut restored = 0;
+    let is_enough = play_seeds("cluster-rescues", 8, |seed| restored += files::run_with_rescues(seed));
+    assert!(!is_enough || restored > 0);
+}
+
+#[test]
+fn a_restore_takes_no_cluster_whose_leader_lives() {
+    play_seeds("cluster-signs", 3, signs::run);
+}
+
+#[test]
+fn transactions_survive_take_overs() {
+    let mut committed = 0;
+    let is_enough = play_seeds("cluster-transactions", 150, |seed| committed += transactions(Mode::Cluster, seed));
+    assert!(!is_enough || committed > 0);
+}
+
+#[test]
+fn compaction_and_groups_survive_take_overs() {
+    let mut totals = compaction::Totals::default();
+    if play_seeds("cluster-compaction", 20, |seed| compaction::run(Mode::Cluster, seed, &mut totals)) {
+        assert!(totals.crashes_in_swaps > 0 && totals.removed_records > 0 && totals.letters > 0, "{totals:?}");
+        assert!(totals.follower_batches > 0 && totals.bulk_bytes > 0, "{totals:?}");
+    }
+}
+
+#[test]
+fn a_take_over_after_every_entry() {
+    let report = points::run_take_overs(1, 0);
+    say(&format!("{} take-overs: {:?}", report.points, report.changes));
+    assert!(report.points > 0 && report.findings.is_empty(), "{}", report.findings.join("\n\n"));
+}
+
+#[test]
+fn a_deposed_leader_answers_nothing() {
+    assert_eq!(violation_of(0, None, answers::run), None);
+}
+
+#[test]
+fn only_a_loss_that_nobody_can_repair_halts_the_cluster() {
+    assert_eq!(violation_of(0, None, losses::run), None);
+}
+
+#[test]
+fn a_bucket_that_is_replaced_for_a_while_costs_nothing() {
+    play_seeds("cluster-buckets", 20, buckets::run);
+}
+
+#[test]
+fn the_state_before_each_deletion_can_be_had_back() {
+    let mut undone = 0;
+    let is_enough = play_seeds("cluster-deletions", 10, |seed| undone += deletions::run(seed));
+    assert!(!is_enough || undone > 0);
+}
+
+#[test]
+fn old_data_leaves_no_garbage_and_survives_the_loss_of_a_page() {
+    let mut lost = 0;
+    let is_enough = play_seeds("cluster-ageing", 6, |seed| lost += ageing::run(seed));
+    assert!(!is_enough || lost > 0);
+}
+
+#[test]
+fn claims_and_checkpoints_come_in_time() {
+    let mut take_overs = 0;
+    let is_enough = play_seeds("cluster-schedule", 10, |seed| take_overs += schedule::run(seed));
+    assert!(!is_enough || take_overs > 0);
+}
+
+#[test]
+fn members_keep_their_leases_their_caches_and_their_format() {
+    let mut checked = 0;
+    let is_enough = play_seeds("cluster-members", 20, |seed| checked += members::run(seed));
+    assert!(!is_enough || checked > 0);
+}
+
+#[test]
+fn every_known_bug_of_the_cluster_is_seen() {
+    type Play = fn(u64, Option<Bug>) -> Option<String>;
+    type Bugs = &'static [(Bug, &'static str)];
+    let plays: [(Bugs, Play, u64); 11] = [
+        (
+            &OF_CLUSTER_CAPACITY,
+            |seed, bug| {
+                violation_of(seed, bug, || reading::through_a_lost_append(seed))
+                    .or_else(|| run_in(Mode::Cluster, seed, bug, false).violation)
+            },
+            SEEN_WITHIN,
+        ),
+        (&OF_CLUSTER_FILES, |seed, bug| violation_of(seed, bug, || _ = files::run(seed)), SEEN_WITHIN),
+        (&OF_CLUSTER_RESCUES, |seed, bug| violation_of(seed, bug, || _ = files::run_with_rescues(seed)), 100),
+        (&OF_CLUSTER_AGEING, |seed, bug| violation_of(seed, bug, || _ = ageing::run(seed)), 10),
+        (&OF_CLUSTER_SIGNS, |seed, bug| violation_of(seed, bug, || signs::run(seed)), 1),
+        (&OF_CLUSTER_RUNS, |seed, bug| run_in(Mode::Cluster, seed, bug, false).violation, SEEN_WITHIN),
+        (&OF_CLUSTER_ANSWERS, |seed, bug| violation_of(seed, bug, answers::run), 1),
+        (&OF_CLUSTER_LOSSES, |seed, bug| violation_of(seed, bug, losses::run), 1),
+        (&OF_CLUSTER_BUCKETS, |seed, bug| violation_of(seed, bug, || buckets::run(seed)), 100),
+        (&OF_CLUSTER_DELETIONS, |seed, bug| violation_of(seed, bug, || _ = deletions::run(seed)), 100),
+        (&OF_CLUSTER_MEMBERS, |seed, bug| violation_of(seed, bug, || _ = members::run(seed)), 100),
+    ];
+    let mut unseen = Vec::new();
+    let only = std::env::var("SIM_CLUSTER_BUG").into_iter().next();
+    for (bugs, play, within) in plays {
+        for (bug, name) in bugs.iter().filter(|(_, name)| only.as_ref().is_none_or(|only| only == name)) {
+            let first = RARE.iter().find(|(rare, _)| rare == name).map_or(1, |(_, seed)| *seed);
+            let first = if only.is_some() { first_seed() } else { first };
+            let mut seeds = first..first + within;
+            let Some((seed, violation)) = seeds.find_map(|seed| Some((seed, play(seed, Some(*bug))?))) else {
+                unseen.push(name);
+                continue;
+            };
+            say(&format!("{name}: seed {seed}: {:.120}", violation.lines().nth(1).unwrap_or_default()));
+            assert_eq!(play(seed, None), None, "the seed fails without {name} too");
+        }
+    }
+    assert!(unseen.is_empty(), "{unseen:?} are put back and not seen");
+}
