@@ -21,6 +21,18 @@ jobs:
       # Volumes, cgroups and network namespaces need root.
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run full
 
+  # It gates nothing. The log names each seed that has failed.
+  soak:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    continue-on-error: true
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/tools
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run soak
+
   advisories:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
