@@ -9,10 +9,11 @@ import time
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from checks import WAIT_S, until
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 from frameworks.process import Process, java
-from frameworks.scenarios import CACHE, WAIT_S, WORK, check, same, until
+from frameworks.scenarios import CACHE, WORK, check, same
 from launch import reserve_port
 from members import Cluster
 

@@ -13,8 +13,8 @@ from collections.abc import Callable
 
 import load
 import page
-from broker import Prometheus, get, until
-from checks import CheckFailed
+from broker import Prometheus, get
+from checks import CheckFailed, until
 from cluster import Cluster, metric
 from launch import Process
 from service import Service

@@ -10,11 +10,12 @@ from collections import defaultdict
 from itertools import accumulate
 
 import launch
+from checks import WAIT_S, until
 from confluent_kafka import ConsumerGroupTopicPartitions, TopicPartition
 from confluent_kafka import admin as kafka_admin
 from frameworks.broker import Record
 from frameworks.process import Process, java
-from frameworks.scenarios import WAIT_S, WORK, check, each_once, same, until
+from frameworks.scenarios import WORK, check, each_once, same
 from source import ADDRESS, ENVIRONMENT, PROGRAM, import_command, kafka, run_import, serving
 
 CUSTOMERS = [f"customer-{number}".encode() for number in range(40)]

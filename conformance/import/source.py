@@ -8,9 +8,10 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import launch
+from checks import WAIT_S, until
 from frameworks.broker import Broker
 from frameworks.process import Process
-from frameworks.scenarios import WAIT_S, WORK, until
+from frameworks.scenarios import WORK
 from members import Cluster
 
 PORT = int(os.environ["KAFKA_PORT"])

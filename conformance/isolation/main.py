@@ -9,11 +9,11 @@ import urllib.request
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 
-from checks import CheckFailed
+from checks import WAIT_S, CheckFailed, until
 from clients import CLIENTS, Client, Commits
 from confluent_kafka.admin import ResourceType
 from frameworks.process import Process
-from frameworks.scenarios import CACHE, WAIT_S, WORK, check, each_once, same, until
+from frameworks.scenarios import CACHE, WORK, check, each_once, same
 from launch import Broker
 from members import Cluster, Metrics
 from topic import STRETCH_BYTES, Topic, Transaction, keys, stored_batches

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from checks import WAIT_S
 from confluent_kafka import ConsumerGroupTopicPartitions, KafkaError, Message, Producer, TopicPartition
 from confluent_kafka.admin import (
     AdminClient,
@@ -16,7 +17,7 @@ from confluent_kafka.admin import (
     NewTopic,
     ResourceType,
 )
-from frameworks.scenarios import WAIT_S, same
+from frameworks.scenarios import same
 
 STRETCH_BYTES = 100_000_000
 LARGE_BYTES = 100_000

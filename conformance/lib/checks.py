@@ -2,16 +2,26 @@
 
 import time
 from collections.abc import Callable
+from typing import TypeVar
+
+T = TypeVar("T")
+
+WAIT_S = 180
+# Most conditions read a whole topic or ask Prometheus, while the programs under test need the processor.
+SLOW_POLL_S = 0.3
+# For a cheap condition whose moment matters.
+FAST_POLL_S = 0.01
 
 
 class CheckFailed(Exception):
     """A check failed."""
 
 
-def until(what: str, holds: Callable[[], bool], timeout_s: float, poll_s: float = 0.01) -> None:
-    """Polls until the condition holds. `what` names it in the timeout error."""
+def until(what: str, look: Callable[[], T], timeout_s: float = WAIT_S, poll_s: float = SLOW_POLL_S) -> T:
+    """Polls until `look` returns a true value, and returns that. `what` names the condition in the timeout error."""
     end = time.monotonic() + timeout_s
-    while not holds():
+    while not (found := look()):
         if time.monotonic() > end:
             raise CheckFailed(f"not within {timeout_s:.0f} s: {what}")
         time.sleep(poll_s)
+    return found

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Self
 
-from checks import CheckFailed, until
+from checks import FAST_POLL_S, CheckFailed, until
 
 TIMEOUT_S = 180.0
 # The caller's environment must not configure the broker.
@@ -178,7 +178,8 @@ class Broker(Process):
     def try_start(self) -> int | None:
         """Returns None when the broker is ready, or its exit code if it ends instead."""
         child = self.spawn()
-        until(f"{self.name} is ready or has ended", lambda: child.poll() is not None or self.is_ready(), TIMEOUT_S)
+        what = f"{self.name} is ready or has ended"
+        until(what, lambda: child.poll() is not None or self.is_ready(), TIMEOUT_S, FAST_POLL_S)
         return child.returncode
 
     def start(self) -> None:

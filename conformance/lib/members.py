@@ -9,7 +9,7 @@ import uuid
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from checks import CheckFailed, until
+from checks import FAST_POLL_S, CheckFailed, until
 from launch import TIMEOUT_S, Broker
 
 NODES = (1, 2, 3)
@@ -165,7 +165,7 @@ class Change:
         def is_over() -> bool:
             return not self.old.metrics().leads or bool(self._asking and self._asking.poll())
 
-        until(f"node {self.old.node} no longer leads", is_over, TIMEOUT_S)
+        until(f"node {self.old.node} no longer leads", is_over, TIMEOUT_S, FAST_POLL_S)
 
     def finish(self) -> str:
         """Waits for the next leader, and says what happened."""

@@ -11,10 +11,11 @@ from functools import partial
 from itertools import count
 
 import launch
+from checks import WAIT_S, until
 from confluent_kafka import Producer
 from frameworks.broker import Broker, Record
 from frameworks.process import Process
-from frameworks.scenarios import WAIT_S, WORK, check, each_once, same, until
+from frameworks.scenarios import WORK, check, each_once, same
 from programs import FRAMES, LIBRDKAFKA, PASSWORD, acls, block, command, save
 
 WRITING, READING, STATE = (0, 1), (2, 3), (4,)

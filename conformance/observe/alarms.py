@@ -5,7 +5,7 @@ import threading
 import time
 
 import load
-from broker import until
+from checks import CheckFailed, until
 from confluent_kafka import KafkaException
 
 # Timeouts for firing and clearing. MarkersStuck has a threshold of a minute, which is not scaled.
@@ -123,7 +123,7 @@ def committed_records(broker, topic):
         seen.extend(message for message in reader.consume(10, 0.5) if not message.error() and message.key())
         return seen
 
-    with contextlib.suppress(TimeoutError):
+    with contextlib.suppress(CheckFailed):
         until("the record", some, 20)
     reader.close()
     return len(seen)

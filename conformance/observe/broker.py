@@ -2,34 +2,20 @@
 
 import json
 import pathlib
-import time
 import urllib.error
 import urllib.parse
 import urllib.request
-from collections.abc import Callable, Iterable, Sequence
-from typing import Any, TypeVar
+from collections.abc import Iterable, Sequence
+from typing import Any
 
 import launch
+from checks import until
 from launch import Process, answers, reserve_port
-
-T = TypeVar("T")
 
 
 def get(url: str, patience: float = 10) -> str:
     with urllib.request.urlopen(url, timeout=patience) as answer:
         return str(answer.read().decode())
-
-
-def until(what: str, found: Callable[[], T], limit_s: float) -> T:
-    """Polls until `found` returns a true value. `what` names the condition in the timeout error."""
-    end = time.monotonic() + limit_s
-    while True:
-        answer = found()
-        if answer:
-            return answer
-        if time.monotonic() > end:
-            raise TimeoutError(f"not in {limit_s} s: {what}")
-        time.sleep(0.25)
 
 
 class Broker(launch.Broker):

@@ -21,7 +21,8 @@ import panels
 import promql
 import style
 import yaml
-from broker import Broker, until
+from broker import Broker
+from checks import until
 from database import Database
 
 HERE = pathlib.Path(__file__).resolve().parent

@@ -7,8 +7,7 @@ import signal
 import subprocess
 import tempfile
 
-from broker import until
-from checks import CheckFailed
+from checks import CheckFailed, until
 from launch import Process, reserve_port
 
 TIMEOUT_S = 60

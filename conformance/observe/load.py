@@ -6,7 +6,8 @@ import logging
 import uuid
 from typing import Any
 
-from broker import Broker, get, until
+from broker import Broker, get
+from checks import until
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewTopic

@@ -21,7 +21,8 @@ import load
 import scale
 import takeover
 import yaml
-from broker import Broker, Prometheus, until
+from broker import Broker, Prometheus
+from checks import CheckFailed, until
 from confluent_kafka import Producer
 from launch import Process
 
@@ -82,7 +83,7 @@ def not_moved(prometheus, began):
         still = set(at_rest(prometheus, round(time.monotonic() - began) + 1)) - excused
         return not still
 
-    with contextlib.suppress(TimeoutError):
+    with contextlib.suppress(CheckFailed):
         until("every panel moves", all_moved, max(1, began + MOVED_S - time.monotonic()))
     yield from (f"FAILED  the load does not move: {name}: {title}" for name, title in sorted(still))
     yield from (f"FAILED  exceptions.yml: no panel {name}: {title}" for name, title in sorted(excused - panels))

@@ -10,8 +10,8 @@ from typing import Any
 import boards
 import load
 import scale
-from broker import Broker, Prometheus, until
-from checks import CheckFailed
+from broker import Broker, Prometheus
+from checks import CheckFailed, until
 from database import Database
 from launch import ENVIRONMENT, Process
 
@@ -88,7 +88,7 @@ class Screen:
 
         try:
             found = until("the panels settle", leader, TIMEOUT_S)
-        except TimeoutError:
+        except CheckFailed:
             raise CheckFailed(f"the panels show {seen}, and not {wanted}") from None
         assert found
         return found
@@ -123,7 +123,7 @@ def follow(program: str, members: list[Broker], screen: Screen) -> None:
 
     def shows(what: str, running: list[Broker], former: Broker | None) -> Broker:
         leader = screen.settles(running, topics, former)
-        with contextlib.suppress(TimeoutError):
+        with contextlib.suppress(CheckFailed):
             until("every panel has data", lambda: not screen.empty(), TIMEOUT_S / 2)
         passed(f"{what}: the panels show the members, their roles and the load, and none is empty", screen.empty())
         return leader

@@ -8,10 +8,11 @@ import subprocess
 import time
 from collections import Counter
 
+from checks import WAIT_S, until
 from confluent_kafka import AcknowledgeType, Producer, ShareConsumer
 from frameworks.broker import Broker, Record
 from frameworks.process import Process, java
-from frameworks.scenarios import WAIT_S, check, each_once, same, until
+from frameworks.scenarios import check, each_once, same
 from operator_tools import console, metric, oncelog
 from schemas import schemas
 

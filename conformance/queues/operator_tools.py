@@ -5,8 +5,9 @@ import subprocess
 import urllib.request
 
 import launch
+from checks import WAIT_S
 from frameworks.rest import call
-from frameworks.scenarios import WAIT_S, WORK, check
+from frameworks.scenarios import WORK, check
 
 
 def oncelog(broker, *words):

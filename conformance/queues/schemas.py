@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from decimal import Decimal
 from pathlib import Path
 
+from checks import until
 from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONSerializer
@@ -15,7 +16,7 @@ from confluent_kafka.schema_registry.protobuf import ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 from frameworks.apicurio import Registry
 from frameworks.broker import Broker, Record
-from frameworks.scenarios import WORK, check, same, until
+from frameworks.scenarios import WORK, check, same
 from google.protobuf.json_format import ParseDict
 from grpc_tools import protoc
 from operator_tools import console, oncelog

@@ -17,7 +17,7 @@ from confluent_kafka.cimpl import NewPartitions
 # isort: split
 import load
 import page
-from broker import until
+from checks import until
 from database import Database
 from launch import ENVIRONMENT, reserve_port
 from reader import Reader, RunbookMismatch, compare

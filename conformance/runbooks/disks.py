@@ -5,7 +5,7 @@ import shutil
 from confluent_kafka import Producer
 
 import load
-from broker import until
+from checks import until
 from damage import FIRST_RECORD, damage, log
 from stage import Stage
 from volume import MIB

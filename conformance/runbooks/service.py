@@ -6,8 +6,8 @@ import signal
 import threading
 from collections.abc import Iterable
 
-from broker import Broker, until
-from checks import CheckFailed
+from broker import Broker
+from checks import CheckFailed, until
 from launch import answers
 
 

@@ -11,7 +11,8 @@ from typing import Any
 
 from confluent_kafka import KafkaException
 
-from broker import Prometheus, until
+from broker import Prometheus
+from checks import until
 from reader import Hand, Reader, RunbookMismatch
 from service import Service
 from volume import Volume

@@ -8,7 +8,7 @@ import threading
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 import load
-from broker import until
+from checks import until
 from damage import log
 from service import Service
 from stage import Stage, Work

@@ -17,7 +17,7 @@ import urllib.request
 from collections.abc import Iterator
 
 import launch
-from checks import CheckFailed, until
+from checks import FAST_POLL_S, CheckFailed, until
 from launch import ENVIRONMENT
 
 # The time limit for a shutdown, and the timeout for everything else.
@@ -54,7 +54,7 @@ class Broker(launch.Broker):
         return words in self.output()
 
     def says(self, words: str) -> None:
-        until(f"a line in the log: {words}", lambda: self.has_logged(words), TIMEOUT_S)
+        until(f"a line in the log: {words}", lambda: self.has_logged(words), TIMEOUT_S, FAST_POLL_S)
 
 
 class Run:

@@ -11,10 +11,10 @@ from contextlib import closing, contextmanager
 
 import launch
 from brokers import attempt, oncelog
-from checks import CheckFailed
+from checks import WAIT_S, CheckFailed, until
 from confluent_kafka import Producer
 from frameworks.process import Process, properties
-from frameworks.scenarios import CACHE, WAIT_S, WORK, check, each_once, same, until
+from frameworks.scenarios import CACHE, WORK, check, each_once, same
 
 NEWEST = os.environ["KAFKA_VERSION"]
 PARTITIONS = 4
@@ -176,7 +176,7 @@ class Application:
                 is_over.set()
                 feeder.join()
 
-    def until(self, what, holds):
+    def wait(self, what, holds):
         """Also fails as soon as a process ends by itself."""
 
         def holds_while_alive():
@@ -200,7 +200,7 @@ class Application:
             return done.returncode == 0 and holds(last)
 
         try:
-            self.until(what, look)
+            self.wait(what, look)
         except CheckFailed as failure:
             raise CheckFailed(f"{failure}; the group was last {last}") from None
         return last
@@ -236,7 +236,7 @@ class Application:
             writers = {writer_of(record) for name, record in payments if int(name.split(b"-")[1]) >= first}
             return writers >= {instance.client for instance in instances}
 
-        self.until("every instance commits new results", have_worked)
+        self.wait("every instance commits new results", have_worked)
 
     def pause_in_transaction(self, instance):
         """Leaves the instance paused, with results in a transaction that it has not asked to end."""
@@ -255,7 +255,7 @@ class Application:
             instance.resume()
             return False
 
-        self.until(f"{instance.client} has an open transaction", is_caught)
+        self.wait(f"{instance.client} has an open transaction", is_caught)
 
     def aborted_writers(self):
         """Call it when no transaction is open."""
@@ -303,6 +303,6 @@ class Application:
             return values == [total, total]
 
         try:
-            self.until(f"{instance.client} finds {account} with {total}", is_found)
+            self.wait(f"{instance.client} finds {account} with {total}", is_found)
         except CheckFailed as failure:
             raise CheckFailed(f"{failure}; it last found {seen}") from None

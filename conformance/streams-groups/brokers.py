@@ -7,9 +7,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import launch
+from checks import WAIT_S, until
 from frameworks.broker import Broker
 from frameworks.process import Process
-from frameworks.scenarios import WAIT_S, WORK, check, until
+from frameworks.scenarios import WORK, check
 from members import Cluster
 
 PROGRAM = os.environ["BROKER_BIN"]

@@ -8,7 +8,8 @@ from functools import partial
 
 from application import NEWEST, STATEFUL, Application, ask, holders, offsets
 from brokers import kafka, oncelog, single_node, three_brokers
-from frameworks.scenarios import WORK, check, same, until
+from checks import until
+from frameworks.scenarios import WORK, check, same
 from tools import tools
 
 STANDBYS = {"streams.num.standby.replicas": 1}
@@ -237,7 +238,7 @@ def first_task_ms(broker, place):
     with Application(broker, place, group=place) as application:
         instance = application.instance("a")
         instance.start()
-        application.until("a task runs", lambda: instance.said("first task after"))
+        application.wait("a task runs", lambda: instance.said("first task after"))
         instance.close()
         return int(instance.said("first task after")[0].removesuffix(" ms"))
 

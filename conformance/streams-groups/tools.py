@@ -8,8 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 from application import PARTITIONS, Application, offsets
 from brokers import kafka, single_node
-from checks import CheckFailed
-from frameworks.scenarios import CACHE, WAIT_S, WORK, check, same, until
+from checks import WAIT_S, CheckFailed, until
+from frameworks.scenarios import CACHE, WORK, check, same
 
 INTERNAL = ["pay-by-account-repartition", "pay-counts-changelog", "pay-owners-changelog"]
 # What may differ. The masks apply in this order.

@@ -6,8 +6,9 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from checks import WAIT_S, until
 from frameworks.broker import Broker, Record
-from frameworks.scenarios import WAIT_S, WORK, check, same, until
+from frameworks.scenarios import WORK, check, same
 
 TOPIC = "table"
 COMPACT = {"cleanup.policy": "compact", "max.compaction.lag.ms": "1", "delete.retention.ms": "0"}

@@ -1,8 +1,9 @@
 """Two workers copy two growing files into topics. After every fault, each line must be there once and in order."""
 
+from checks import until
 from frameworks.broker import Broker
 from frameworks.connect import INTERNAL_TOPICS, Worker
-from frameworks.scenarios import WORK, check, each_once, jar_version, play, same, until
+from frameworks.scenarios import WORK, check, each_once, jar_version, play, same
 
 # Each is the name of a connector, its file and its topic.
 SOURCES = ("left", "right")

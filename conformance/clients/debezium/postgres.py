@@ -7,8 +7,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from checks import WAIT_S, until
 from frameworks.process import Process
-from frameworks.scenarios import WAIT_S, until
 from launch import reserve_port
 
 PROGRAMS = max(Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda path: float(path.parts[-3])).parent

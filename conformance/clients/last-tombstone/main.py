@@ -9,9 +9,10 @@ from collections.abc import Callable
 from importlib.metadata import version
 from pathlib import Path
 
+from checks import WAIT_S, until
 from frameworks.broker import Broker, Record, outlast
 from frameworks.process import Process
-from frameworks.scenarios import CACHE, WAIT_S, WORK, play, same, until
+from frameworks.scenarios import CACHE, WORK, play, same
 from members import Change
 
 HERE = Path(__file__).parent

@@ -4,12 +4,13 @@ import time
 from collections.abc import Callable
 
 import launch
+from checks import WAIT_S, until
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import NewPartitions
 from frameworks.broker import Broker, Killable, Record, outlast
 from frameworks.connect import SOURCE_SETTINGS, WORKER_SETTINGS
 from frameworks.process import Process, java, properties
-from frameworks.scenarios import WAIT_S, check, each_once, jar_version, play, same, until
+from frameworks.scenarios import check, each_once, jar_version, play, same
 from members import Change
 
 TOPIC = "orders"

@@ -7,9 +7,10 @@ from collections import Counter
 from importlib.metadata import version
 from pathlib import Path
 
+from checks import WAIT_S
 from frameworks.broker import Broker, Killable, Record
 from frameworks.process import Process
-from frameworks.scenarios import WAIT_S, WORK, check, each_once, play, same
+from frameworks.scenarios import WORK, check, each_once, play, same
 
 STATE = WORK / "state"
 

@@ -7,9 +7,10 @@ import time
 from collections import Counter, defaultdict
 from itertools import accumulate, pairwise
 
+from checks import until
 from frameworks.broker import Broker, Killable, Record
 from frameworks.process import Process, java
-from frameworks.scenarios import WORK, check, each_once, jar_version, play, same, until
+from frameworks.scenarios import WORK, check, each_once, jar_version, play, same
 
 CUSTOMERS = [f"customer-{number}" for number in range(40)]
 CHANGELOGS = [f"sales-{store}-changelog" for store in ("regions", "totals", "windows")]

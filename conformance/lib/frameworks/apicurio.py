@@ -4,12 +4,12 @@ import os
 import re
 from pathlib import Path
 
-from checks import CheckFailed
+from checks import CheckFailed, until
 from launch import reserve_port
 
 from frameworks.process import Process
 from frameworks.rest import call
-from frameworks.scenarios import WORK, until
+from frameworks.scenarios import WORK
 
 
 def _modern_java() -> Path:

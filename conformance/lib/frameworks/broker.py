@@ -8,13 +8,13 @@ from functools import partial
 from typing import Any, NamedTuple, Protocol
 
 import launch
-from checks import CheckFailed
+from checks import WAIT_S, CheckFailed, until
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic, ResourceType
 from members import Change, Cluster
 
 from frameworks.process import Process
-from frameworks.scenarios import WAIT_S, WORK, check, each_once, same, until
+from frameworks.scenarios import WORK, check, each_once, same
 
 
 class Record(NamedTuple):

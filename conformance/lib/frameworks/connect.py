@@ -2,12 +2,13 @@
 
 from collections.abc import Mapping
 
+from checks import until
 from launch import reserve_port
 
 from frameworks.broker import Broker
 from frameworks.process import Process, java, properties
 from frameworks.rest import call
-from frameworks.scenarios import check, until
+from frameworks.scenarios import check
 
 INTERNAL_TOPICS = {kind: f"connect-{kind}" for kind in ("config", "offset", "status")}
 

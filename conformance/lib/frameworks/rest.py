@@ -5,7 +5,7 @@ import urllib.error
 import urllib.request
 from typing import Any, NamedTuple
 
-from frameworks.scenarios import WAIT_S
+from checks import WAIT_S
 
 _DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 

@@ -11,7 +11,6 @@ from checks import CheckFailed
 
 CACHE = Path(os.environ["CACHE"])
 WORK = Path(os.environ["WORK"])
-WAIT_S = 180
 
 
 def play(version: str, scenarios: Mapping[str, Callable[[], str]]) -> None:
@@ -31,15 +30,6 @@ def play(version: str, scenarios: Mapping[str, Callable[[], str]]) -> None:
             print("FAIL", name, " ".join(str(failure).split())[:400], flush=True)
             failed = name
     print("end", flush=True)
-
-
-def until(what: str, holds: Callable[[], object]) -> None:
-    """Polls slowly, because most conditions read a whole topic while the framework needs the processor."""
-    end = time.monotonic() + WAIT_S
-    while not holds():
-        if time.monotonic() > end:
-            raise CheckFailed(f"not within {WAIT_S} s: {what}")
-        time.sleep(0.3)
 
 
 def check(holds: object, what: str) -> None:
