@@ -14,7 +14,7 @@ from typing import Any
 import psycopg
 from checks import until
 from database import Database
-from frameworks.broker import Broker
+from frameworks.broker import Client, servers
 from frameworks.process import Process
 from frameworks.scenarios import WORK
 from programs import block, save
@@ -25,12 +25,12 @@ TIMEOUT_S = 90
 WAITING = "SELECT pid FROM pg_stat_activity WHERE application_name = %s AND wait_event = 'advisory'"
 
 
-class QuietBroker(Broker):
+class QuietClient(Client):
     """The suite's own clients do not log the kills."""
 
     def __init__(self) -> None:
-        super().__init__(more_settings=["faults.enabled=true"])
-        self._client |= {"metadata.recovery.strategy": "none", "log_level": 0}
+        quiet = {"metadata.recovery.strategy": "none", "log_level": 0}
+        super().__init__(servers(more_settings=["faults.enabled=true"]), quiet)
 
     def ask(self, method: str, path: str) -> str:
         url = f"http://{self.leader.admin_address}{path}"
@@ -47,7 +47,7 @@ class Stage:
     """`current` has the instance of "relay" and of "sink" that should work now."""
 
     def __init__(self, database: Database, texts: dict[str, str], seed: int) -> None:
-        self.database, self.broker, self.chance = database, QuietBroker(), random.Random(seed)
+        self.database, self.broker, self.chance = database, QuietClient(), random.Random(seed)
         self.current: dict[str, Process] = {}
         self._numbers = count(1)
         self.start_database()

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import launch
 from checks import WAIT_S, until
-from frameworks.broker import Broker
+from frameworks.broker import Client
 from frameworks.process import Process
 from frameworks.scenarios import WORK
 from members import Cluster
@@ -33,11 +33,10 @@ def kafka(name, setup="plain", **client):
         with suppress(OSError), socket.create_connection(("127.0.0.1", PORT)):
             return True
 
-    source = Broker.__new__(Broker)
-    source._servers = SimpleNamespace(
+    node = SimpleNamespace(
         address=ADDRESS, start=lambda: until("Kafka listens", listens), check_alive=process.check_alive
     )
-    source._client = {"bootstrap.servers": ADDRESS, "log_level": 0, **client}
+    source = Client(node, {"log_level": 0, **client})
     try:
         process.start()
         source.start()
@@ -48,14 +47,13 @@ def kafka(name, setup="plain", **client):
 
 def serving(directory):
     """A broker on the directory that an import has filled, or three that have adopted it."""
-    broker = Broker.__new__(Broker)
     if os.environ["BROKERS"] == "1":
-        broker._servers = launch.Broker([PROGRAM], directory, WORK / f"{directory.name}.log")
+        servers = launch.Broker([PROGRAM], directory, WORK / f"{directory.name}.log")
     else:
-        broker._servers = Cluster(PROGRAM, directory)
+        servers = Cluster(PROGRAM, directory)
         adopt = [PROGRAM, "cluster", "adopt", directory, "--data-dir", f"{directory}-adopting"]
-        subprocess.run(adopt, env=broker._servers.members[0].environment, check=True, timeout=WAIT_S)
-    broker._client = {"bootstrap.servers": broker.address, "log_level": 0}
+        subprocess.run(adopt, env=servers.members[0].environment, check=True, timeout=WAIT_S)
+    broker = Client(servers, {"log_level": 0})
     broker.start()
     return broker
 

@@ -13,7 +13,7 @@ from itertools import count
 import launch
 from checks import WAIT_S, until
 from confluent_kafka import Producer
-from frameworks.broker import Broker, Record
+from frameworks.broker import Client, Record
 from frameworks.process import Process
 from frameworks.scenarios import WORK, check, each_once, same
 from programs import FRAMES, LIBRDKAFKA, PASSWORD, acls, block, command, save
@@ -23,7 +23,7 @@ FIRST_STEPS, EXACTLY_ONCE, QUEUES = "guide/first-steps.md", "guide/exactly-once.
 SECURING, CLIENTS = "guide/securing.md", "reference/clients.md"
 
 
-class Secured(Broker):
+class Secured(Client):
     """A broker with these settings, which the suite itself uses as a super user."""
 
     def __init__(self, name, settings, client):
@@ -31,13 +31,8 @@ class Secured(Broker):
         self.server = launch.Broker(
             [os.environ["BROKER_BIN"]], WORK / f"{name}.data", WORK / f"{name}.broker.log", settings
         )
-        self.cluster, self._servers, self.port = None, self.server, self.server.port
-        self._client = {
-            **client,
-            "bootstrap.servers": self.address,
-            "metadata.recovery.strategy": "none",
-            "log_level": 0,
-        }
+        self.port = self.server.port
+        super().__init__(self.server, {**client, "metadata.recovery.strategy": "none", "log_level": 0})
 
     def ask(self, method, path):
         url = f"http://{self.server.admin_address}{path}"

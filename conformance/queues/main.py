@@ -10,7 +10,7 @@ from collections import Counter
 
 from checks import WAIT_S, until
 from confluent_kafka import AcknowledgeType, Producer, ShareConsumer
-from frameworks.broker import Broker, Record
+from frameworks.broker import Client, Record, servers
 from frameworks.process import Process, java
 from frameworks.scenarios import check, each_once, same
 from operator_tools import console, metric, oncelog
@@ -26,7 +26,7 @@ def lags(broker, group):
 
 
 def poison(given):
-    dice, jobs, broker = random.Random(given.seed), [], Broker("poison")
+    dice, jobs, broker = random.Random(given.seed), [], Client(servers("poison"))
     broker.start()
     broker.create("jobs", 3)
     broker.create("dlq.jobs", 2, {"errors.deadletterqueue.group.enable": "true"})
@@ -126,7 +126,7 @@ def random_state(broker, name, dice):
 
 
 def lag(given):
-    dice, broker = random.Random(given.seed), Broker("lag")
+    dice, broker = random.Random(given.seed), Client(servers("lag"))
     broker.start()
     groups = {f"state-{number}": random_state(broker, f"state-{number}", dice) for number in range(STATES)}
     kafkas, beyond_start = kafkas_lags(broker), 0

@@ -15,7 +15,7 @@ from confluent_kafka.schema_registry.json_schema import JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 from frameworks.apicurio import Registry
-from frameworks.broker import Broker, Record
+from frameworks.broker import Client, Record, servers
 from frameworks.scenarios import WORK, check, same
 from google.protobuf.json_format import ParseDict
 from grpc_tools import protoc
@@ -82,11 +82,11 @@ def reasons(broker, topic, url):
 
 
 def schemas(_):
-    storage = Broker("registry-storage")
+    storage = Client(servers("registry-storage"))
     storage.start()
     registry = Registry(Path(os.environ["APICURIO"]), storage.address)
     registry.start()
-    broker = Broker("schemas", [f"console.schema_registry={registry.url}"])
+    broker = Client(servers("schemas", [f"console.schema_registry={registry.url}"]))
     broker.start()
     # The registry sometimes loses a response with the status 404. The client asks again only if it has a timeout.
     client = SchemaRegistryClient({"url": registry.url, "timeout": 20})

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import launch
 from checks import WAIT_S, until
-from frameworks.broker import Broker
+from frameworks.broker import Client
 from frameworks.process import Process
 from frameworks.scenarios import WORK, check
 from members import Cluster
@@ -28,12 +28,7 @@ def attempt(*arguments):
     return subprocess.run(command, env=launch.ENVIRONMENT, capture_output=True, text=True, timeout=WAIT_S, check=False)
 
 
-class Servers(Broker):
-    def __init__(self, servers):
-        self._servers = servers
-        self.cluster = servers if isinstance(servers, Cluster) else None
-        self._client = {"bootstrap.servers": self.address, "log_level": 0}
-
+class StreamsClient(Client):
     def first_undecided(self, topic):
         """The first record of each partition that an open transaction holds back."""
         held = self._open_transactions(topic)
@@ -64,7 +59,7 @@ class Kafka(Process):
 
 @contextmanager
 def _running(servers, processes):
-    broker = Servers(servers)
+    broker = StreamsClient(servers, {"log_level": 0})
     try:
         broker.start()
         yield broker

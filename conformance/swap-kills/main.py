@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from checks import WAIT_S, until
-from frameworks.broker import Broker, Record
+from frameworks.broker import Client, Record, servers
 from frameworks.scenarios import WORK, check, same
 
 TOPIC = "table"
@@ -18,7 +18,7 @@ CALL = re.compile(rf'(\w+)\(\d+, "({TOPIC}-0/[^"]+)"(.*)')
 Table = dict[bytes | None, bytes]
 
 
-def fill(broker: Broker) -> Table:
+def fill(broker: Client) -> Table:
     """Writes commits, aborts and tombstones into several segments. Returns the values that must survive."""
     broker.create(TOPIC, 1, {"internal.segment.bytes": "500", "retention.ms": "-1"})
     for number in range(12):
@@ -29,20 +29,20 @@ def fill(broker: Broker) -> Table:
     return latest(broker)
 
 
-def latest(broker: Broker) -> Table:
+def latest(broker: Client) -> Table:
     records = broker.read(TOPIC)
     check(all(record.value != b"aborted" for record in records), "an aborted record is shown")
     values = {record.key: record.value for record in records}
     return {key: value for key, value in values.items() if value is not None}
 
 
-def await_compacted(broker: Broker, table: Table) -> None:
+def await_compacted(broker: Client, table: Table) -> None:
     until("only the latest values are left", lambda: len(broker.read(TOPIC, "read_uncommitted")) == len(table))
     same("the table after compaction", table, latest(broker))
 
 
 @contextmanager
-def compacting(broker: Broker, *options: str) -> Iterator["subprocess.Popen[bytes]"]:
+def compacting(broker: Client, *options: str) -> Iterator["subprocess.Popen[bytes]"]:
     """Starts the broker on the saved directory, and has it compact the topic under strace."""
     shutil.rmtree(DATA)
     shutil.copytree(SAVED, DATA)
@@ -66,7 +66,7 @@ def changes() -> list[tuple[str, str]]:
 
 
 def main() -> None:
-    broker = Broker()
+    broker = Client(servers())
     broker.start()
     table = fill(broker)
     broker.leader.stop()

@@ -4,14 +4,14 @@ import json
 from collections.abc import Callable
 
 from frameworks.apicurio import Registry
-from frameworks.broker import Broker, Killable, outlast
+from frameworks.broker import Client, Killable, outlast, servers
 from frameworks.rest import Response, call
 from frameworks.scenarios import CACHE, check, play, same
 from members import Change
 
 SUBJECTS = [f"subject-{number}" for number in range(5)]
 
-broker = Broker()
+broker = Client(servers())
 registry = Registry(CACHE / "lib", broker.address)
 # The id and the schema of each subject's versions, from version 1 on.
 registered: dict[str, list[tuple[int, object]]] = {}

@@ -1,14 +1,14 @@
 """Two workers copy two growing files into topics. After every fault, each line must be there once and in order."""
 
 from checks import until
-from frameworks.broker import Broker
+from frameworks.broker import Client, servers
 from frameworks.connect import INTERNAL_TOPICS, Worker
 from frameworks.scenarios import WORK, check, each_once, jar_version, play, same
 
 # Each is the name of a connector, its file and its topic.
 SOURCES = ("left", "right")
 
-broker = Broker()
+broker = Client(servers())
 workers = [Worker("first", broker), Worker("second", broker)]
 lines: list[bytes] = []
 

@@ -4,12 +4,12 @@ import json
 from typing import NamedTuple
 
 import postgres
-from frameworks.broker import Broker, Killable, Record
+from frameworks.broker import Client, Killable, Record, servers
 from frameworks.connect import Worker
 from frameworks.process import Process, java, properties
 from frameworks.scenarios import check, each_once, jar_version, play
 
-broker = Broker()
+broker = Client(servers())
 database = postgres.Postgres()
 
 

@@ -10,7 +10,7 @@ from importlib.metadata import version
 from pathlib import Path
 
 from checks import WAIT_S, until
-from frameworks.broker import Broker, Record, outlast
+from frameworks.broker import Client, Record, outlast, servers
 from frameworks.process import Process
 from frameworks.scenarios import CACHE, WORK, play, same
 from members import Change
@@ -23,7 +23,7 @@ SHORTEST = {
     "min.cleanable.dirty.ratio": "0",
 }
 
-broker = Broker()
+broker = Client(servers())
 
 
 def changelog(name: str) -> str:

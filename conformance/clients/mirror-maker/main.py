@@ -7,7 +7,7 @@ import launch
 from checks import WAIT_S, until
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import NewPartitions
-from frameworks.broker import Broker, Killable, Record, outlast
+from frameworks.broker import Client, Killable, Record, outlast, servers
 from frameworks.connect import SOURCE_SETTINGS, WORKER_SETTINGS
 from frameworks.process import Process, java, properties
 from frameworks.scenarios import check, each_once, jar_version, play, same
@@ -18,7 +18,7 @@ COPY = f"source.{TOPIC}"
 GROUP = "billing"
 BEGAN_MS = int(time.time() * 1000)
 
-source, target = Broker("source"), Broker("target")
+source, target = Client(servers("source")), Client(servers("target"))
 settings = {
     "clusters": "source,target",
     "source.bootstrap.servers": source.address,

@@ -8,13 +8,13 @@ from importlib.metadata import version
 from pathlib import Path
 
 from checks import WAIT_S
-from frameworks.broker import Broker, Killable, Record
+from frameworks.broker import Client, Killable, Record, servers
 from frameworks.process import Process
 from frameworks.scenarios import WORK, check, each_once, play, same
 
 STATE = WORK / "state"
 
-broker = Broker()
+broker = Client(servers())
 application = Process("totals", [sys.executable, Path(__file__).with_name("totals.py"), broker.address, STATE])
 payments: list[tuple[str, int]] = []
 

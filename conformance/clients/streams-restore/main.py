@@ -8,7 +8,7 @@ from collections import Counter, defaultdict
 from itertools import accumulate, pairwise
 
 from checks import until
-from frameworks.broker import Broker, Killable, Record
+from frameworks.broker import Client, Killable, Record, servers
 from frameworks.process import Process, java
 from frameworks.scenarios import WORK, check, each_once, jar_version, play, same
 
@@ -19,7 +19,7 @@ WINDOWS = 5
 # All orders fall into the same few windows, so every later one needs the restored sums.
 FIRST_WINDOW_MS = (int(time.time() * 1000) // WINDOW_MS - WINDOWS) * WINDOW_MS
 
-broker = Broker()
+broker = Client(servers())
 instances = [
     Process(name, java("conformance.Sales", WORK / name), {"BOOTSTRAP": broker.address}) for name in ("first", "second")
 ]

@@ -58,18 +58,33 @@ def outlast(change: Change, verify: Callable[[], str]) -> str:
     return figures
 
 
-class Broker:
+class Servers(Killable, Protocol):
+    """A broker, three of them, or Apache Kafka."""
+
+    @property
+    def address(self) -> str: ...
+    def check_alive(self) -> None: ...
+
+
+def servers(name: str = "broker", more_settings: Iterable[str] = ()) -> launch.Broker | Cluster:
     """A single node, or three brokers in a run with --cluster.
 
-    It takes settings from the environment too, so that a stack can be run with others.
+    They take settings from the environment too, so that a stack can be run with others.
     """
+    settings = ["topics.compaction_check_interval_ms=500", *more_settings]
+    program, place = os.environ["BROKER_BIN"], WORK / name
+    if os.environ.get("BROKERS", "1") != "1":
+        return Cluster(program, place, settings)
+    return launch.Broker([program], place, WORK / f"{name}.log", settings, os.environ)
 
-    def __init__(self, name: str = "broker", more_settings: Iterable[str] = ()) -> None:
-        settings = ["topics.compaction_check_interval_ms=500", *more_settings]
-        program, place = os.environ["BROKER_BIN"], WORK / name
-        self.cluster = Cluster(program, place, settings) if os.environ.get("BROKERS", "1") != "1" else None
-        self._servers = self.cluster or launch.Broker([program], place, WORK / f"{name}.log", settings, os.environ)
-        self._client: dict[str, Any] = {"bootstrap.servers": self.address}
+
+class Client:
+    """Reads and writes the topics of the servers that it is given. `settings` are those of librdkafka."""
+
+    def __init__(self, servers: Servers, settings: Mapping[str, object] | None = None) -> None:
+        self._servers = servers
+        self.cluster = servers if isinstance(servers, Cluster) else None
+        self._client: dict[str, Any] = {"bootstrap.servers": self.address, **(settings or {})}
 
     @property
     def address(self) -> str:
@@ -79,7 +94,7 @@ class Broker:
     @property
     def leader(self) -> launch.Broker:
         """The single node, or the member that leads now."""
-        return self._servers if isinstance(self._servers, launch.Broker) else self._servers.leader()
+        return self.cluster.leader() if self.cluster else self._servers
 
     def start(self) -> None:
         self._servers.start()

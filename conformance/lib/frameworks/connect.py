@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from checks import until
 from launch import reserve_port
 
-from frameworks.broker import Broker
+from frameworks.broker import Client
 from frameworks.process import Process, java, properties
 from frameworks.rest import call
 from frameworks.scenarios import check
@@ -31,7 +31,7 @@ SOURCE_SETTINGS = {"transaction.boundary": "interval", "transaction.boundary.int
 
 
 class Worker(Process):
-    def __init__(self, name: str, broker: Broker) -> None:
+    def __init__(self, name: str, broker: Client) -> None:
         self.id = f"127.0.0.1:{reserve_port()}"
         settings = {
             **WORKER_SETTINGS,
