@@ -18,7 +18,7 @@ def get(url: str, patience: float = 10) -> str:
         return str(answer.read().decode())
 
 
-class Broker(launch.Broker):
+class ObservedBroker(launch.Broker):
     """A broker with its data and its log in one folder."""
 
     def __init__(self, program: Sequence[str], folder: str | pathlib.Path, settings: Iterable[str] = ()) -> None:

@@ -21,7 +21,7 @@ import panels
 import promql
 import style
 import yaml
-from broker import Broker
+from broker import ObservedBroker
 from checks import until
 from database import Database
 
@@ -47,7 +47,7 @@ OPEN_FAMILIES = {
 def scrape(program, more=()):
     """Returns /metrics of an idle broker, and again after a small mixed workload."""
     settings = ["log.level=warn", "console.bind=127.0.0.1:0", "console.tls=true", "tls.dev_certs=true", *more]
-    with tempfile.TemporaryDirectory() as folder, Broker([program], folder, settings=settings) as broker:
+    with tempfile.TemporaryDirectory() as folder, ObservedBroker([program], folder, settings=settings) as broker:
         idle = broker.metrics()
         topic, group = load.some_of_everything(broker.address)
         # Gauges are refreshed periodically, so wait for those of the last operations.

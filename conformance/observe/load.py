@@ -6,7 +6,7 @@ import logging
 import uuid
 from typing import Any
 
-from broker import Broker, get
+from broker import ObservedBroker, get
 from checks import until
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
@@ -50,7 +50,7 @@ def write(made: Producer, topic: str, records: int = 10) -> None:
     made.flush(20)
 
 
-def lose_commit(broker: Broker, topic: str, transactional_id: str) -> None:
+def lose_commit(broker: ObservedBroker, topic: str, transactional_id: str) -> None:
     """Writes ten records in a transaction, and commits when its timeout has aborted it."""
     late = producer(broker.address, transactional_id, 5000)
     late.begin_transaction()

@@ -21,7 +21,7 @@ import load
 import scale
 import takeover
 import yaml
-from broker import Broker, Prometheus
+from broker import ObservedBroker, Prometheus
 from checks import CheckFailed, until
 from confluent_kafka import Producer
 from launch import Process
@@ -108,7 +108,7 @@ def refused_annotations(prometheus):
                 yield f"{name}: annotation {each['name']}: {error}"
 
 
-def outlast_timeouts(broker: Broker) -> Producer:
+def outlast_timeouts(broker: ObservedBroker) -> Producer:
     """Does what the demo does not: loses a commit, and returns a producer that is in a long transaction."""
     load.make_topic(broker.address, "slow")
     load.lose_commit(broker, "slow", "late")
@@ -119,7 +119,7 @@ def outlast_timeouts(broker: Broker) -> Producer:
 
 
 @contextlib.contextmanager
-def streams_groups(program: str, broker: Broker, folder: pathlib.Path):
+def streams_groups(program: str, broker: ObservedBroker, folder: pathlib.Path):
     """Runs a streams group whose standbys lag, and one whose source topic is missing."""
     load.make_topic(broker.address, "clicks")
     standbys = ["group", "set", "counter", "streams.num.standby.replicas=1", "--bootstrap", broker.address]
@@ -136,7 +136,7 @@ def dashboards(given, folder):
     """Data for every query under the demonstration's load, and pictures of it."""
     wrong = 0
     with (
-        Broker([given.broker], folder / "broker", [f"transactions.max_timeout_ms_by_prefix=patient:{LONG_MS}"]) as broker,
+        ObservedBroker([given.broker], folder / "broker", [f"transactions.max_timeout_ms_by_prefix=patient:{LONG_MS}"]) as broker,
         takeover.three_brokers(given.broker, folder) as members,
     ):
         targets = [each.admin_address for each in (broker, *members)]
@@ -213,7 +213,7 @@ def alerts(given, folder):
     rules.write_text(scale.scaled((boards.ROOT / "alerts" / "oncelog.rules.yml").read_text(), FACTOR))
     switch = folder / "fail"
     settings = [f"transactions.max_timeout_ms={alarms.TIMEOUT_MS}", "storage.reserve_bytes=0"]
-    with Broker([given.faulty, str(switch)], folder / "faulty", settings=settings) as broker:
+    with ObservedBroker([given.faulty, str(switch)], folder / "faulty", settings=settings) as broker:
         with Prometheus(folder / "prometheus-alerts", [broker.admin_address], rules) as prometheus:
             watch = alarms.Watch(prometheus)
             until("build information", lambda: prometheus.ask("query", query="oncelog_build_info")["result"], 20)

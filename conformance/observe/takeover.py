@@ -10,7 +10,7 @@ from typing import Any
 import boards
 import load
 import scale
-from broker import Broker, Prometheus
+from broker import ObservedBroker, Prometheus
 from checks import CheckFailed, until
 from database import Database
 from launch import ENVIRONMENT, Process
@@ -25,17 +25,15 @@ ALSO |= {"OncelogFencingPersistent", "OncelogDiskNearlyFull", "OncelogSyncSlow",
 
 
 @contextlib.contextmanager
-def three_brokers(program: str, folder: pathlib.Path) -> Iterator[list[Broker]]:
+def three_brokers(program: str, folder: pathlib.Path) -> Iterator[list[ObservedBroker]]:
     """The first one leads."""
     with contextlib.ExitStack() as stack:
         database = stack.enter_context(Database(folder / "postgres.log"))
         # A busy machine must not cause take-overs of its own.
         settings = [*database.settings(folder / "bucket"), "cluster.lease_ms=5000"]
         settings += ["cluster.checkpoint_interval_ms=5000", "cluster.cache_bytes=536870912"]
-        yield [
-            stack.enter_context(Broker([program], folder / f"node-{node}", [*settings, f"cluster.node_id={node}"]))
-            for node in (1, 2, 3)
-        ]
+        own = {f"node-{node}": [*settings, f"cluster.node_id={node}"] for node in (1, 2, 3)}
+        yield [stack.enter_context(ObservedBroker([program], folder / name, own[name])) for name in own]
 
 
 class Screen:
@@ -64,7 +62,7 @@ class Screen:
         rows = [row["metric"] for row in self.ask(self.queries["Members and roles"])]
         return {row["instance"]: row["role"] for row in rows}
 
-    def settles(self, members: list[Broker], topics: int, former: Broker | None = None) -> Broker:
+    def settles(self, members: list[ObservedBroker], topics: int, former: ObservedBroker | None) -> ObservedBroker:
         """Waits until the panels show these members with a new leader at work, and returns it."""
         seen: dict[str, object] = {}
         wanted = {
@@ -77,7 +75,7 @@ class Screen:
             "commits": True,
         }
 
-        def leader() -> Broker | None:
+        def leader() -> ObservedBroker | None:
             roles = self.roles()
             found = next((each for each in members if roles.get(each.admin_address) == "leader"), None)
             own = f'instance="{found and found.admin_address}",outcome="commit"'
@@ -109,7 +107,7 @@ def passed(what: str, wrong: object = None) -> None:
     print(f"passed  {what}", flush=True)
 
 
-def follow(program: str, members: list[Broker], screen: Screen) -> None:
+def follow(program: str, members: list[ObservedBroker], screen: Screen) -> None:
     commits = 'oncelog_transactions_completed_total{outcome="commit"} > 0'
     until("the demo commits", lambda: screen.ask(commits), TIMEOUT_S)
     load.make_topic(members[1].address, "forgotten")
@@ -121,7 +119,7 @@ def follow(program: str, members: list[Broker], screen: Screen) -> None:
     # The single node has no topics.
     topics, since = len(hanging.list_topics(timeout=30).topics), time.time()
 
-    def shows(what: str, running: list[Broker], former: Broker | None) -> Broker:
+    def shows(what: str, running: list[ObservedBroker], former: ObservedBroker | None) -> ObservedBroker:
         leader = screen.settles(running, topics, former)
         with contextlib.suppress(CheckFailed):
             until("every panel has data", lambda: not screen.empty(), TIMEOUT_S / 2)
@@ -155,7 +153,7 @@ def play(program: str, folder: pathlib.Path) -> int:
     rules = folder / "rules.yml"
     rules.write_text(scale.scaled((boards.ROOT / "alerts" / "oncelog.rules.yml").read_text(), FACTOR, thresholds=True))
     with (
-        Broker([program], folder / "single") as single,
+        ObservedBroker([program], folder / "single") as single,
         three_brokers(program, folder) as members,
         Prometheus(folder / "prometheus", [each.admin_address for each in (single, *members)], rules) as prometheus,
         Process([program, "demo", "--seconds", "800", "--bootstrap", members[1].address], folder / "demo.log"),

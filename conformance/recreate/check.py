@@ -26,8 +26,8 @@ OLD = 5
 ALL, SKIPS, STOPS = "reads all new records", f"skips the first {OLD} new records", "stops with UNKNOWN_TOPIC_ID"
 
 
-class Broker:
-    """A broker of our own, or only the address of a running one."""
+class Client:
+    """Changes the topics of a broker of our own, or of a running one of which it has only the address."""
 
     def __init__(self, server: launch.Broker | str) -> None:
         self.address, self.server = (server, None) if isinstance(server, str) else (server.address, server)
@@ -116,26 +116,26 @@ def consumers(cache: Path, address: str, topic: str, in_group: bool) -> Iterator
             consumer.process.wait()
 
 
-def recreate(broker: Broker, topic: str) -> None:
+def recreate(broker: Client, topic: str) -> None:
     broker.delete(topic)
     broker.create(topic)
 
 
-def recreate_later(broker: Broker, topic: str) -> None:
+def recreate_later(broker: Client, topic: str) -> None:
     """Leaves the topic absent for a while, so that the consumers see it gone. The outcome is the same if they do not."""
     broker.delete(topic)
     time.sleep(4)
     broker.create(topic)
 
 
-def restore(broker: Broker, _: str) -> None:
+def restore(broker: Client, _: str) -> None:
     broker.server.stop()
     if not broker.command("restore", broker.server.data.with_name("backup"), broker.server.data, "--replace"):
         raise CheckFailed("the restore failed")
     broker.start()
 
 
-def wipe(broker: Broker, topic: str) -> None:
+def wipe(broker: Client, topic: str) -> None:
     broker.server.stop()
     shutil.rmtree(broker.server.data)
     broker.start()
@@ -144,7 +144,7 @@ def wipe(broker: Broker, topic: str) -> None:
 
 class Case(NamedTuple):
     name: str
-    change: Callable[[Broker, str], None]
+    change: Callable[[Client, str], None]
     # How many records are written after the change.
     count: int
     # Paused consumers look again only when all of those are there, so the outcome does not depend on timing.
@@ -171,7 +171,7 @@ def expected(case: Case, client: str, offer_ids: str, is_ours: bool) -> str:
     return SKIPS if not notices and case.change is recreate and case.count > OLD else ALL
 
 
-def play(broker: Broker, cache: Path, case: Case) -> dict[str, str]:
+def play(broker: Client, cache: Path, case: Case) -> dict[str, str]:
     topic = f"recreate-{uuid.uuid4().hex[:8]}"
     broker.create(topic)
     first = broker.write(topic, "first", 1)
@@ -190,7 +190,7 @@ def play(broker: Broker, cache: Path, case: Case) -> dict[str, str]:
         return {name: consumer.outcome(new) for name, consumer in running.items()}
 
 
-def check(broker: Broker, cache: Path, offer_ids: str) -> int:
+def check(broker: Client, cache: Path, offer_ids: str) -> int:
     failures = 0
     for case in CASES:
         if case.change in (restore, wipe) and not broker.server:
@@ -211,12 +211,12 @@ def main() -> int:
     parser.add_argument("offers", nargs="*", default=["auto", "always", "never"])
     options = parser.parse_args()
     if options.bootstrap:
-        return check(Broker(options.bootstrap), options.cache, "always")
+        return check(Client(options.bootstrap), options.cache, "always")
     failures = 0
     for offer_ids in options.offers:
         with tempfile.TemporaryDirectory(prefix="recreate.") as folder:
             settings = [f"topics.offer_ids={offer_ids}", "topics.auto_create=false"]
-            broker = Broker(launch.Broker([options.broker], Path(folder, "data"), Path(folder, "broker.log"), settings, os.environ))
+            broker = Client(launch.Broker([options.broker], Path(folder, "data"), Path(folder, "broker.log"), settings, os.environ))
             try:
                 broker.start()
                 failures += check(broker, options.cache, offer_ids)

@@ -6,12 +6,12 @@ import signal
 import threading
 from collections.abc import Iterable
 
-from broker import Broker
+from broker import ObservedBroker
 from checks import CheckFailed, until
 from launch import answers
 
 
-class Service(Broker):
+class Service(ObservedBroker):
     """A broker that the scripts in `host/` control through two pipes."""
 
     def __init__(

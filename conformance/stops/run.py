@@ -29,7 +29,7 @@ PARTITIONS = 100
 FIRST_LINES = ("limit of open files", "fails as this file says")
 
 
-class Broker(launch.Broker):
+class FaultyBroker(launch.Broker):
     """A broker whose disk can be made to fail."""
 
     def __init__(self, folder: pathlib.Path, binary: pathlib.Path, faulty: pathlib.Path) -> None:
@@ -58,7 +58,7 @@ class Broker(launch.Broker):
 
 
 class Run:
-    def __init__(self, broker: Broker, rng: random.Random, megabytes: int) -> None:
+    def __init__(self, broker: FaultyBroker, rng: random.Random, megabytes: int) -> None:
         self.broker, self.rng, self.megabytes = broker, rng, megabytes
         # The measured duration of an uninterrupted recovery.
         self.recovery_s = 0.0
@@ -187,7 +187,7 @@ class Run:
 
 
 @contextlib.contextmanager
-def transactions(broker: Broker, folder: pathlib.Path) -> Iterator[subprocess.Popen[str]]:
+def transactions(broker: FaultyBroker, folder: pathlib.Path) -> Iterator[subprocess.Popen[str]]:
     """Runs transactions in the background and verifies the acknowledged ones at the end."""
     command = [str(broker.binary), "demo", "--verify", "--state", str(folder / "answered.json")]
     command += ["--bootstrap", broker.address]
@@ -230,7 +230,7 @@ def main() -> int:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     print(f"seed {given.seed}, {given.rounds} rounds", flush=True)
     folder = pathlib.Path(tempfile.mkdtemp(prefix="stops."))
-    broker = Broker(folder, given.broker.resolve(), given.faulty.resolve())
+    broker = FaultyBroker(folder, given.broker.resolve(), given.faulty.resolve())
     run = Run(broker, random.Random(given.seed), given.megabytes)
     failed = None
     try:

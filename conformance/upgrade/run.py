@@ -49,7 +49,7 @@ def restore_as_final(program: pathlib.Path, backup: pathlib.Path, data: pathlib.
     command(program, "restore", backup, data, *flags)
 
 
-class Broker(launch.Broker):
+class UpgradedBroker(launch.Broker):
     """One data directory and one address, which the releases take turns to serve."""
 
     def __init__(self, folder: pathlib.Path) -> None:
@@ -83,7 +83,7 @@ class Broker(launch.Broker):
 class Run:
     """Everything that was written so far is checked after every start."""
 
-    def __init__(self, broker: Broker) -> None:
+    def __init__(self, broker: UpgradedBroker) -> None:
         self.broker, self.address = broker, broker.address
         self.writers: list[Writer] = []
         self.held: list[Held] = []
@@ -250,7 +250,7 @@ def main() -> int:
     if given.rounds < 1:
         words.error("--rounds must be at least 1")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    broker = Broker(pathlib.Path(tempfile.mkdtemp(prefix="upgrade.")))
+    broker = UpgradedBroker(pathlib.Path(tempfile.mkdtemp(prefix="upgrade.")))
     print(f"from {given.old}", flush=True)
     try:
         Run(broker).play(given.old.resolve(), given.new.resolve(), given.rounds, variables_in(given.servers))
