@@ -1,21 +1,16 @@
 """Apache Kafka as the source of an import, and the command that copies it."""
 
 import os
-import socket
 import subprocess
-from contextlib import contextmanager, suppress
-from pathlib import Path
-from types import SimpleNamespace
+from contextlib import contextmanager
 
 import launch
-from checks import WAIT_S, until
+from checks import WAIT_S
 from frameworks.broker import Client
-from frameworks.process import Process
+from frameworks.kafka import ADDRESS, Kafka
 from frameworks.scenarios import WORK
 from members import Cluster
 
-PORT = int(os.environ["KAFKA_PORT"])
-ADDRESS = f"127.0.0.1:{PORT}"
 PROGRAM = os.environ["BROKER_BIN"]
 # A broker or a command would take the variables of this suite for settings.
 ENVIRONMENT = launch.ENVIRONMENT
@@ -24,21 +19,9 @@ ENVIRONMENT = launch.ENVIRONMENT
 @contextmanager
 def kafka(name, setup="plain", **client):
     """Yields a fresh Kafka with its own defaults for transactions."""
-    script = Path(__file__).parents[1] / "lib/kafka"
-    variables = {"SETUP": setup, "UNPROXIED": "1", "TRANSACTION_VERSION": "2"}
-    process = Process(f"{name}-kafka", [script, str(PORT), WORK / f"{name}-kafka"], variables)
-
-    def listens():
-        process.check_alive()
-        with suppress(OSError), socket.create_connection(("127.0.0.1", PORT)):
-            return True
-
-    node = SimpleNamespace(
-        address=ADDRESS, start=lambda: until("Kafka listens", listens), check_alive=process.check_alive
-    )
-    source = Client(node, {"log_level": 0, **client})
+    process = Kafka(f"{name}-kafka", {"SETUP": setup})
+    source = Client(process, {"log_level": 0, **client})
     try:
-        process.start()
         source.start()
         yield source
     finally:

@@ -1,15 +1,13 @@
 """The brokers that the application runs on: oncelog alone or in a cluster, and Apache Kafka."""
 
 import os
-import socket
 import subprocess
-from contextlib import contextmanager, suppress
-from pathlib import Path
+from contextlib import contextmanager
 
 import launch
-from checks import WAIT_S, until
+from checks import WAIT_S
 from frameworks.broker import Client
-from frameworks.process import Process
+from frameworks.kafka import Kafka
 from frameworks.scenarios import WORK, check
 from members import Cluster
 
@@ -36,27 +34,6 @@ class StreamsClient(Client):
         return {record for record in records if (record.partition, record.offset) in held}
 
 
-class Kafka(Process):
-    def __init__(self, name, is_measured):
-        self.port = int(os.environ["KAFKA_PORT"])
-        self.address = f"127.0.0.1:{self.port}"
-        command = [Path(__file__).parents[1] / "lib/kafka", str(self.port), WORK / name]
-        # The script changes no setting of streams groups, and this level of transactions is Kafka's default.
-        variables = {"UNPROXIED": "1", "TRANSACTION_VERSION": "2"}
-        if not is_measured:
-            variables["JAVA_TOOL_OPTIONS"] = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
-        super().__init__(name, command, variables)
-
-    def start(self):
-        def listens():
-            self.check_alive()
-            with suppress(OSError), socket.create_connection(("127.0.0.1", self.port)):
-                return True
-
-        self.spawn()
-        until("Kafka listens", listens)
-
-
 @contextmanager
 def _running(servers, processes):
     broker = StreamsClient(servers, {"log_level": 0})
@@ -80,5 +57,6 @@ def three_brokers(name):
 
 
 def kafka(name, is_measured=False):
-    node = Kafka(f"{name}-kafka", is_measured)
+    variables = {} if is_measured else {"JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"}
+    node = Kafka(f"{name}-kafka", variables)
     return _running(node, [node])
