@@ -4,7 +4,6 @@ import os
 import random
 import subprocess
 import sys
-import urllib.request
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from itertools import count
@@ -32,14 +31,8 @@ class QuietClient(Client):
         quiet = {"metadata.recovery.strategy": "none", "log_level": 0}
         super().__init__(servers(more_settings=["faults.enabled=true"]), quiet)
 
-    def ask(self, method: str, path: str) -> str:
-        url = f"http://{self.leader.admin_address}{path}"
-        request = urllib.request.Request(url, method=method, headers={"X-Oncelog-Operator": "databases"})
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=TIMEOUT_S) as response:
-            return response.read().decode()
-
     def faults_met(self) -> float:
-        lines = self.ask("GET", "/metrics").splitlines()
+        lines = self.leader.ask("GET", "/metrics").splitlines()
         return sum(float(line.split()[-1]) for line in lines if line.startswith("oncelog_faults_total"))
 
 
@@ -113,7 +106,7 @@ class Stage:
     def meet(self, fault: str) -> None:
         """Injects a fault into the broker, and waits until the relay has met it."""
         before = self.broker.faults_met()
-        self.broker.ask("POST", f"/v1/faults/{fault}&transactional_id=relay")
+        self.broker.leader.ask("POST", f"/v1/faults/{fault}&transactional_id=relay")
         self.wait(f"the relay has met {fault}", lambda: self.broker.faults_met() > before)
 
     def refuse_commits(self) -> None:
@@ -121,7 +114,7 @@ class Stage:
         self.meet("error?api=EndTxn&error=COORDINATOR_LOAD_IN_PROGRESS&count=10000")
 
     def lift(self) -> None:
-        self.broker.ask("POST", "/v1/faults/lift")
+        self.broker.leader.ask("POST", "/v1/faults/lift")
 
 
 def has_ended(program: Process) -> bool:

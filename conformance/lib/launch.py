@@ -175,6 +175,13 @@ class Broker(Process):
     def is_ready(self) -> bool:
         return answers(f"http://{self.admin_address}/readyz")
 
+    def ask(self, method: str, path: str) -> str:
+        """Calls the admin port, which must answer with success."""
+        headers = {"X-Oncelog-Operator": "conformance"}
+        request = urllib.request.Request(f"http://{self.admin_address}{path}", method=method, headers=headers)
+        with _WITHOUT_PROXY.open(request, timeout=TIMEOUT_S) as response:
+            return str(response.read().decode())
+
     def try_start(self) -> int | None:
         """Returns None when the broker is ready, or its exit code if it ends instead."""
         child = self.spawn()

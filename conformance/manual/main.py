@@ -6,7 +6,6 @@ import subprocess
 import sys
 import time
 import traceback
-import urllib.request
 from functools import partial
 from itertools import count
 
@@ -34,19 +33,13 @@ class Secured(Client):
         self.port = self.server.port
         super().__init__(self.server, {**client, "metadata.recovery.strategy": "none", "log_level": 0})
 
-    def ask(self, method, path):
-        url = f"http://{self.server.admin_address}{path}"
-        request = urllib.request.Request(url, method=method, headers={"X-Oncelog-Operator": "manual"})
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=WAIT_S) as response:
-            return response.read().decode()
-
     def refuse(self, api, error, times):
-        self.ask("POST", f"/v1/faults/error?api={api}&error={error}&count={times}")
+        self.server.ask("POST", f"/v1/faults/error?api={api}&error={error}&count={times}")
 
     def await_refusal(self, program):
         def has_refused():
             program.check_alive()
-            lines = self.ask("GET", "/metrics").splitlines()
+            lines = self.server.ask("GET", "/metrics").splitlines()
             return any(line.startswith("oncelog_faults_total") and not line.endswith(" 0") for line in lines)
 
         until(f"the broker has refused a request of {program.name}", has_refused)
