@@ -2,7 +2,6 @@
 
 import argparse
 import os
-import random
 import sys
 import time
 from collections.abc import Iterable
@@ -95,7 +94,7 @@ def play(stage: Stage, names: list[str], passes: int, seed: int) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="conformance/run databases")
-    parser.add_argument("--seed", type=int, default=random.randrange(10**9))
+    parser.add_argument("--seed", type=int, default=os.environ["TEST_SEED"])
     parser.add_argument("--passes", type=int, default=1)
     parser.add_argument("--naive", choices=NAIVE)
     parser.add_argument("faults", nargs="*")

@@ -149,7 +149,7 @@ def lag(given):
 SCENARIOS = {"poison": poison, "lag": lag, "schemas": schemas}
 parser = argparse.ArgumentParser()
 parser.add_argument("--kills", type=int, default=50)
-parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 30))
+parser.add_argument("--seed", type=int, default=os.environ["TEST_SEED"])
 parser.add_argument("names", nargs="*")
 arguments = parser.parse_args()
 print(f"--seed {arguments.seed}", flush=True)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import collections
 import contextlib
+import os
 import pathlib
 import random
 import shutil
@@ -223,7 +224,7 @@ def main() -> int:
     words.add_argument("--broker", type=pathlib.Path, required=True, help=argparse.SUPPRESS)
     words.add_argument("--faulty", type=pathlib.Path, required=True, help=argparse.SUPPRESS)
     words.add_argument("--rounds", type=int, default=20)
-    words.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    words.add_argument("--seed", type=int, default=os.environ["TEST_SEED"])
     words.add_argument("--megabytes", type=int, default=200, help="what a recovery has to verify")
     given = words.parse_args()
     # A background job ignores SIGINT, and a broker would inherit that until it has its own handler.
