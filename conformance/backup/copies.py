@@ -1,26 +1,9 @@
-#!/usr/bin/env python3
-"""Copies a broker's data in different ways while clients write transactions, and starts a broker on each copy.
-
-    copies [--broker PROGRAM] [--rounds N] KIND...
-
-KIND says how the copy is made:
-    files            cp -r of the running broker's directory; a start must refuse it
-    stopped          cp -r after a clean shutdown
-    frozen-FS        fsfreeze, a copy of the volume's blocks, fsfreeze --unfreeze; FS is ext4 or xfs
-    snapshot-FS      a snapshot of the volume's blocks as of one moment, while the file system goes on
-    snapshot-btrfs   btrfs subvolume snapshot
-    blocks-FS        a copy of the volume's blocks that takes its time, while the file system goes on: not of one moment
-
-All but the first two need root, loop devices, xfsprogs and btrfs-progs. confluent-kafka must be installed. On each copy a transaction
-must be there whole or not at all, and every commit that was acknowledged before the copy began must be there. Exit
-code 1 if a copy was refused that should open, or opened that should not, or lacks something.
-"""
+"""Makes the copies and checks them. See `copies` for usage."""
 
 from __future__ import annotations
 
 import argparse
 import contextlib
-import os
 import shutil
 import signal
 import subprocess
@@ -30,8 +13,6 @@ import threading
 import time
 from collections.abc import Iterator
 from pathlib import Path
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 import launch
 from checks import CheckFailed, until
@@ -70,7 +51,7 @@ class CopiedBroker(launch.Broker):
     def refusal(self) -> str | None:
         """Starts the broker, and returns its message if it refuses to start. A damaged partition is no refusal."""
         child = self.spawn()
-        until("the broker listens or has ended", lambda: child.poll() is not None or "ready admin=" in self.output(), OPENS)
+        until("a start or a refusal", lambda: child.poll() is not None or "ready admin=" in self.output(), OPENS)
         return None if child.returncode is None else self.output()
 
     def client(self, **more: str | float | bool) -> dict[str, str | int | float | bool]:
@@ -124,9 +105,8 @@ class Load:
 
 def read(broker: CopiedBroker, topic: str) -> list[str]:
     """Returns all committed records."""
-    consumer = Consumer(
-        broker.client(group_id="reader", isolation_level="read_committed", enable_partition_eof=True, enable_auto_commit=False)
-    )
+    settings = {"isolation_level": "read_committed", "enable_partition_eof": True, "enable_auto_commit": False}
+    consumer = Consumer(broker.client(group_id="reader", **settings))
     consumer.assign([TopicPartition(topic, part, 0) for part in range(PARTITIONS)])
     values, ended, deadline = [], 0, time.monotonic() + OPENS
     while ended < PARTITIONS:
@@ -157,7 +137,9 @@ def wrong(broker: CopiedBroker, load: Load, acknowledged: list[int]) -> list[str
         found.append(f"{len(torn)} transactions are torn")
     if shown := {f"{writer}:{number}" for writer in range(WRITERS) for number in load.aborted[writer]} & set(left):
         found.append(f"{len(shown)} aborted transactions are shown")
-    known = {f"{writer}:{number}" for writer in range(WRITERS) for number in load.committed[writer][: acknowledged[writer]]}
+    known = set()
+    for writer, count in enumerate(acknowledged):
+        known.update(f"{writer}:{number}" for number in load.committed[writer][:count])
     if lost := known - set(left):
         found.append(f"{len(lost)} of {len(known)} committed transactions are lost")
     return found
@@ -272,15 +254,15 @@ def rounds(program: Path, kind: str, count: int) -> int:
         for made in admin.create_topics([NewTopic(name, PARTITIONS) for name in TOPICS]).values():
             made.result()
         load = Load(broker)
-        while min(load.acknowledged()) < 5:
-            time.sleep(0.05)
+        until("every producer commits", lambda: min(load.acknowledged()) >= 5)
         for number in range(count):
             time.sleep(0.2)
             if found := one(program, volume, broker, load):
                 bad += 1
                 print(f"{kind}: round {number + 1}: {found.strip()}", flush=True)
         load.end()
-        print(f"{kind}: {count - bad} of {count} as expected; {sum(load.acknowledged())} transactions committed", flush=True)
+        committed = sum(load.acknowledged())
+        print(f"{kind}: {count - bad} of {count} as expected; {committed} transactions committed", flush=True)
     finally:
         broker.end()
         volume.end()
@@ -289,9 +271,8 @@ def rounds(program: Path, kind: str, count: int) -> int:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    given = os.environ.get("ONCELOG_BINARY")
-    parser.add_argument("--broker", type=Path, default=given, required=not given, metavar="PROGRAM", help="the default is $ONCELOG_BINARY")
+    parser = argparse.ArgumentParser(prog="conformance/run backup copies")
+    parser.add_argument("--broker", type=Path, required=True, metavar="PROGRAM")
     parser.add_argument("--rounds", type=int, default=10, metavar="N")
     parser.add_argument("kinds", nargs="+", metavar="KIND")
     wanted = parser.parse_args()
