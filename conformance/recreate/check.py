@@ -147,7 +147,7 @@ class Case(NamedTuple):
     change: Callable[[Client, str], None]
     # How many records are written after the change.
     count: int
-    # Paused consumers look again only when all of those are there, so the outcome does not depend on timing.
+    # Paused consumers look again only when all of those are there.
     pauses: bool = True
     in_group: bool = False
 
@@ -163,12 +163,16 @@ CASES = [
 ]
 
 
-def expected(case: Case, client: str, offer_ids: str, is_ours: bool) -> str:
+def expected(case: Case, client: str, offer_ids: str, is_ours: bool) -> list[str]:
     if client == "franz-go" and offer_ids == "always" and case.change is not restore:
-        return STOPS
-    # Apache Kafka gives every new topic the same leader epoch, and franz-go ignores the epoch of a recreated one.
-    notices = is_ours and client != "franz-go"
-    return SKIPS if not notices and case.change is recreate and case.count > OLD else ALL
+        return [STOPS]
+    if case.change is not recreate or case.count <= OLD:
+        return [ALL]
+    # Apache Kafka gives every new topic the same leader epoch.
+    if not is_ours:
+        return [SKIPS]
+    # franz-go checks its position when a fetch is fenced, but not if the deletion has ended a fetch that was waiting.
+    return [SKIPS, ALL] if client == "franz-go" else [ALL]
 
 
 def play(broker: Client, cache: Path, case: Case) -> dict[str, str]:
@@ -197,9 +201,9 @@ def check(broker: Client, cache: Path, offer_ids: str) -> int:
             continue
         for client, outcome in play(broker, cache, case).items():
             wanted = expected(case, client, offer_ids, bool(broker.server))
-            failures += outcome != wanted
+            failures += outcome not in wanted
             verdict = f"{offer_ids} {case.name} {client} {outcome}"
-            print(f"pass {verdict}" if outcome == wanted else f"FAIL {verdict} (expected: {wanted})", flush=True)
+            print(f"pass {verdict}" if outcome in wanted else f"FAIL {verdict} (expected: {' or '.join(wanted)})", flush=True)
     return failures
 
 
