@@ -17,9 +17,11 @@ from steps import Step
 PASSES = FOLDER / "passes"
 CACHE = Path(os.environ.get("ONCELOG_CONFORMANCE_CACHE") or Path.home() / ".cache/oncelog-conformance")
 # Variables with these beginnings change what a step builds or checks.
-VARIABLES = ("ONCELOG_", "KAFKA_", "OTEL_", "TEST_", "PROPTEST_", "SIM_", "FLIP_", "META_", "REPAIR_", "UPDATE_")
-VARIABLES += ("CONSOLE_", "RELEASED_", "KUBE_", "DOCKER", "BACK_ENDS", "CHROMIUM", "TMPDIR")
-VARIABLES += ("CARGO", "RUST", "CC", "CFLAGS", "GO", "JAVA", "JDK", "NODE", "PYTHON")
+VARIABLES = (
+    *("ONCELOG_", "KAFKA_", "OTEL_", "TEST_", "PROPTEST_", "SIM_", "FLIP_", "META_", "REPAIR_", "UPDATE_"),
+    *("CONSOLE_", "RELEASED_", "KUBE_", "DOCKER", "BACK_ENDS", "CHROMIUM", "TMPDIR"),
+    *("CARGO", "RUST", "CC", "CFLAGS", "GO", "JAVA", "JDK", "NODE", "PYTHON"),
+)
 # These programs are often proxies, which stay the same when the version behind them changes.
 PROXIES = ("rustc --version", "python3 --version", "go version", "node --version", "java --version")
 
