@@ -175,8 +175,8 @@ fn a_flipped_bit_in_the_middle_stops_that_partition_there_and_nothing_else_c_70_
     let mut client = broker.connect();
     assert_eq!(client.read_all("t", 0, ReadCommitted), values(0..5));
     assert_eq!(client.produce("t", 0, None, &batch(producer, 5)).base_offset, 10);
-    let is_ready = || admin(&broker, "/readyz").starts_with("HTTP/1.1 200");
-    oncelog_test_support::child::eventually("readiness", || is_ready().then_some(()));
+    // A startup recalls the stored damage. Only the watcher's thread ends that report, when it has repeated the read.
+    eventually("readiness", || admin(&broker, "/readyz").starts_with("HTTP/1.1 200").then_some(()));
 }
 
 #[test]
