@@ -130,6 +130,23 @@ pub(crate) fn leader(change: impl FnOnce(&mut Config)) -> (TestBroker, Client) {
     (broker, client)
 }
 
+pub(crate) fn stop(broker: &mut TestBroker) {
+    end_with_threads(broker, TestBroker::stop);
+}
+
+pub(crate) fn crash(broker: &mut TestBroker) {
+    end_with_threads(broker, TestBroker::crash);
+}
+
+/// A leader leaves it to the exit of its process to end its threads. Here they finish their step, and a restore would take
+/// a late frame or sign for a living leader. The next startup would also share its cache with them.
+fn end_with_threads(broker: &mut TestBroker, end: fn(&mut TestBroker)) {
+    let writer = Arc::downgrade(&broker.running().broker.leadership().unwrap().writer);
+    end(broker);
+    // `TestBroker` keeps one reference for its disk.
+    eventually("the end of the leader's threads", || (writer.strong_count() <= 1).then_some(()));
+}
+
 pub(crate) fn metric(broker: &TestBroker, name: &str) -> f64 {
     series(&page(&broker.admin().to_string(), "/metrics").unwrap())[name]
 }
@@ -186,7 +203,7 @@ fn an_open_transaction_survives_the_loss_of_the_disk() {
     commit(&mut client, "early");
     await_checkpoint(&broker);
     let (open, before) = (begin(&mut client, "open"), broker.running().broker.identity().clone());
-    broker.crash();
+    crash(&mut broker);
     std::fs::remove_dir_all(&broker.config().data_dir).unwrap();
     broker.start_again(|_| {});
     let (mut client, after) = (broker.connect(), broker.running().broker.identity());
@@ -243,7 +260,7 @@ fn a_deposed_leader_gives_no_answer_that_it_could_get_wrong() {
     assert!(matches!(follower.claim().unwrap(), Claimed::Won(_)));
     journal.set_away(false);
     eventually("the leader ends", || broker.is_broken().then_some(()));
-    broker.crash();
+    crash(&mut broker);
     for (name, mut client) in [("Fetch", beyond), ("ListOffsets", latest), ("Produce", refused)] {
         assert!(client.try_receive_frame().is_err(), "{name} is answered");
     }
@@ -309,7 +326,7 @@ fn a_bucket_without_the_last_checkpoint_is_reported_and_not_used() {
         await_checkpoint(&broker);
         eventually("no alert", || (metric(&broker, "oncelog_cluster_checkpoint_missing") == 0.0).then_some(()));
         assert_eq!(metric(&broker, "oncelog_cluster_lost_pieces_total"), 0.0, "{kind}");
-        broker.crash();
+        crash(&mut broker);
         broker.start_again(|_| {});
         assert_eq!(counts(&mut broker.connect()), [2, 2], "{kind}");
     }
@@ -361,7 +378,7 @@ fn many_large_appends_are_read_back_through_their_pages() {
     let batch = Batch::plain(1).values(&"x".repeat(70_000), 1);
     (0..BATCHES).for_each(|_| assert_eq!(client.produce("t", 0, None, &batch).code, 0));
     await_checkpoint(&broker);
-    broker.crash();
+    crash(&mut broker);
     broker.start_again(|_| {});
     assert_eq!(counts(&mut broker.connect()), [BATCHES, 0]);
     assert!(broker.get("broker")["storage"]["cluster"]["page_bytes"].as_u64().unwrap() > 0);
@@ -425,7 +442,7 @@ fn the_bucket_alone_restores_whole_transactions() {
     await_checkpoint(&broker);
     broker.back_ends.objects.set_away(true);
     assert_eq!(client.end_txn("open", open, true), 0);
-    broker.crash();
+    crash(&mut broker);
     broker.back_ends = MemBackEnds { journal: MemJournal::default(), objects: broker.back_ends.objects.fork() };
     let dir = TempDir::new().unwrap();
     let refused = Follower::start(&broker.back_ends.setup(&dir)).err().unwrap();
@@ -450,7 +467,7 @@ fn a_damaged_checkpoint_costs_nothing_while_the_journal_reaches_back_to_another(
             while checkpoint.step(&writer).unwrap().is_none() {}
         }
         drop(writer);
-        broker.crash();
+        crash(&mut broker);
         let (dir, back_ends) = (TempDir::new().unwrap(), broker.back_ends.clone());
         let run = |back_ends: &MemBackEnds, force| {
             restore(&back_ends.setup(&dir), RestoreRequest { force, ..RestoreRequest::default() }, &|_| {})
@@ -472,7 +489,7 @@ fn a_damaged_checkpoint_costs_nothing_while_the_journal_reaches_back_to_another(
             broker.back_ends = back_ends;
             broker.start_again(|_| {});
             assert_eq!(counts(&mut broker.connect()), [expected; 2], "{folder}");
-            broker.crash();
+            crash(&mut broker);
         }
     }
 }
@@ -492,7 +509,7 @@ fn damage_in_the_cache_restarts_the_broker() {
     }
     drop(client.try_call(11, &fetch_request("t", 0, 0, ReadCommitted)));
     eventually("a restart", || broker.is_broken().then_some(()));
-    broker.crash();
+    crash(&mut broker);
     broker.start_again(|_| {});
     assert_eq!(counts(&mut broker.connect()), [1, 0]);
 }
@@ -501,7 +518,7 @@ fn damage_in_the_cache_restarts_the_broker() {
 fn a_restore_can_be_undone_and_a_refused_one_changes_nothing() {
     let (mut broker, mut client) = leader(|config| config.cluster.checkpoint_interval_ms = 3_600_000);
     commit(&mut client, "only in the journal");
-    broker.stop();
+    stop(&mut broker);
     let (dir, back_ends) = (TempDir::new().unwrap(), broker.back_ends.clone());
     let run = |at| {
         restore(&back_ends.setup(&dir), RestoreRequest { at_wall_ms: Some(at), ..RestoreRequest::default() }, &|_| {})
@@ -515,7 +532,7 @@ fn a_restore_can_be_undone_and_a_refused_one_changes_nothing() {
     let undo = run(first.wall_ms).unwrap().undo_wall_ms.unwrap();
     broker.start_again(|_| {});
     assert!(broker.connect().metadata(None, false).topics.is_empty());
-    broker.stop();
+    stop(&mut broker);
     run(undo).unwrap();
     broker.start_again(|_| {});
     assert_eq!(counts(&mut broker.connect()), [1, 1]);
@@ -540,7 +557,7 @@ fn the_state_before_a_deletion_is_restored_whole() {
         let deleted_ms = clock.wall_ms();
         assert_eq!(client.create_topic("t", 1), 0);
         if kind != "the leader saves it" {
-            broker.crash();
+            crash(&mut broker);
             back_ends.objects.set_away(false);
         }
         if kind == "the next leader saves it" {
@@ -549,7 +566,7 @@ fn the_state_before_a_deletion_is_restored_whole() {
         if kind != "the restore saves it" {
             let has_tail = || back_ends.objects.with(|objects| objects.keys().any(|name| name.contains("/tails/")));
             eventually("a tail", || has_tail().then_some(()));
-            broker.crash();
+            crash(&mut broker);
             back_ends.journal.clear();
         }
         let dir = TempDir::new().unwrap();

@@ -17,7 +17,9 @@ use oncelog_test_support::child::eventually;
 use tempfile::TempDir;
 
 use crate::broker::TestBroker;
-use crate::cluster::{MemBackEnds, await_checkpoint, commit, counts, enable, large, leader, metric, readiness};
+use crate::cluster::{
+    MemBackEnds, await_checkpoint, commit, counts, crash, enable, large, leader, metric, readiness, stop,
+};
 use crate::raw::batch::Batch;
 
 const HOUR_MS: i64 = 3_600_000;
@@ -125,7 +127,7 @@ fn transactions_in(broker: &mut TestBroker, back_ends: &MemBackEnds) -> usize {
     broker.back_ends = back_ends.clone();
     broker.start_again(|_| {});
     let [first, second] = counts(&mut broker.connect());
-    broker.stop();
+    stop(broker);
     assert_eq!(first, second, "a transaction is torn");
     first
 }
@@ -141,22 +143,22 @@ fn a_leader_that_outlives_its_database_loses_nothing() {
     let killed_later: Loss = |broker| {
         await_rescue(broker);
         eventually("a scrape", || (metric(broker, "oncelog_cluster_rescue_timestamp_seconds") > 0.0).then_some(()));
-        broker.crash();
+        crash(broker);
     };
     let stopped_at_once: Loss = |broker| {
         broker.back_ends.journal.set_away(true);
-        broker.stop();
+        stop(broker);
     };
     let halted: Loss = |broker| {
         broker.back_ends.journal.halt(&Halt::Loss("the database has lost confirmed data".to_owned())).unwrap();
         eventually("a restart", || broker.is_broken().then_some(()));
-        broker.crash();
+        crash(broker);
     };
     let replaced: Loss = |broker| {
         let first = Row { at: Position::default(), body: Bytes::new() };
         broker.back_ends.journal.recreate("another", &first).unwrap();
         eventually("a restart", || broker.is_broken().then_some(()));
-        broker.crash();
+        crash(broker);
     };
     // With the long lease, only the end of the lead can cause the rescue.
     for (name, lease_ms, lose) in [
@@ -191,7 +193,7 @@ fn a_rescue_is_used_only_if_nothing_later_is_known() {
     let later_journal = fork(&broker.back_ends);
     checkpoint(&broker);
     let later_checkpoint = with_empty_database(&broker.back_ends);
-    broker.stop();
+    stop(&mut broker);
 
     let earlier_journal = MemBackEnds { journal: backup.fork(), objects: rescued.objects.fork() };
     assert_refused(command(&earlier_journal, |setup| leave(&setup, FORCED, &|_| {})), "lacks a part");
@@ -230,7 +232,7 @@ fn append_group(journal: &mut MemJournal, entries: &[u8], skipped: i64, predeces
 fn a_forced_restore_gets_past_what_no_broker_can_apply() {
     let entry = |kind: u8, blob: &[u8]| [&[kind][..], &u32::try_from(blob.len()).unwrap().to_be_bytes(), blob].concat();
     let mut broker = with_three_commits(1_000);
-    broker.stop();
+    stop(&mut broker);
     let sound = fork(&broker.back_ends);
     let at_wall_ms = Some(newest_wall_ms(&sound));
     for (name, entries, skipped, predecessor) in [
@@ -262,7 +264,7 @@ fn a_forced_restore_gets_past_what_no_broker_can_apply() {
 fn a_dry_run_says_what_a_restore_does_and_changes_nothing() {
     let mut broker = with_three_commits(1_000);
     assert_eq!(broker.connect().produce("t", 1, None, &large()).code, 0);
-    broker.stop();
+    stop(&mut broker);
     let own = broker.back_ends.clone();
     let earlier = RestoreRequest { at_wall_ms: Some(newest_wall_ms(&own)), ..PLAIN };
     let losses = dry_run(&own, earlier).outcome.losses;
@@ -306,7 +308,7 @@ fn a_copy_becomes_a_new_cluster_and_the_original_is_only_read() {
     assert_refused(copy(&MemBackEnds::default(), FINAL), "no final move");
 
     let (mut rehearsal, _) = leader(|_| {});
-    rehearsal.stop();
+    stop(&mut rehearsal);
     for (at_wall_ms, calls_before_failure, expected) in
         [(None, None, 3), (Some(first_wall_ms), None, 1), (None, Some(4), 3)]
     {
@@ -327,7 +329,7 @@ fn a_copy_becomes_a_new_cluster_and_the_original_is_only_read() {
     commit(&mut original.connect(), "fourth");
     checkpoint(&original);
     assert_eq!(counts(&mut original.connect()), [4, 4]);
-    original.stop();
+    stop(&mut original);
     objects.with(|objects| {
         objects
             .values_mut()
@@ -340,7 +342,7 @@ fn a_copy_becomes_a_new_cluster_and_the_original_is_only_read() {
 #[test]
 fn only_a_final_move_fences_nobody() {
     let mut broker = with_three_commits(1_000);
-    broker.stop();
+    stop(&mut broker);
     let stopped = fork(&broker.back_ends);
     let left = fork(&stopped);
     command(&left, |setup| leave(&setup, PLAIN, &|_| {})).unwrap();
@@ -402,7 +404,7 @@ fn after_a_deletion() -> (TestBroker, i64) {
     assert_eq!(client.delete_topic("t"), 0);
     let objects = broker.back_ends.objects.clone();
     eventually("a tail", || objects.with(|objects| objects.keys().any(|name| name.contains("/tails/"))).then_some(()));
-    broker.crash();
+    crash(&mut broker);
     (broker, clock.wall_ms())
 }
 
@@ -428,7 +430,7 @@ fn a_stale_copy_of_the_bucket_does_not_replace_a_sound_journal() {
         commit(&mut client, "later");
         (broker.back_ends.journal.positions()[0].number > copied.number).then_some(())
     });
-    broker.stop();
+    stop(&mut broker);
     let stale = MemBackEnds { journal: broker.back_ends.journal.fork(), objects: copy };
     let started = command(&stale, |setup| Follower::start(&setup).map(drop)).unwrap_err();
     assert!(started.contains("stale copy") && !started.contains("restore"), "{started}");
