@@ -73,6 +73,10 @@ const LOCAL: &[(&str, &[&str])] = &[
     ),
 ];
 
+/// For tests in which no lease has to pass. A leader that a busy machine holds up for a lease closes its connections, does
+/// not resign, and leaves a rescue.
+pub(crate) const LONG_LEASE_MS: i64 = 30_000;
+
 const INVALID_PRODUCER_ID_MAPPING: i16 = 49;
 const KAFKA_STORAGE_ERROR: i16 = 56;
 
@@ -118,6 +122,10 @@ pub(crate) fn is_mode_of_this_test() -> bool {
 pub(crate) fn enable(config: &mut Config) {
     config.cluster.is_enabled = true;
     config.cluster.checkpoint_interval_ms = 300;
+}
+
+pub(crate) fn long_lease(config: &mut Config) {
+    config.cluster.lease_ms = LONG_LEASE_MS;
 }
 
 pub(crate) fn leader(change: impl FnOnce(&mut Config)) -> (TestBroker, Client) {
@@ -284,7 +292,7 @@ fn a_leader_that_is_cut_off_sends_its_clients_away_and_goes_on_later() {
 
 #[test]
 fn without_the_bucket_commits_go_on_and_cold_reads_wait() {
-    let (broker, mut client) = leader(|_| {});
+    let (broker, mut client) = leader(long_lease);
     assert_eq!(client.produce("t", 0, None, &large()).code, 0);
     evict(&broker);
     broker.back_ends.objects.set_away(true);
@@ -337,6 +345,7 @@ fn a_full_journal_or_cache_refuses_records_until_a_checkpoint_has_emptied_it() {
     const LIMIT: u64 = 4 << 20;
     for (journal_bytes, cache_bytes) in [(LIMIT, 16 * LIMIT), (16 * LIMIT, LIMIT)] {
         let (broker, mut client) = leader(|config| {
+            long_lease(config);
             (config.cluster.journal_bytes, config.cluster.cache_bytes) = (Some(journal_bytes), Some(cache_bytes));
             (config.storage.low_free_bytes, config.storage.high_free_bytes) = (1 << 20, 2 << 20);
         });
@@ -359,7 +368,7 @@ fn a_full_journal_or_cache_refuses_records_until_a_checkpoint_has_emptied_it() {
 
 #[test]
 fn the_console_shows_the_journal_the_cache_and_the_checkpoint() {
-    let (broker, mut client) = leader(|_| {});
+    let (broker, mut client) = leader(long_lease);
     assert_eq!(client.produce("t", 0, None, &large()).code, 0);
     let shown = broker.get("broker");
     let figure = |name: &str| shown["storage"]["cluster"][name].as_u64().unwrap();
@@ -387,8 +396,11 @@ fn many_large_appends_are_read_back_through_their_pages() {
 #[test]
 fn the_ends_of_many_busy_logs_do_not_fill_the_cache() {
     const LIMIT: u64 = 4 << 20;
-    let (broker, mut client) =
-        leader(|config| (config.cluster.cache_bytes, config.cluster.journal_bytes) = (Some(LIMIT), Some(LIMIT)));
+    let (broker, mut client) = leader(|config| {
+        long_lease(config);
+        config.cluster.cache_bytes = Some(LIMIT);
+        config.cluster.journal_bytes = Some(LIMIT);
+    });
     assert_eq!(client.create_topic("many", 20), 0);
     let (batch, mirror) = (
         Batch::plain(1).values(&"x".repeat(20_000), 1),
@@ -407,7 +419,7 @@ fn the_ends_of_many_busy_logs_do_not_fill_the_cache() {
 
 #[test]
 fn a_lost_object_fails_its_reads_and_skips_nothing() {
-    let (broker, mut client) = leader(|_| {});
+    let (broker, mut client) = leader(long_lease);
     assert_eq!(client.produce("t", 0, None, &large()).code, 0);
     evict(&broker);
     broker.back_ends.objects.with(|objects| objects.retain(|_, bytes| bytes.len() < 400_000));
@@ -436,7 +448,7 @@ fn the_scrub_keeps_its_schedule_across_take_overs() {
 
 #[test]
 fn the_bucket_alone_restores_whole_transactions() {
-    let (mut broker, mut client) = leader(|_| {});
+    let (mut broker, mut client) = leader(long_lease);
     commit(&mut client, "kept");
     let open = begin(&mut client, "open");
     await_checkpoint(&broker);
@@ -516,7 +528,10 @@ fn damage_in_the_cache_restarts_the_broker() {
 
 #[test]
 fn a_restore_can_be_undone_and_a_refused_one_changes_nothing() {
-    let (mut broker, mut client) = leader(|config| config.cluster.checkpoint_interval_ms = 3_600_000);
+    let (mut broker, mut client) = leader(|config| {
+        long_lease(config);
+        config.cluster.checkpoint_interval_ms = 3_600_000;
+    });
     commit(&mut client, "only in the journal");
     stop(&mut broker);
     let (dir, back_ends) = (TempDir::new().unwrap(), broker.back_ends.clone());

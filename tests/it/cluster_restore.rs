@@ -18,7 +18,8 @@ use tempfile::TempDir;
 
 use crate::broker::TestBroker;
 use crate::cluster::{
-    MemBackEnds, await_checkpoint, commit, counts, crash, enable, large, leader, metric, readiness, stop,
+    LONG_LEASE_MS, MemBackEnds, await_checkpoint, commit, counts, crash, enable, large, leader, long_lease, metric,
+    readiness, stop,
 };
 use crate::raw::batch::Batch;
 
@@ -231,7 +232,7 @@ fn append_group(journal: &mut MemJournal, entries: &[u8], skipped: i64, predeces
 #[test]
 fn a_forced_restore_gets_past_what_no_broker_can_apply() {
     let entry = |kind: u8, blob: &[u8]| [&[kind][..], &u32::try_from(blob.len()).unwrap().to_be_bytes(), blob].concat();
-    let mut broker = with_three_commits(1_000);
+    let mut broker = with_three_commits(LONG_LEASE_MS);
     stop(&mut broker);
     let sound = fork(&broker.back_ends);
     let at_wall_ms = Some(newest_wall_ms(&sound));
@@ -262,7 +263,7 @@ fn a_forced_restore_gets_past_what_no_broker_can_apply() {
 
 #[test]
 fn a_dry_run_says_what_a_restore_does_and_changes_nothing() {
-    let mut broker = with_three_commits(1_000);
+    let mut broker = with_three_commits(LONG_LEASE_MS);
     assert_eq!(broker.connect().produce("t", 1, None, &large()).code, 0);
     stop(&mut broker);
     let own = broker.back_ends.clone();
@@ -291,7 +292,7 @@ fn a_dry_run_says_what_a_restore_does_and_changes_nothing() {
 
 #[test]
 fn a_copy_becomes_a_new_cluster_and_the_original_is_only_read() {
-    let mut original = with_three_commits(1_000);
+    let mut original = with_three_commits(LONG_LEASE_MS);
     let first_wall_ms = newest_wall_ms(&original.back_ends);
     assert_eq!(original.connect().create_topic("large", 1), 0);
     assert_eq!(original.connect().produce("large", 0, None, &large()).code, 0);
@@ -307,7 +308,7 @@ fn a_copy_becomes_a_new_cluster_and_the_original_is_only_read() {
     assert_refused(copy(&with_empty_database(&original.back_ends), FORCED), "choose an empty prefix");
     assert_refused(copy(&MemBackEnds::default(), FINAL), "no final move");
 
-    let (mut rehearsal, _) = leader(|_| {});
+    let (mut rehearsal, _) = leader(long_lease);
     stop(&mut rehearsal);
     for (at_wall_ms, calls_before_failure, expected) in
         [(None, None, 3), (Some(first_wall_ms), None, 1), (None, Some(4), 3)]
@@ -341,7 +342,7 @@ fn a_copy_becomes_a_new_cluster_and_the_original_is_only_read() {
 
 #[test]
 fn only_a_final_move_fences_nobody() {
-    let mut broker = with_three_commits(1_000);
+    let mut broker = with_three_commits(LONG_LEASE_MS);
     stop(&mut broker);
     let stopped = fork(&broker.back_ends);
     let left = fork(&stopped);
@@ -391,6 +392,7 @@ fn after_a_deletion() -> (TestBroker, i64) {
     let clock = Clock::manual(Batch::plain(1).timestamp);
     let rarely = |config: &mut Config| {
         enable(config);
+        long_lease(config);
         config.cluster.checkpoint_interval_ms = HOUR_MS;
         config.cluster.database_bytes_per_second = 0;
     };
@@ -421,7 +423,7 @@ fn a_copy_has_the_state_just_before_a_deletion() {
 
 #[test]
 fn a_stale_copy_of_the_bucket_does_not_replace_a_sound_journal() {
-    let (mut broker, mut client) = leader(|_| {});
+    let (mut broker, mut client) = leader(long_lease);
     commit(&mut client, "in the copy");
     await_checkpoint(&broker);
     let copy = broker.back_ends.objects.fork();
@@ -455,7 +457,10 @@ fn a_restore_judges_the_objects_that_only_the_state_before_a_deletion_has() {
 
 #[test]
 fn a_broker_does_not_join_on_an_old_primary_that_answers_alone() {
-    let (broker, mut client) = leader(|config| config.cluster.checkpoint_interval_ms = 3_600_000);
+    let (broker, mut client) = leader(|config| {
+        long_lease(config);
+        config.cluster.checkpoint_interval_ms = HOUR_MS;
+    });
     let mut old_primary = broker.back_ends.journal.fork();
     let mut new_primary = broker.back_ends.journal.clone();
     assert_eq!(client.create_topic("later", 1), 0);
