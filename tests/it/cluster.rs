@@ -192,11 +192,12 @@ pub(crate) fn large() -> Batch {
 
 /// Waits for a checkpoint whose cut is after this call.
 pub(crate) fn await_checkpoint(broker: &TestBroker) {
-    let (running, objects) = (broker.running(), Arc::new(broker.back_ends.objects.clone()));
-    let (bucket, position) = (
-        Bucket::new(objects, &running.broker.identity().cluster_id),
-        running.broker.leadership().unwrap().writer.position(),
-    );
+    let running = broker.running();
+    let bucket = Bucket::new(Arc::new(broker.back_ends.objects.clone()), &running.broker.identity().cluster_id);
+    let writer = &running.broker.leadership().unwrap().writer;
+    let position = writer.position();
+    // After a few checkpoints without a change, the next is an hour away. This entry counts as a change, and has no effect.
+    writer.raise_format(writer.mirror().format()).unwrap();
     eventually("a checkpoint", || bucket.manifests().unwrap().pop().filter(|at| at.number > position + 1));
 }
 
