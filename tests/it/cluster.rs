@@ -4,7 +4,7 @@
 //! `spread` instead, each also has two followers and `cluster.reads = "spread"`, which is meant for the tests of commands.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use kafka_protocol::messages::{FetchRequest, ListOffsetsRequest, ProduceRequest};
 use oncelog_clock::Clock;
@@ -306,23 +306,43 @@ fn without_the_bucket_commits_go_on_and_cold_reads_wait() {
     assert_eq!(counts(&mut client), [2, 1]);
 }
 
+/// Keeps the name of the last upload that has begun, other than a sign.
+fn watch_uploads(objects: &MemObjects) -> Arc<Mutex<String>> {
+    let last = Arc::new(Mutex::new(String::new()));
+    let noted = Arc::clone(&last);
+    objects.before_put(Some(Arc::new(move |name| {
+        if !name.contains("/signs/") {
+            name.clone_into(&mut noted.lock().unwrap());
+        }
+    })));
+    last
+}
+
 #[test]
 fn a_bucket_without_the_last_checkpoint_is_reported_and_not_used() {
     for kind in ["empty", "stale", "without manifests"] {
         let (mut broker, mut client) = leader(|config| config.cluster.database_bytes_per_second = 0);
         let objects = broker.back_ends.objects.clone();
         let stale = objects.with(|objects| objects.clone());
+        let last_upload = watch_uploads(&objects);
         assert_eq!(client.produce("t", 0, None, &large()).code, 0);
         evict(&broker);
         await_checkpoint(&broker);
-        let real = objects.with(|objects| {
-            let real = objects.clone();
-            match kind {
-                "empty" => objects.clear(),
-                "stale" => *objects = stale,
-                _ => objects.retain(|name, _| !name.contains("/checkpoints/")),
-            }
-            real
+        // A checkpoint that has uploaded its first object needs no earlier manifest, and would end in the wrong bucket.
+        let real = eventually("a pause between two checkpoints", || {
+            objects.with(|objects| {
+                let last = last_upload.lock().unwrap();
+                if !last.contains("/checkpoints/") || !objects.contains_key(&*last) {
+                    return None;
+                }
+                let real = objects.clone();
+                match kind {
+                    "empty" => objects.clear(),
+                    "stale" => objects.clone_from(&stale),
+                    _ => objects.retain(|name, _| !name.contains("/checkpoints/")),
+                }
+                Some(real)
+            })
         });
         eventually("an alert", || (metric(&broker, "oncelog_cluster_checkpoint_missing") == 1.0).then_some(()));
         let first = broker.back_ends.journal.positions()[0];
