@@ -284,7 +284,7 @@ fn a_leader_that_is_cut_off_sends_its_clients_away_and_goes_on_later() {
     waiting.send::<ProduceRequest>(9, &produce_request("t", 0, None, Batch::plain(1).bytes()));
     assert!(waiting.ended().received.is_empty(), "the request in flight gets no answer");
     eventually("not ready", || readiness(&broker).contains("cut off from the database").then_some(()));
-    assert!(client.try_call(11, &fetch_request("t", 0, 0, ReadCommitted)).is_err());
+    assert!(client.ended().received.is_empty(), "an idle connection is closed too");
     eventually("a scrape", || (metric(&broker, "oncelog_cluster_leader") == 0.0).then_some(()));
     broker.back_ends.journal.set_away(false);
     eventually("ready", || page(&broker.admin().to_string(), "/readyz"));
