@@ -44,13 +44,25 @@ pub struct Scrubber {
     sleeper: Sleeper,
     position: ScrubPosition,
     stored_mono_ms: i64,
+    /// The time of the broker's startup. The scrub's thread has a low priority, and may begin much later.
+    started_wall_ms: i64,
 }
 
 impl Scrubber {
     pub fn new(settings: Storage, disk: Arc<dyn Disk>, router: Arc<Router>, sleeper: Sleeper) -> Self {
         let clock = sleeper.clock();
         let position = ScrubPosition::default();
-        Self { settings, disk, router, stored_mono_ms: clock.now().mono_ms, clock, sleeper, position }
+        let now = clock.now();
+        Self {
+            settings,
+            disk,
+            router,
+            stored_mono_ms: now.mono_ms,
+            started_wall_ms: now.wall_ms,
+            clock,
+            sleeper,
+            position,
+        }
     }
 
     /// Runs until it receives `Stop`.
@@ -65,8 +77,8 @@ impl Scrubber {
         }
         if self.disk.is_replicated() {
             // The file is lost with the cache. A fixed schedule keeps each take-over from downloading the whole bucket.
-            let now_ms = self.clock.now().wall_ms;
-            self.position.began_wall_ms = Some(now_ms - now_ms.rem_euclid(self.settings.scrub_interval_ms));
+            let into_interval_ms = self.started_wall_ms.rem_euclid(self.settings.scrub_interval_ms);
+            self.position.began_wall_ms = Some(self.started_wall_ms - into_interval_ms);
         }
         self.router.metrics().set_scrub_finished(self.position.finished_wall_ms);
         let Err(Stopped) = self.run_passes();
