@@ -48,6 +48,7 @@ const LOCAL: &[(&str, &[&str])] = &[
             "names::",
             "scrub::",
             "damage::",
+            "recovery::a_flipped_bit",
             "recovery::a_lost_meta_db",
             "recovery::a_torn_tail",
             "recovery::index_files",
