@@ -8,9 +8,9 @@ usage: .ci/run quick        format, lints, and unit and integration tests but fo
        .ci/run STEP...      only these steps, and what they need
        .ci/run --list       every step with its tier and command
 
-The steps run in a copy of the clone, in ~/.cache/oncelog-gate or $GATE_FOLDER, and install what they need. A check that
-has passed there is not repeated until its inputs change, so a run that was stopped goes on where it was. --again repeats
-everything. The output of each step is printed when it ends, and is kept in that folder's `logs`.
+The steps run in a copy of the clone, in ~/.cache/oncelog-gate or $GATE_FOLDER, and install what they need. A check
+that has passed there is not repeated until its inputs change, so a run that was stopped goes on where it was. --again
+repeats everything. The output of each step is printed when it ends, and is kept in that folder's `logs`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Remembers the last pass of each check with its inputs, so that the check is not repeated until one of them changes."""
+"""Remembers the last pass of each check with its inputs, so that it is not repeated until one of them changes."""
 
 from __future__ import annotations
 

@@ -29,7 +29,7 @@ def kept(file: Path) -> list[tuple[str, str]]:
 
 
 def with_seeds(step: Step) -> list[Step]:
-    """Returns a random step once for each of its kept seeds and once for the fresh seed, and any other step as it is."""
+    """Returns a random step once for each kept seed and once for the fresh seed, and any other step as it is."""
     if not step.is_random:
         return [step]
 

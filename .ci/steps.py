@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import IntEnum
 
 from folder import CLONE
@@ -90,7 +90,8 @@ ON_DIST = f"ONCELOG_BINARY={DIST} conformance/run"
 ON_RELEASE = f"ONCELOG_BINARY={RELEASE} conformance/run"
 PACKAGE = (
     "rm -rf target/packages && .ci/tool cargo-auditable packaging/build --pgo --trial --out target/packages "
-    "--without image && tar -C target/packages --strip-components=1 --wildcards -xf target/packages/*-linux-*.tgz '*/oncelog'"
+    "--without image && "
+    "tar -C target/packages --strip-components=1 --wildcards -xf target/packages/*-linux-*.tgz '*/oncelog'"
 )
 # On other systems than Debian, their counterparts must be installed already.
 PACKAGES = ". conformance/lib/install.sh && packages build-essential pkg-config kcat openssl"
@@ -169,7 +170,7 @@ STEPS = [
     Step("release", SOAK, CORES, "cargo run --locked --release -- config", TOOLS, always=True, makes=(RELEASE,)),
     Step("short-tests", QUICK, CORES, SHORT_TESTS, TESTS, part_of="tests"),
     Step("tests", LANDING, 1.5, f"{THREADS} {README_TEST}", TESTS, always=True),
-    Step("cluster", LANDING, 1.5, f"{SUITE} cluster --debug --short", SERVERS, "cluster-failures", ignores=NOT_OF_SUITES),
+    replace(suite("cluster", LANDING, 1.5, f"{SUITE} cluster --debug --short", SERVERS), part_of="cluster-failures"),
     simulation("simulator", LANDING, "cargo sim-test --skip known_bug"),
     suite("upgrade", FULL, 1, f"{SUITE} upgrade", SERVERS),
     suite("cluster-rounds", FULL, 1.5, f"{ON_DIST} cluster --rounds 50 rounds", SHIPPED),
@@ -189,13 +190,13 @@ STEPS = [
     suite("backup", LANDING, 1, f"{SUITE} backup --debug --rounds 3"),
     suite("back-ends", LANDING, 1, f"{SUITE} back-ends {OF_CONTRACTS}", SERVERS),
     suite("services", LANDING, 1.5, f"{SUITE} back-ends strings renewal findings policies", SERVERS),
-    Step("in-cluster", LANDING, 0.75, f"{IN_CLUSTER} franz-go", SERVERS, "cluster-clients", ignores=NOT_OF_SUITES),
+    replace(suite("in-cluster", LANDING, 0.75, f"{IN_CLUSTER} franz-go", SERVERS), part_of="cluster-clients"),
     suite("replay", LANDING, 1, f"{SUITE} replay --debug && {SUITE} replay --debug --leaks"),
     Step("dashboards", LANDING, 1, f"{SUITE} observe check --debug", SERVERS),
     Step("packages", LANDING, 1, "packaging/check target/debug/oncelog", ignores=("docs/", *SOURCES)),
     Step("chart", LANDING, 1, f"{SUITE} chart", ignores=SOURCES),
     Step("fuzz-seeds", LANDING, 1, "tests/fuzz/run --seeds", ignores=PAGES),
-    Step("short-console", LANDING, 1, "tests/console/run groups send topics", CONSOLE, "console", ignores=NOT_OF_SUITES),
+    replace(suite("short-console", LANDING, 1, "tests/console/run groups send topics", CONSOLE), part_of="console"),
     Step("spread-commands", FULL, 1, f"ONCELOG_TEST_CLUSTER=spread cargo test {ALL} --test it -- {OF_COMMANDS}", TESTS),
     suite("three-brokers", FULL, 0.75, f"{SUITE} clients --debug --cluster {MAIN_CLIENTS}", SERVERS),
     suite("cluster-clients", FULL, 0.75, f"{IN_CLUSTER} {MAIN_CLIENTS}", SERVERS),

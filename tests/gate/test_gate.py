@@ -1,6 +1,5 @@
 """Runs the gate in a repository of its own, with steps that only note that they ran."""
 
-import os
 import re
 import shutil
 import subprocess
@@ -20,6 +19,8 @@ DRIVER = """
 import sys
 import gate, steps
 
+BUILD = "mkdir -p target; grep -v // src/main.rs > target/program"
+
 def step(name, needs=(), then="true", tier=steps.QUICK, **more):
     command = f'echo {name} >> ../ran; {then}; [ "$STOPPING" != {name} ] || {{ kill $PPID; sleep 9; }}'
     return steps.Step(name, tier, steps.ALONE, f'{command}; [ "$FAILING" != {name} ]', needs, **more)
@@ -28,7 +29,7 @@ def soak(name, then):
     return step(name, (), f"echo {name} $TEST_SEED >> ../seeds; {then}", steps.SOAK, is_random=True)
 
 steps.STEPS[:] = [
-    step("build", (), "mkdir -p target; grep -v // src/main.rs > target/program", always=True, makes=("target/program",)),
+    step("build", (), BUILD, always=True, makes=("target/program",)),
     step("lint"),
     step("manual", ("build",), ignores=steps.SOURCES),
     step("suite", ("build",), 'eval "$MEANWHILE"', ignores=steps.NOT_OF_SUITES),
@@ -62,7 +63,7 @@ CASES = {
     "only what builds runs again": [FIRST, Call("build"), Call("build", "--resume")],
     "a flag repeats everything": [FIRST, Call(ALL, "--again"), Call("build")],
     "a commit changes nothing": [FIRST, Call("build", before=COMMIT)],
-    "a fresh clone changes nothing": [FIRST, Call("build", before="mv .git ../git && rm -r src && git clone -q ../git ../new")],
+    "a fresh clone changes nothing": [FIRST, Call("build", before="git clone --quiet . ../new")],
     "a step that never ran is made up for": [Call("build suite", "suite"), Call("build lint manual")],
     "a failure is no pass": [Call(ALL, variables="FAILING=suite"), Call("build suite"), Call("build")],
     "a failure cancels a pass": [FIRST, Call("lint", "lint --again", variables="FAILING=lint"), Call("build lint")],
