@@ -14,7 +14,7 @@ use std::time::{Duration, SystemTime};
 use oncelog_test_support::servers::{Postgres, Servers, Standby};
 use tempfile::TempDir;
 
-use crate::child::{Server, now};
+use crate::child::{Server, Wait, now};
 use crate::figures::{figure, heading, mib, ms, peak_kib};
 use crate::load::{Load, Pace, Producer, measure_on};
 use crate::only::chosen;
@@ -26,9 +26,8 @@ const CACHE: &str = "cluster.cache_bytes=2147483648";
 const OFTEN: &str = "cluster.checkpoint_interval_ms=5000";
 /// The database shares its disk with the cache and the bucket here, so a bulk load can stall it for seconds.
 const LONG_LEASE: &str = "cluster.lease_ms=15000";
-const POLL: Duration = Duration::from_millis(200);
-/// How long the broker may take for work in the background.
-const PATIENCE: Duration = Duration::from_secs(600);
+/// For the broker's work in the background.
+const WAIT: Wait = Wait::new(Duration::from_secs(600), Duration::from_millis(200));
 
 pub(crate) struct Plan<'a> {
     pub(crate) program: &'a Path,
@@ -98,21 +97,13 @@ fn requests(server: &Server) -> f64 {
 }
 
 fn await_warm(follower: &Server) {
-    wait_until("a warm follower", || metric(follower, "oncelog_cluster_warm") == 1.0);
-}
-
-fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
-    let began = now();
-    while !holds() {
-        assert!(began.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
-        std::thread::sleep(POLL);
-    }
+    WAIT.until("a warm follower", || metric(follower, "oncelog_cluster_warm") == 1.0);
 }
 
 /// Waits for a checkpoint that has everything written so far.
 fn await_checkpoint(server: &Server) {
     let since = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs_f64();
-    wait_until("a checkpoint", || metric(server, "oncelog_cluster_checkpoint_timestamp_seconds") > since);
+    WAIT.until("a checkpoint", || metric(server, "oncelog_cluster_checkpoint_timestamp_seconds") > since);
 }
 
 fn folder_bytes(folder: &Path) -> u64 {
@@ -262,7 +253,7 @@ impl Bench<'_> {
         }
         assert_eq!(server.connect().delete_topic("deleted"), 0, "DeleteTopics");
         let (began, mut peak) = (now(), 0);
-        wait_until("three histories", || {
+        WAIT.until("three histories", || {
             peak = peak.max(folder_bytes(folder.path()));
             began.elapsed() > Duration::from_secs(180)
         });

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Mutex, Once};
 use std::time::{Duration, Instant};
 
-use crate::child::{Server, free_port, now};
+use crate::child::{Server, Wait, free_port, now};
 use crate::figures::{figure, heading, mib, ms, peak_kib};
 use crate::raw::Client;
 use crate::raw::batch::Batch;
@@ -14,8 +14,9 @@ use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 
 /// The time limit for a startup.
 const LIMIT: Duration = Duration::from_secs(300);
-/// The polling interval is a fiftieth of the time waited so far, within these bounds.
-const GLANCE: (Duration, Duration) = (Duration::from_micros(100), Duration::from_millis(1));
+/// A short startup needs short pauses to be measured, and a long one must not be slowed by them.
+const WAIT: Wait =
+    Wait { patience: LIMIT, shortest_pause: Duration::from_micros(100), longest_pause: Duration::from_millis(1) };
 /// The number of connections that fetch concurrently.
 const READERS: usize = 8;
 /// Returned while a partition or its topic is being opened.
@@ -81,7 +82,7 @@ impl Broker {
         self.server.spawn_again();
         self.remember();
         let address = self.server.address();
-        until(began, "listening", || TcpStream::connect(address).ok());
+        WAIT.eventually("listening", || TcpStream::connect(address).ok());
         began
     }
 
@@ -102,12 +103,12 @@ impl Broker {
         heading(what);
         let began = self.listen();
         figure("spawn to listening", &ms(began.elapsed()));
-        until(began, "ready", || self.page("/readyz").filter(|page| page.starts_with("HTTP/1.1 200")));
+        WAIT.eventually("ready", || self.page("/readyz").filter(|page| page.starts_with("HTTP/1.1 200")));
         figure("spawn to readiness 200", &ms(began.elapsed()));
         figure("peak memory (VmHWM) until ready", &mib(peak_kib(self.server.pid()) << 10));
         figure("verified until ready", &mib(self.verified()));
         let mut client = self.server.connect();
-        let produced = until(began, "a batch taken", || {
+        let produced = WAIT.eventually("a batch taken", || {
             let answer = client.produce(TOPIC, 0, None, &Batch::plain(1));
             accepted(answer.code, "Produce").then_some(answer)
         });
@@ -185,17 +186,6 @@ impl Drop for Broker {
     }
 }
 
-/// Polls until the closure returns a value.
-fn until<T>(began: Instant, what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    loop {
-        if let Some(seen) = look() {
-            return seen;
-        }
-        assert!(began.elapsed() < LIMIT, "{what}: not within {LIMIT:?}");
-        std::thread::sleep((began.elapsed() / 50).clamp(GLANCE.0, GLANCE.1));
-    }
-}
-
 /// Returns whether the code means success. Panics on an error that is not transient.
 fn accepted(code: i16, what: &str) -> bool {
     assert!(code == 0 || AGAIN.contains(&code), "{what}: error {code}");
@@ -213,7 +203,7 @@ fn fetch_all(broker: &Broker, partitions: i32, began: Instant) -> Duration {
             if part >= partitions {
                 return first;
             }
-            fetch_one(&mut client, part, began);
+            fetch_one(&mut client, part);
             first.get_or_insert(began.elapsed());
         }
     };
@@ -223,8 +213,8 @@ fn fetch_all(broker: &Broker, partitions: i32, began: Instant) -> Duration {
     })
 }
 
-fn fetch_one(client: &mut Client, part: i32, began: Instant) {
-    until(began, "a fetch", || accepted(client.fetch(TOPIC, part, 0, ReadCommitted).code, "Fetch").then_some(()));
+fn fetch_one(client: &mut Client, part: i32) {
+    WAIT.eventually("a fetch", || accepted(client.fetch(TOPIC, part, 0, ReadCommitted).code, "Fetch").then_some(()));
 }
 
 /// Returns the offset after the last complete batch.

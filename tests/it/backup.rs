@@ -10,13 +10,13 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::broker::TestBroker;
-use crate::process::child::{Said, run};
+use crate::process::child::{Said, run, until};
 use crate::process::oncelog;
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::Isolation;
 use crate::raw::txn::Member;
-use crate::retention::{by_hand, names, until};
+use crate::retention::{by_hand, names};
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 

@@ -14,12 +14,13 @@ use oncelog_clock::Clock;
 use oncelog_config::{Config, Environment, Flags};
 
 use crate::broker::TestBroker;
+use crate::process::child::until;
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation;
 use crate::raw::text;
 use crate::raw::txn::Member;
-use crate::retention::{LOOK_MS, START_MS, by_hand, earliest, names, until};
+use crate::retention::{LOOK_MS, START_MS, by_hand, earliest, names};
 
 const SET: i8 = 0;
 const DELETE: i8 = 1;

@@ -9,6 +9,7 @@ use oncelog_clock::Clock;
 use oncelog_runtime::owners::partition::published::Availability;
 
 use crate::broker::TestBroker;
+use crate::process::child::until;
 use crate::raw::Client;
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::{EARLIEST, Isolation, LATEST};
@@ -29,15 +30,6 @@ pub(crate) fn by_hand() -> (TestBroker, Clock) {
     let clock = Clock::manual(START_MS);
     let own = clock.clone();
     (TestBroker::on(|_| {}, |parts| parts.clock = own), clock)
-}
-
-/// Polls until the condition holds. Panics after 20 seconds.
-pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let clock = Clock::system();
-    while !is_so() {
-        assert!(clock.now().mono_ms < 20_000, "never so: {what}");
-        std::thread::yield_now();
-    }
 }
 
 pub(crate) fn earliest(client: &mut Client, topic: &str, part: i32) -> i64 {

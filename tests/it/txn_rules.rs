@@ -183,12 +183,3 @@ fn faulty(faults: &DiskFaults) -> impl FnOnce(&mut Dependencies) + use<> {
     let faults = faults.clone();
     move |parts| parts.wrap_disk = Box::new(move |disk| Arc::new(FaultyDisk::new(disk, faults)))
 }
-
-/// Polls until the condition holds. Panics after 20 seconds.
-pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let clock = Clock::system();
-    while !is_so() {
-        assert!(clock.now().mono_ms < 20_000, "never so: {what}");
-        std::thread::yield_now();
-    }
-}

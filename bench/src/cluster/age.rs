@@ -8,7 +8,7 @@ use tempfile::TempDir;
 
 use super::distant_bucket::batch_of;
 use super::stand_ins::{self, PARTITIONS};
-use super::{Bench, CACHE, LONG_LEASE, await_checkpoint, await_warm, metric, requests, wait_until};
+use super::{Bench, CACHE, LONG_LEASE, WAIT, await_checkpoint, await_warm, metric, requests};
 use crate::child::Server;
 use crate::figures::{anonymous_kib, figure, heading, mib, peak_kib};
 use crate::raw::batch::Batch;
@@ -97,7 +97,7 @@ impl Bench<'_> {
         let mut client = leader.connect_again();
         (0..PARTITIONS).for_each(|part| assert_eq!(client.produce(TOPIC, part, None, &Batch::plain(1)).code, 0));
         // Its first collection reads every page.
-        wait_until("a collection", || metric(&leader, "oncelog_cluster_bucket_bytes{state=\"stored\"}") > 0.0);
+        WAIT.until("a collection", || metric(&leader, "oncelog_cluster_bucket_bytes{state=\"stored\"}") > 0.0);
         let uploaded = checkpoint_bytes(&leader);
         let mut follower = self.member(self.plan.program, &[settings, &["cluster.node_id=2"]].concat());
         await_warm(&follower);

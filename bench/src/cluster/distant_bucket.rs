@@ -75,7 +75,7 @@ impl Bench<'_> {
         };
         std::thread::scope(|scope| {
             let consumers: Vec<_> = (0..CONSUMERS).map(|part| scope.spawn(move || consume(part))).collect();
-            super::wait_until("busy consumers", || metric(&server, "oncelog_cluster_downloaded_bytes_total") > 30e6);
+            super::WAIT.until("busy consumers", || metric(&server, "oncelog_cluster_downloaded_bytes_total") > 30e6);
             let mut client = server.connect();
             let mut longest = |first: i32, ask: &dyn Fn(&mut crate::raw::Client, i32) -> i16| {
                 let timed = |part| {

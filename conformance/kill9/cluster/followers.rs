@@ -13,8 +13,8 @@ use super::fixture::Cluster;
 use super::records::{self, TICKS};
 use super::relay::{Link, Relay};
 use super::three::{ALL, others};
-use super::{PATIENCE, wait, wait_within};
-use crate::child::{free_port, now};
+use super::{WAIT, wait};
+use crate::child::{Wait, free_port, now};
 use crate::librdkafka::{self, CALL, settle};
 use crate::raw::{Client, text};
 
@@ -39,8 +39,8 @@ pub(super) fn warm(cluster: &mut Cluster<'_>) {
     cluster.checkpoint(0);
     others(0).into_iter().for_each(|node| cluster.nodes[node].process.spawn());
     // A follower downloads one log at a time.
-    let patience = PATIENCE + Duration::from_millis(500) * logs.unsigned_abs();
-    wait_within(patience, "warm followers", || cluster.nodes.iter().all(|node| node.is_ready()));
+    let patience = WAIT.patience + Duration::from_millis(500) * logs.unsigned_abs();
+    Wait { patience, ..WAIT }.until("warm followers", || cluster.nodes.iter().all(|node| node.is_ready()));
     assert_eq!(cluster.await_three(), 0);
     let open = cluster.pairs.begin();
     begin("before");

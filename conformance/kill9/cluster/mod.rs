@@ -32,12 +32,11 @@ use lexopt::Arg::{Long, Short, Value};
 use oncelog_test_support::servers::{Servers, Standby};
 use parking_lot::Mutex;
 
-use crate::child::now;
+use crate::child::{Wait, now};
 use fixture::Cluster;
 
 /// The time for anything that a scenario waits for. The machine may be busy with other suites.
-const PATIENCE: Duration = Duration::from_secs(45);
-const GLANCE: Duration = Duration::from_millis(40);
+const WAIT: Wait = Wait::new(Duration::from_secs(45), Duration::from_millis(40));
 /// More would use up the ports that one process may take.
 const MOST_JOBS: usize = 12;
 
@@ -240,16 +239,7 @@ fn play(options: &Options, servers: &Servers, (name, scenario): Scenario, failed
 /// Polls until the condition holds.
 #[track_caller]
 fn wait(what: &str, holds: impl FnMut() -> bool) {
-    wait_within(PATIENCE, what, holds);
-}
-
-#[track_caller]
-fn wait_within(patience: Duration, what: &str, mut holds: impl FnMut() -> bool) {
-    let began = now();
-    while !holds() {
-        assert!(began.elapsed() < patience, "{what}: not within {patience:?}");
-        std::thread::sleep(GLANCE);
-    }
+    WAIT.until(what, holds);
 }
 
 /// Repeats a check for as long as a fault is to last.
@@ -257,6 +247,6 @@ fn throughout(time: Duration, mut check: impl FnMut()) {
     let began = now();
     while began.elapsed() < time {
         check();
-        std::thread::sleep(5 * GLANCE);
+        std::thread::sleep(Duration::from_millis(200));
     }
 }

@@ -12,9 +12,9 @@ use kafka_protocol::messages::{
 };
 
 use crate::broker::TestBroker;
+use crate::process::child::until;
 use crate::raw::txn::Member;
 use crate::raw::{Client, Sent, text};
-use crate::txn_rules::until;
 
 const GROUP: &str = "group";
 

@@ -4,12 +4,13 @@ use oncelog_clock::Clock;
 use rdkafka::producer::{BaseRecord, Producer as _};
 
 use super::invariants::check_invariants;
+use crate::process::child::until;
 use crate::process::librdkafka::{self, CALL, Stop, flush, settle};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::{Isolation, LATEST};
 use crate::raw::txn::Member;
-use crate::txn_rules::{FREE, HELD, Scene, until};
+use crate::txn_rules::{FREE, HELD, Scene};
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 const ALL: Isolation = Isolation::ReadUncommitted;

@@ -10,11 +10,12 @@ use rdkafka::error::KafkaError;
 use rdkafka::{Offset, TopicPartitionList};
 
 use crate::broker::TestBroker;
+use crate::process::child::until;
 use crate::process::librdkafka::{self, CALL};
 use crate::raw::batch::{Batch, Codec, Pid};
 use crate::raw::data::{EARLIEST, Isolation, LATEST, list_offsets_request};
 use crate::raw::{Client, text};
-use crate::txn_rules::{ONE_SEGMENT, until};
+use crate::txn_rules::ONE_SEGMENT;
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 const ALL: Isolation = Isolation::ReadUncommitted;

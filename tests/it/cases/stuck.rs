@@ -7,12 +7,13 @@ use oncelog_config::Config;
 use rdkafka::producer::{BaseRecord, Producer as _};
 
 use super::invariants::{check_invariants, producers};
+use crate::process::child::until;
 use crate::process::librdkafka::{self, CALL, Stop, abort, flush, settle};
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::Isolation;
 use crate::raw::txn::Member;
 use crate::raw::{Client, text};
-use crate::txn_rules::{FREE, HELD, Scene, until};
+use crate::txn_rules::{FREE, HELD, Scene};
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 const DAY_MS: u32 = 24 * 60 * 60 * 1_000;

@@ -1,6 +1,7 @@
 //! Kills between the steps of a transaction (T-718, C-16).
 
-use super::{FREE, HELD, Scene, until};
+use super::{FREE, HELD, Scene};
+use crate::process::child::until;
 use crate::raw::Client;
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::Isolation;

@@ -1,7 +1,8 @@
 //! EndTxn (T-251 to T-254), including its responses while markers are pending.
 
 use super::Standing::{Deciding, Empty, Ongoing, Over, Unknown};
-use super::{Claim, FREE, HELD, PARTS, Scene, Standing, until};
+use super::{Claim, FREE, HELD, PARTS, Scene, Standing};
+use crate::process::child::until;
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation;

@@ -9,7 +9,8 @@ use oncelog_engine::coordinator::rows::Rows;
 use oncelog_store::StoreError;
 use oncelog_store::meta::CoordinatorStore;
 
-use super::{FREE, HELD, Scene, until};
+use super::{FREE, HELD, Scene};
+use crate::process::child::until;
 use crate::raw::Client;
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::Isolation;

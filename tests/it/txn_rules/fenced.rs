@@ -2,7 +2,8 @@
 
 use oncelog_clock::Clock;
 
-use super::{FREE, HELD, Scene, until};
+use super::{FREE, HELD, Scene};
+use crate::process::child::until;
 use crate::raw::Client;
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::Isolation;

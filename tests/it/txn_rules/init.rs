@@ -2,6 +2,7 @@
 
 use super::Standing::{Deciding, Ongoing};
 use super::{Claim, FREE, Scene};
+use crate::process::child::until;
 use crate::raw::Client;
 use crate::raw::batch::{NOBODY, Pid};
 
@@ -143,7 +144,7 @@ fn check_open(scene: &Scene, client: &mut Client, (version, line): &(i16, (Optio
     let pair = claim.map_or(NOBODY, |claim| claim.of(owner));
     let code = if code == 90 && *version < 4 { 47 } else { code };
     assert_eq!(client.init_in(*version, Some(&id), pair).0, code, "version {version}: {line:?}");
-    super::until(state, || client.state_of(&id).as_deref() == Ok(state));
+    until(state, || client.state_of(&id).as_deref() == Ok(state));
     if state == "Ongoing" {
         assert_eq!(client.end_txn(&id, owner, true), 0, "version {version}: {line:?}");
         return;

@@ -1,7 +1,8 @@
 //! Produce within transactions, versions 3 to 9 (T-301, T-306, T-316, T-358, T-373, T-377, T-385).
 
 use super::Standing::{Deciding, Empty, Ongoing, Over, Unknown};
-use super::{Claim, FREE, HELD, Scene, Standing, until};
+use super::{Claim, FREE, HELD, Scene, Standing};
+use crate::process::child::until;
 use crate::raw::Client;
 use crate::raw::batch::{Batch, NOBODY, Pid, seal};
 use crate::raw::data::{Isolation, LATEST, produce_request};

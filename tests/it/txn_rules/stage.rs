@@ -2,6 +2,7 @@
 
 use super::Standing::{Deciding, Empty, Ongoing, Over, Unknown};
 use super::{Claim, FREE, HELD, Scene, Standing};
+use crate::process::child::until;
 use crate::raw::Client;
 use crate::raw::txn::Member;
 
@@ -158,7 +159,7 @@ fn make(scene: &Scene, client: &mut Client, id: &str, group: Group) -> (Member, 
     let mut other = scene.connect();
     let _: crate::raw::Sent = other.send(3, &Client::join_request(id, &Member::default()));
     // The member learns of the rebalance from its heartbeat.
-    super::until("a rebalance", || client.heartbeat(id, &member) == 27);
+    until("a rebalance", || client.heartbeat(id, &member) == 27);
     (member, Some(other))
 }
 
@@ -256,6 +257,6 @@ fn decided_offsets_wait_for_the_markers() {
     assert_eq!(client.offset_fetch("group", FREE, 0, true), (88, -1));
     assert_eq!(client.offset_fetch("group", FREE, 0, false), (0, -1));
     scene.release();
-    super::until("the offset shows", || client.offset_fetch("group", FREE, 0, true) == (0, 8));
+    until("the offset shows", || client.offset_fetch("group", FREE, 0, true) == (0, 8));
     assert_eq!(client.offset_fetch("group", FREE, 0, false), (0, 8));
 }

@@ -2,7 +2,8 @@
 
 use oncelog_clock::Clock;
 
-use super::{FREE, Scene, until};
+use super::{FREE, Scene};
+use crate::process::child::until;
 use crate::raw::Client;
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::{Isolation, LATEST};

@@ -18,8 +18,7 @@ use crate::raw::Client;
 
 /// The timeout for any expected event.
 pub const PATIENCE: Duration = Duration::from_secs(20);
-/// The polling interval.
-const GLANCE: Duration = Duration::from_millis(2);
+const WAIT: Wait = Wait::new(PATIENCE, Duration::from_millis(2));
 
 /// How many ports one test process takes in turn.
 const BLOCK_PORTS: u16 = 100;
@@ -32,16 +31,50 @@ pub fn now() -> Instant {
     Instant::now()
 }
 
-/// Polls until the closure returns a value. Panics after [`PATIENCE`].
-pub fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let began = now();
-    loop {
-        if let Some(seen) = look() {
-            return seen;
-        }
-        assert!(began.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
-        std::thread::sleep(GLANCE);
+/// How long to poll for an event before a panic, and how often.
+#[derive(Debug, Clone, Copy)]
+pub struct Wait {
+    pub patience: Duration,
+    /// The pause between two polls is a fiftieth of the time waited so far, within these bounds.
+    pub shortest_pause: Duration,
+    pub longest_pause: Duration,
+}
+
+impl Wait {
+    pub const fn new(patience: Duration, pause: Duration) -> Self {
+        Self { patience, shortest_pause: pause, longest_pause: pause }
     }
+
+    /// Polls until the closure returns a value.
+    #[track_caller]
+    pub fn eventually<T>(self, what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+        let began = now();
+        loop {
+            if let Some(seen) = look() {
+                return seen;
+            }
+            assert!(began.elapsed() < self.patience, "{what}: not within {:?}", self.patience);
+            std::thread::sleep((began.elapsed() / 50).clamp(self.shortest_pause, self.longest_pause));
+        }
+    }
+
+    /// Polls until the condition holds.
+    #[track_caller]
+    pub fn until(self, what: &str, mut holds: impl FnMut() -> bool) {
+        self.eventually(what, || holds().then_some(()));
+    }
+}
+
+/// Polls until the closure returns a value. Panics after [`PATIENCE`].
+#[track_caller]
+pub fn eventually<T>(what: &str, look: impl FnMut() -> Option<T>) -> T {
+    WAIT.eventually(what, look)
+}
+
+/// Polls until the condition holds. Panics after [`PATIENCE`].
+#[track_caller]
+pub fn until(what: &str, holds: impl FnMut() -> bool) {
+    WAIT.until(what, holds);
 }
 
 /// Returns a free port below the ephemeral range. Otherwise, while the broker is down, a reconnecting client could take
