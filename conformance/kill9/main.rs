@@ -29,6 +29,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use lexopt::Arg::{Long, Short, Value};
+use oncelog_test_support::dice::first_seed;
 use oncelog_test_support::{child, librdkafka, raw};
 
 use clients::{Mode, Run};
@@ -81,7 +82,7 @@ fn parse() -> Result<Options, lexopt::Error> {
         can_fill: false,
         rounds: 20,
         work: Duration::from_millis(2_000),
-        seed: u64::from(std::process::id()),
+        seed: first_seed(),
         clients: 7,
         transaction_version: 1,
         group_protocol: "classic".to_owned(),

@@ -1,17 +1,17 @@
 //! Flips one random bit in a broker's data directory. Clients then get the right answers or an error.
 //!
-//! `FLIP_TRIES` sets the number of tries, `FLIP_SEED` the first seed, and `FLIP_PROGRAM` another build of the broker.
+//! `FLIP_TRIES` sets the number of tries, `TEST_SEED` the first seed, and `FLIP_PROGRAM` another build of the broker.
 
 mod ledger;
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::hash::{BuildHasher, RandomState};
 use std::os::unix::fs::FileExt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use oncelog_test_support::dice::{Dice, first_seed};
 use parking_lot::Mutex;
 
 use crate::process::child::{Server, eventually, quiet, run};
@@ -38,15 +38,9 @@ const KINDS: [&str; 15] = [
     "",
 ];
 
-struct Dice(u64);
-
-impl Dice {
-    fn below(&mut self, bound: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mixed = (self.0 ^ self.0 >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94D0_49BB_1331_11EB);
-        usize::try_from((mixed ^ mixed >> 31) >> 16).unwrap() % bound
-    }
+/// Returns a number below `bound`. The kept seed gives its case only with these bits of a draw.
+fn below(dice: &mut Dice, bound: usize) -> usize {
+    usize::try_from(dice.draw() >> 16).unwrap() % bound
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,18 +75,18 @@ fn length_after_gap(log: &[u8]) -> Option<usize> {
 /// Flips a bit on the device, and returns the kind of file and a description.
 fn flip(data: &Path, dice: &mut Dice, aim: Aim) -> (&'static str, String) {
     loop {
-        let kind = KINDS[dice.below(KINDS.len())];
+        let kind = KINDS[below(dice, KINDS.len())];
         let mut found = files(data);
         found.retain(|path| path.to_str().unwrap().ends_with(kind) && path.metadata().is_ok_and(|it| it.len() > 0));
-        let Some(path) = found.get(dice.below(found.len().max(1))) else { continue };
+        let Some(path) = found.get(below(dice, found.len().max(1))) else { continue };
         let file = File::options().read(true).write(true).open(path).unwrap();
         let mut bytes = vec![0; usize::try_from(file.metadata().unwrap().len()).unwrap()];
         file.read_exact_at(&mut bytes, 0).unwrap();
         // The journal and meta.db are mostly zeros that nothing reads.
         let is_used = |at: usize| bytes[at.saturating_sub(8)..=at].iter().any(|byte| *byte != 0);
-        let mut places = std::iter::repeat_with(|| dice.below(bytes.len())).take(200);
+        let mut places = std::iter::repeat_with(|| below(dice, bytes.len())).take(200);
         let at = places.find(|at| is_used(*at)).unwrap_or(0);
-        let (at, bit) = (aim(&bytes).unwrap_or(at), dice.below(8));
+        let (at, bit) = (aim(&bytes).unwrap_or(at), below(dice, 8));
         file.write_all_at(&[bytes[at] ^ 1 << bit], at as u64).unwrap();
         file.sync_all().unwrap();
         rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed).unwrap();
@@ -117,13 +111,13 @@ fn command(program: &Path, server: &Server, words: &[&str]) {
 
 /// Runs one try, and returns the rows of the summary that it counts for.
 fn play(program: &Path, seed: u64, aim: Aim, story: &mut String) -> Vec<String> {
-    let dice = &mut Dice(seed);
-    let journal = ["storage.journal_bytes=0", "storage.journal_bytes=1048576"][dice.below(4).min(1)];
+    let dice = &mut Dice::new(seed);
+    let journal = ["storage.journal_bytes=0", "storage.journal_bytes=1048576"][below(dice, 4).min(1)];
     let settings = [journal, "storage.reserve_bytes=0", "console.bind=off", "topics.compaction_check_interval_ms=5"];
     let mut server = Server::of(program, &settings);
     let mut ledger = Ledger::new(&mut server.connect());
     ledger.write(&mut server.connect(), dice);
-    end(&mut server, [State::Stopped, State::Killed][dice.below(2)]);
+    end(&mut server, [State::Stopped, State::Killed][below(dice, 2)]);
     server.start_again();
     ledger.write(&mut server.connect(), dice);
     ledger.finish(&mut server.connect(), dice);
@@ -135,14 +129,14 @@ fn play(program: &Path, seed: u64, aim: Aim, story: &mut String) -> Vec<String> 
         Some(0)
     );
 
-    let state = [State::Stopped, State::Killed, State::Running][dice.below(3)];
+    let state = [State::Stopped, State::Killed, State::Running][below(dice, 3)];
     end(&mut server, state);
     let (kind, place) = flip(&server.dir().join("data"), dice, aim);
     *story = format!("{journal}, {state:?}, {place}");
     let mut worst = Outcome::Right;
     if state == State::Running {
         worst = ledger.check(server.address());
-        end(&mut server, [State::Stopped, State::Killed][dice.below(2)]);
+        end(&mut server, [State::Stopped, State::Killed][below(dice, 2)]);
     }
     for _ in 0..2 {
         if !server.start_unless_refused() {
@@ -150,12 +144,12 @@ fn play(program: &Path, seed: u64, aim: Aim, story: &mut String) -> Vec<String> 
             continue;
         }
         worst = worst.max(ledger.check(server.address()));
-        end(&mut server, [State::Stopped, State::Killed][dice.below(2)]);
+        end(&mut server, [State::Stopped, State::Killed][below(dice, 2)]);
     }
     let mut rows = vec![format!("{:12} {worst:?}", if kind.is_empty() { "other" } else { kind })];
     // A repair does not take a log for its topic's if `partition.metadata` says otherwise.
     if kind == ".log" || (worst == Outcome::Error && place.contains('/') && kind != ".metadata") {
-        let how = [&["--from", "sound"][..], &["--give-up"]][dice.below(2)];
+        let how = [&["--from", "sound"][..], &["--give-up"]][below(dice, 2)];
         *story += &format!(", repair {}", how[0]);
         command(program, &server, &[&["repair", "data"], how].concat());
         server.start_again();
@@ -178,9 +172,8 @@ fn a_consumer_gets_an_error_if_only_a_gap_of_compaction_lies_before_the_damage()
 
 #[test]
 fn a_flipped_bit_gives_the_right_answers_or_an_error() {
-    let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
-    let first = number("FLIP_SEED").unwrap_or_else(|| RandomState::new().hash_one(0) >> 32);
-    let seeds = first..first + number("FLIP_TRIES").unwrap_or(12);
+    let first = first_seed();
+    let seeds = first..first + std::env::var("FLIP_TRIES").map_or(12, |tries| tries.parse::<u64>().unwrap());
     let program = std::env::var_os("FLIP_PROGRAM").map_or(env!("CARGO_BIN_EXE_oncelog").into(), PathBuf::from);
     println!("seeds {seeds:?}");
     let (next, counts, failed) = (AtomicU64::new(first), Mutex::new(BTreeMap::new()), Mutex::new(Vec::new()));
@@ -192,7 +185,7 @@ fn a_flipped_bit_gives_the_right_answers_or_an_error() {
                 Ok(rows) => rows.into_iter().for_each(|row| *counts.lock().entry(row).or_insert(0) += 1),
                 Err(panic) => {
                     let why = panic.downcast_ref::<String>().map_or("", String::as_str);
-                    failed.lock().push(format!("FLIP_SEED={seed} ({story}): {why:.400}"));
+                    failed.lock().push(format!("TEST_SEED={seed} ({story}): {why:.400}"));
                 }
             }
         }

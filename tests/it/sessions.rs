@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
+use oncelog_test_support::dice::{Dice, first_seed};
 
 use crate::broker::TestBroker;
 use crate::raw::batch::{self, Batch};
@@ -204,14 +205,10 @@ fn known(answer: &FetchResponse) -> impl Iterator<Item = ((String, i32), Known)>
 /// The merged responses of a session always equal the response to a sessionless fetch.
 #[test]
 fn session_responses_add_up_to_a_full_fetch() {
-    let seed = std::env::var("ONCELOG_TEST_SEED").map_or(7, |seed| seed.parse().unwrap());
-    println!("ONCELOG_TEST_SEED={seed}");
-    let mut dice: u64 = seed;
-    let mut roll = |sides: u64| {
-        // This is a linear congruential generator, so only its upper bits are used.
-        dice = dice.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (dice >> 33) % sides
-    };
+    let seed = first_seed();
+    println!("TEST_SEED={seed}");
+    let mut dice = Dice::new(seed);
+    let mut roll = |sides: u64| dice.roll(sides);
     let broker = TestBroker::start();
     let (mut client, mut other) = (broker.connect(), broker.connect());
     let topics = ["a", "b", "c"];

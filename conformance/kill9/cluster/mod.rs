@@ -29,6 +29,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use lexopt::Arg::{Long, Short, Value};
+use oncelog_test_support::dice::first_seed;
 use oncelog_test_support::servers::{Servers, Standby};
 use parking_lot::Mutex;
 
@@ -135,7 +136,7 @@ fn parse() -> Result<Options, lexopt::Error> {
         no_namespaces: None,
         is_short: false,
         rounds: None,
-        seed: u64::from(std::process::id()),
+        seed: first_seed(),
         jobs: 4,
         names: Vec::new(),
     };

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
-use super::Dice;
+use super::{Dice, below};
 use crate::raw::Client;
 use crate::raw::admin::{offset_fetch_request, offset_fetched};
 use crate::raw::batch::{Batch, Pid, Stored, crc32c};
@@ -70,10 +70,10 @@ impl Ledger {
     /// Interleaves the transactions of both producers, and ends them all.
     pub(super) fn write(&mut self, client: &mut Client, dice: &mut Dice) {
         for _ in 0..14 {
-            let who = dice.below(2);
+            let who = below(dice, 2);
             (0..PARTS.len()).for_each(|part| self.append(client, who, part, dice));
-            if dice.below(3) > 0 {
-                self.end(client, who, dice.below(3) > 0);
+            if below(dice, 3) > 0 {
+                self.end(client, who, below(dice, 3) > 0);
             }
         }
         (0..2).for_each(|who| self.end(client, who, true));
@@ -81,7 +81,7 @@ impl Ledger {
 
     /// May leave a transaction open. Then it remembers all batches, and turns compaction on.
     pub(super) fn finish(&mut self, client: &mut Client, dice: &mut Dice) {
-        if dice.below(4) == 0 {
+        if below(dice, 4) == 0 {
             (0..PARTS.len()).for_each(|part| self.append(client, 1, part, dice));
         }
         for (log, (topic, index)) in self.logs.iter_mut().zip(PARTS) {
@@ -107,7 +107,7 @@ impl Ledger {
 
     fn append(&mut self, client: &mut Client, who: usize, part: usize, dice: &mut Dice) {
         let (id, owner, (topic, index)) = (IDS[who], self.owners[who], PARTS[part]);
-        let keys: Vec<_> = (0..=dice.below(3)).map(|_| dice.below(20)).collect();
+        let keys: Vec<_> = (0..=below(dice, 3)).map(|_| below(dice, 20)).collect();
         let sequence = self.sequences.entry((who, part)).or_insert(0);
         let batch = Batch::transactional(owner, *sequence, 1);
         *sequence += i32::try_from(keys.len()).unwrap();
