@@ -8,18 +8,9 @@
 #![expect(clippy::unwrap_used, reason = "a run that cannot go on has failed")]
 #![expect(clippy::indexing_slicing, reason = "a run that finds less than it asked for has failed")]
 
-mod checker;
-mod clients;
 mod cluster;
-mod dice;
 mod fault;
-mod gate;
-mod history;
-mod process;
-mod proxy;
-mod readers;
 mod rounds;
-mod route;
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -31,16 +22,14 @@ use std::time::Duration;
 use lexopt::Arg::{Long, Short, Value};
 use oncelog_test_support::dice::first_seed;
 use oncelog_test_support::{child, librdkafka, raw};
+use workload::{ballast, checker, clients, dice, history, process, proxy, readers, route};
 
 use clients::{Mode, Run};
-use history::View;
+use history::{PRINTED, View};
 use process::{Broker, Failed};
 use proxy::Proxy;
 use rounds::{Plan, Rounds};
 use route::Route;
-
-/// The maximum number of anomalies to print.
-const PRINTED: usize = 20;
 
 struct Options {
     broker: PathBuf,

@@ -8,9 +8,9 @@ use std::time::Duration;
 use super::wait;
 use crate::checker::Checker;
 use crate::clients::{self, Run, queue};
-use crate::history::View;
+use crate::history::{PRINTED, View};
 use crate::raw::Client;
-use crate::{PRINTED, readers};
+use crate::readers;
 
 /// One writer of each kind.
 const WRITERS: usize = 6;

@@ -4,7 +4,7 @@ mod duellist;
 mod feeder;
 mod processor;
 mod producer;
-pub(crate) mod queue;
+pub mod queue;
 mod raw;
 
 use std::collections::BTreeMap;
@@ -19,18 +19,18 @@ use crate::gate::Gate;
 use crate::history::{History, Topic};
 use crate::route::Route;
 
-pub(crate) use processor::GROUP;
-pub(crate) use raw::{RETRIABLE, Reconnecting};
+pub use processor::GROUP;
+pub use raw::{RETRIABLE, Reconnecting};
 
 /// Partitions of the topic that is read.
-pub(crate) const INPUTS: i32 = 4;
+pub const INPUTS: i32 = 4;
 /// Partitions of the topic that is written.
-pub(crate) const OUTPUTS: i32 = 6;
+pub const OUTPUTS: i32 = 6;
 /// Limits how long an abandoned transaction blocks consumers.
-pub(crate) const TRANSACTION_TIMEOUT_MS: i32 = 1_500;
+pub const TRANSACTION_TIMEOUT_MS: i32 = 1_500;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Mode {
+pub enum Mode {
     SingleNode,
     /// Many clusters share the machine, so the load is light. A fetch may be empty while its records are downloaded.
     Cluster,
@@ -48,37 +48,37 @@ impl Mode {
     }
 
     /// How long a reader waits before it asks again.
-    pub(crate) fn idle(self) -> Duration {
+    pub fn idle(self) -> Duration {
         Duration::from_millis(if self == Self::Cluster { 400 } else { 20 })
     }
 }
 
 /// State shared by all threads of a run.
-pub(crate) struct Run {
-    pub(crate) seed: u64,
-    pub(crate) mode: Mode,
+pub struct Run {
+    pub seed: u64,
+    pub mode: Mode,
     /// The address of the fault-injecting proxy.
-    pub(crate) proxy: Route,
+    pub proxy: Route,
     /// The broker's direct address.
-    pub(crate) broker: Route,
-    pub(crate) history: Mutex<History>,
-    pub(crate) queue: Mutex<queue::Ledger>,
-    pub(crate) gate: Gate,
+    pub broker: Route,
+    pub history: Mutex<History>,
+    pub queue: Mutex<queue::Ledger>,
+    pub gate: Gate,
     /// The `group.protocol` of `processor-b`. The other members are classic.
-    pub(crate) group_protocol: String,
+    pub group_protocol: String,
     /// Whether the broker offers transaction version 2, which only raw clients know.
-    pub(crate) offers_version_2: bool,
+    pub offers_version_2: bool,
     /// How many transactions raw clients have ended with that version.
-    pub(crate) version_2_ends: AtomicU32,
+    pub version_2_ends: AtomicU32,
     /// Whether this round refuses single batches; see [`producer::InFlight`].
-    pub(crate) refuses: AtomicBool,
+    pub refuses: AtomicBool,
     /// How often raw clients got each error code.
-    pub(crate) refusals: Mutex<BTreeMap<i16, u32>>,
+    pub refusals: Mutex<BTreeMap<i16, u32>>,
 }
 
 impl Run {
     /// The clients use the classic protocols, and wait at a shut gate.
-    pub(crate) fn new(seed: u64, mode: Mode, proxy: Route, broker: Route) -> Self {
+    pub fn new(seed: u64, mode: Mode, proxy: Route, broker: Route) -> Self {
         Self {
             seed,
             mode,
@@ -95,7 +95,7 @@ impl Run {
         }
     }
 
-    pub(crate) fn bootstrap(&self) -> String {
+    pub fn bootstrap(&self) -> String {
         self.proxy.list()
     }
 }
@@ -109,14 +109,14 @@ trait Client {
 }
 
 /// Creates the clients' topics.
-pub(crate) fn prepare(client: &mut crate::raw::Client) {
+pub fn prepare(client: &mut crate::raw::Client) {
     for (topic, partitions) in [(Topic::In, INPUTS), (Topic::Out, OUTPUTS)] {
         assert_eq!(client.create_topic(topic.name(), partitions), 0, "{}", topic.name());
     }
     queue::prepare(client);
 }
 
-pub(crate) fn names(count: usize) -> Vec<String> {
+pub fn names(count: usize) -> Vec<String> {
     (0..count)
         .map(|n| format!("{}-{}", KINDS[n % KINDS.len()], n / KINDS.len()))
         .chain(QUEUE.map(str::to_owned))
@@ -127,7 +127,7 @@ const QUEUE: [&str; 3] = ["enqueuer-0", "worker-0", "worker-1"];
 const KINDS: [&str; 6] = ["processor-a", "duellist-a", "feeder", "processor-b", "duellist-b", "raw"];
 
 /// Runs the named client until the run ends.
-pub(crate) fn work(run: &Run, name: &str, number: u64) {
+pub fn work(run: &Run, name: &str, number: u64) {
     let registration = run.gate.registration(name);
     let dice = Dice::new(run.seed, (1 << 40) + number);
     let Some((kind, pair)) = name.rsplit_once('-') else { return };

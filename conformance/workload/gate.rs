@@ -31,13 +31,13 @@ struct Inside {
 }
 
 #[derive(Debug)]
-pub(crate) struct Gate {
+pub struct Gate {
     inside: Mutex<Inside>,
     changed: Condvar,
 }
 
 /// A client's registration with the gate.
-pub(crate) struct Registration<'a> {
+pub struct Registration<'a> {
     gate: &'a Gate,
     name: String,
 }
@@ -48,23 +48,23 @@ impl Gate {
         Self { inside: Mutex::new(inside), changed: Condvar::new() }
     }
 
-    pub(crate) fn registration(&self, name: &str) -> Registration<'_> {
+    pub fn registration(&self, name: &str) -> Registration<'_> {
         self.inside.lock().places.insert(name.to_owned(), ClientState::Waiting);
         Registration { gate: self, name: name.to_owned() }
     }
 
-    pub(crate) fn open(&self) {
+    pub fn open(&self) {
         self.enter(Phase::Open);
     }
 
     /// Opens it, with a pause after each attempt.
-    pub(crate) fn open_slowly(&self, pause: Duration) {
+    pub fn open_slowly(&self, pause: Duration) {
         self.inside.lock().pause = pause;
         self.open();
     }
 
     /// Ends the run and wakes all waiting clients.
-    pub(crate) fn close(&self) {
+    pub fn close(&self) {
         self.enter(Phase::Over);
     }
 
@@ -74,7 +74,7 @@ impl Gate {
     }
 
     /// Pauses all clients. Returns the names of those that did not pause in time.
-    pub(crate) fn shut(&self, patience: Duration) -> Vec<String> {
+    pub fn shut(&self, patience: Duration) -> Vec<String> {
         self.enter(Phase::Shut);
         let began = now();
         let mut inside = self.inside.lock();
@@ -92,12 +92,12 @@ impl Gate {
 
 impl Registration<'_> {
     /// Whether the next attempt may begin at once.
-    pub(crate) fn is_open(&self) -> bool {
+    pub fn is_open(&self) -> bool {
         self.gate.inside.lock().phase == Phase::Open
     }
 
     /// Makes the pause after an attempt, unless the gate shuts first.
-    pub(crate) fn pace(&self) {
+    pub fn pace(&self) {
         let mut inside = self.gate.inside.lock();
         let pause = inside.pause;
         if !pause.is_zero() {
@@ -106,7 +106,7 @@ impl Registration<'_> {
     }
 
     /// Waits until the client may resume. Returns false if the run has ended.
-    pub(crate) fn wait(&self) -> bool {
+    pub fn wait(&self) -> bool {
         let mut inside = self.gate.inside.lock();
         inside.places.insert(self.name.clone(), ClientState::Waiting);
         self.gate.changed.notify_all();

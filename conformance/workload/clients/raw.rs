@@ -22,7 +22,7 @@ use crate::route::Route;
 
 const DUPLICATE_SEQUENCE_NUMBER: i16 = 46;
 /// Retriable error codes: leader or coordinator unavailable, timeout, concurrent transactions, disk full.
-pub(crate) const RETRIABLE: [i16; 7] = [6, 7, 14, 15, 16, 51, 56];
+pub const RETRIABLE: [i16; 7] = [6, 7, 14, 15, 16, 51, 56];
 
 /// The reason why an attempt ended early.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,7 +58,7 @@ impl Protocol {
 }
 
 /// A connection that reconnects when needed.
-pub(crate) struct Reconnecting<'a> {
+pub struct Reconnecting<'a> {
     run: &'a Run,
     route: &'a Route,
     name: String,
@@ -81,12 +81,12 @@ pub(super) struct Raw<'a> {
 }
 
 impl<'a> Reconnecting<'a> {
-    pub(crate) fn new(run: &'a Run, route: &'a Route, name: &str) -> Self {
+    pub fn new(run: &'a Run, route: &'a Route, name: &str) -> Self {
         Self { run, route, name: name.to_owned(), client: None }
     }
 
     /// Sends a request once. Without a response, its outcome is unknown.
-    pub(crate) fn ask<R: Request>(&mut self, version: i16, request: &R) -> Option<R::Response> {
+    pub fn ask<R: Request>(&mut self, version: i16, request: &R) -> Option<R::Response> {
         if self.client.is_none() {
             self.client = self.route.leader(&self.name);
         }
@@ -101,7 +101,7 @@ impl<'a> Reconnecting<'a> {
     }
 
     /// Retries until the response is final. Also returns whether a response was lost.
-    pub(crate) fn settle<R: Request>(
+    pub fn settle<R: Request>(
         &mut self,
         version: i16,
         request: &R,

@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::child::{PATIENCE, now, quiet};
 
-pub(crate) struct Broker {
+pub struct Broker {
     program: PathBuf,
     /// The parent of the broker's `data` directory.
     dir: PathBuf,
@@ -31,16 +31,16 @@ pub(crate) struct Broker {
 /// A failure of the broker's process.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct Failed(String);
+pub struct Failed(String);
 
 impl Failed {
-    pub(crate) fn new(why: &str) -> Self {
+    pub fn new(why: &str) -> Self {
         Self(why.to_owned())
     }
 }
 
 impl Broker {
-    pub(crate) fn new(
+    pub fn new(
         program: &Path,
         dir: &Path,
         notes: &Path,
@@ -63,46 +63,46 @@ impl Broker {
         }
     }
 
-    pub(crate) fn address(&self) -> SocketAddr {
+    pub fn address(&self) -> SocketAddr {
         self.address
     }
 
     /// Later startups and commands run in this network namespace, and listen on this host.
-    pub(crate) fn move_to(&mut self, namespace: PathBuf, host: IpAddr) {
+    pub fn move_to(&mut self, namespace: PathBuf, host: IpAddr) {
         self.namespace = Some(namespace);
         self.address.set_ip(host);
     }
 
     /// Later startups and commands run this program.
-    pub(crate) fn set_program(&mut self, program: &Path) {
+    pub fn set_program(&mut self, program: &Path) {
         program.clone_into(&mut self.program);
     }
 
-    pub(crate) fn starts(&self) -> u32 {
+    pub fn starts(&self) -> u32 {
         self.starts
     }
 
     /// Sets a variable for later startups and commands.
-    pub(crate) fn set(&mut self, name: &str, value: &str) {
+    pub fn set(&mut self, name: &str, value: &str) {
         self.variables.push((name.to_owned(), value.to_owned()));
     }
 
     /// Takes back all variables whose names begin like this.
-    pub(crate) fn unset(&mut self, start: &str) {
+    pub fn unset(&mut self, start: &str) {
         self.variables.retain(|(name, _)| !name.starts_with(start));
     }
 
-    pub(crate) fn data_dir(&self) -> PathBuf {
+    pub fn data_dir(&self) -> PathBuf {
         self.dir.join("data")
     }
 
     /// The log of all startups.
-    pub(crate) fn log(&self) -> String {
+    pub fn log(&self) -> String {
         std::fs::read_to_string(self.notes.join("broker.log")).unwrap()
     }
 
     /// The program with this broker's settings. Successive startups cycle through journal sizes.
-    pub(crate) fn command(&self) -> Command {
+    pub fn command(&self) -> Command {
         let mut command = quiet(self.namespace.as_ref().map_or(&self.program, |_| Path::new("nsenter")), &self.dir);
         if let Some(namespace) = &self.namespace {
             command.arg(format!("--net={}", namespace.display())).arg(&self.program);
@@ -141,7 +141,7 @@ impl Broker {
     }
 
     /// Starts the process without waiting.
-    pub(crate) fn spawn(&mut self) {
+    pub fn spawn(&mut self) {
         assert!(self.child.is_none(), "one broker at a time");
         self.starts += 1;
         let log = File::options().create(true).append(true).open(self.notes.join("broker.log")).unwrap();
@@ -157,7 +157,7 @@ impl Broker {
     }
 
     /// Waits until the broker responds to requests.
-    pub(crate) fn serves(&mut self) -> Result<(), Failed> {
+    pub fn serves(&mut self) -> Result<(), Failed> {
         let began = now();
         loop {
             self.runs()?;
@@ -172,12 +172,12 @@ impl Broker {
     }
 
     /// Whether it was started, and has not been seen to end.
-    pub(crate) fn is_started(&self) -> bool {
+    pub fn is_started(&self) -> bool {
         self.child.is_some()
     }
 
     /// Fails if the process has exited unexpectedly.
-    pub(crate) fn runs(&mut self) -> Result<(), Failed> {
+    pub fn runs(&mut self) -> Result<(), Failed> {
         match self.child.as_mut().unwrap().try_wait().unwrap() {
             None => Ok(()),
             Some(status) => {
@@ -188,7 +188,7 @@ impl Broker {
     }
 
     /// Sends SIGKILL and waits for the process to exit.
-    pub(crate) fn kill(&mut self) {
+    pub fn kill(&mut self) {
         if let Some(mut child) = self.child.take() {
             child.kill().unwrap();
             child.wait().unwrap();
@@ -196,14 +196,14 @@ impl Broker {
     }
 
     /// Sends SIGSTOP, and SIGCONT after `how_long`.
-    pub(crate) fn freeze(&mut self, how_long: Duration) {
+    pub fn freeze(&mut self, how_long: Duration) {
         self.signal(Signal::STOP);
         std::thread::sleep(how_long);
         self.signal(Signal::CONT);
     }
 
     /// Sends SIGTERM. Fails unless the process exits successfully in time.
-    pub(crate) fn terminate(&mut self) -> Result<(), Failed> {
+    pub fn terminate(&mut self) -> Result<(), Failed> {
         self.signal(Signal::TERM);
         let mut child = self.child.take().unwrap();
         let began = now();
@@ -219,7 +219,7 @@ impl Broker {
         Err(Failed(format!("told to stop, the broker did not within {PATIENCE:?}")))
     }
 
-    pub(crate) fn signal(&self, signal: Signal) {
+    pub fn signal(&self, signal: Signal) {
         kill_process(Pid::from_child(self.child.as_ref().unwrap()), signal).unwrap();
     }
 }

@@ -15,7 +15,7 @@ use crate::raw::Client;
 const LOOKUP: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone)]
-pub(crate) struct Route(Arc<Mutex<Ways>>);
+pub struct Route(Arc<Mutex<Ways>>);
 
 #[derive(Debug, Clone)]
 struct Ways {
@@ -27,38 +27,38 @@ struct Ways {
 }
 
 impl Route {
-    pub(crate) fn to(addresses: &[SocketAddr]) -> Self {
+    pub fn to(addresses: &[SocketAddr]) -> Self {
         Self(Arc::new(Mutex::new(Ways { addresses: addresses.to_vec(), members: Vec::new(), takes_turns: false })))
     }
 
     /// From now on it leads to brokers whose followers have open ports too.
-    pub(crate) fn set_members(&self, members: &[(i32, SocketAddr)]) {
+    pub fn set_members(&self, members: &[(i32, SocketAddr)]) {
         let mut ways = self.0.lock();
         (ways.addresses, ways.members) = (members.iter().map(|(_, address)| *address).collect(), members.to_vec());
     }
 
-    pub(crate) fn take_turns(&self) {
+    pub fn take_turns(&self) {
         self.0.lock().takes_turns = true;
     }
 
-    pub(crate) fn first(&self) -> SocketAddr {
+    pub fn first(&self) -> SocketAddr {
         self.0.lock().addresses[0]
     }
 
     /// All addresses, as `bootstrap.servers` lists them.
-    pub(crate) fn list(&self) -> String {
+    pub fn list(&self) -> String {
         self.next().addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
     }
 
     /// New connections try this address first. The kernel accepts them for a paused broker too.
-    pub(crate) fn prefer(&self, address: SocketAddr) {
+    pub fn prefer(&self, address: SocketAddr) {
         let addresses = &mut self.0.lock().addresses;
         addresses.retain(|other| *other != address);
         addresses.insert(0, address);
     }
 
     /// Leads nowhere from now on, because other brokers may get these ports.
-    pub(crate) fn close(&self) {
+    pub fn close(&self) {
         self.set_members(&[]);
     }
 
@@ -71,12 +71,12 @@ impl Route {
     }
 
     /// Connects to the first address that accepts.
-    pub(crate) fn connect<T>(&self, connect: fn(SocketAddr) -> io::Result<T>) -> Option<T> {
+    pub fn connect<T>(&self, connect: fn(SocketAddr) -> io::Result<T>) -> Option<T> {
         self.next().addresses.into_iter().find_map(|address| connect(address).ok())
     }
 
     /// Connects to the leader. Among members it asks the first that answers who that is, as stock clients do.
-    pub(crate) fn leader(&self, client_id: &str) -> Option<Client> {
+    pub fn leader(&self, client_id: &str) -> Option<Client> {
         let Ways { addresses, members, .. } = self.next();
         let connect = |address: &SocketAddr| Some(Client::try_connect(*address).ok()?.named(Some(client_id)));
         if members.is_empty() {
@@ -91,7 +91,7 @@ impl Route {
 }
 
 /// Returns the node id of the controller in this broker's Metadata, unless it is slow to answer.
-pub(crate) fn leader_named_by(address: SocketAddr) -> Option<i32> {
+pub fn leader_named_by(address: SocketAddr) -> Option<i32> {
     /// Version 1, without a client id and without topics.
     const METADATA: &[u8] = &[0, 0, 0, 14, 0, 3, 0, 1, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0, 0];
     let ask = || -> io::Result<Vec<u8>> {

@@ -15,7 +15,7 @@ const OUTCOME: Duration = Duration::from_secs(25);
 const AT_REST: Duration = Duration::from_secs(10);
 const GLANCE: Duration = Duration::from_millis(10);
 
-pub(crate) struct Checker<'a> {
+pub struct Checker<'a> {
     run: &'a Run,
     clients: Vec<String>,
     poller: Poller<'a>,
@@ -24,12 +24,12 @@ pub(crate) struct Checker<'a> {
 }
 
 impl<'a> Checker<'a> {
-    pub(crate) fn new(run: &'a Run, clients: &[String]) -> Self {
+    pub fn new(run: &'a Run, clients: &[String]) -> Self {
         Self { run, clients: clients.to_vec(), poller: Poller::new(run), checked: BTreeMap::new() }
     }
 
     /// Pauses the clients. If one hangs, this records an anomaly and returns false.
-    pub(crate) fn pause(&self) -> bool {
+    pub fn pause(&self) -> bool {
         let busy = self.run.gate.shut(OUTCOME);
         if !busy.is_empty() {
             let detail = format!("without an outcome within {OUTCOME:?}: {}", busy.join(", "));
@@ -39,12 +39,12 @@ impl<'a> Checker<'a> {
     }
 
     /// Makes the next check read all records again.
-    pub(crate) fn rewind(&mut self) {
+    pub fn rewind(&mut self) {
         self.checked.clear();
     }
 
     /// Waits for transactions to end, then reads and checks the new records.
-    pub(crate) fn check(&mut self) -> Result<(), Failed> {
+    pub fn check(&mut self) -> Result<(), Failed> {
         let mut rest = self.settle()?;
         for (part, stable, high_watermark) in &rest.ends {
             let from = self.checked.insert(*part, *stable).unwrap_or(0);

@@ -31,13 +31,13 @@ struct Network {
 type Doubled = Mutex<BTreeMap<[u8; 4], bool>>;
 
 /// Listens until it is dropped.
-pub(crate) struct Proxy {
+pub struct Proxy {
     network: Arc<Network>,
     address: SocketAddr,
 }
 
 impl Proxy {
-    pub(crate) fn start(seed: u64, address: SocketAddr, broker: Route) -> io::Result<Self> {
+    pub fn start(seed: u64, address: SocketAddr, broker: Route) -> io::Result<Self> {
         let listener = TcpListener::bind(address)?;
         let address = listener.local_addr()?;
         let (connections, over) = (AtomicU64::new(0), AtomicBool::new(false));
@@ -47,7 +47,7 @@ impl Proxy {
         Ok(Self { network, address })
     }
 
-    pub(crate) fn address(&self) -> SocketAddr {
+    pub fn address(&self) -> SocketAddr {
         self.address
     }
 }

@@ -6,21 +6,21 @@ use super::{Ack, AnomalyKind, Attempt, History, Kind, KnownOutcome, Part, Topic,
 
 /// The broker's state while all clients are paused.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Rest {
+pub struct Rest {
     /// The last stable offset and high watermark of each partition.
-    pub(crate) ends: Vec<(Part, i64, i64)>,
+    pub ends: Vec<(Part, i64, i64)>,
     /// The transactional ids with an unfinished transaction, and their states.
-    pub(crate) open: Vec<String>,
+    pub open: Vec<String>,
     /// The processors' group and its committed offset in each partition.
-    pub(crate) processors: (String, BTreeMap<i32, i64>),
+    pub processors: (String, BTreeMap<i32, i64>),
     /// The committed offset of each client that has its own group.
-    pub(crate) own: BTreeMap<String, i64>,
+    pub own: BTreeMap<String, i64>,
 }
 
 impl History {
     /// Checks all attempts since the last check. [`History::read`] must have covered each partition in both views, and
     /// the consumers must have had time to catch up.
-    pub(crate) fn check(&mut self, rest: &Rest) {
+    pub fn check(&mut self, rest: &Rest) {
         for (part, stable, high_watermark) in &rest.ends {
             if stable != high_watermark {
                 self.wrong(
@@ -140,7 +140,7 @@ impl History {
     }
 
     /// Returns the visible records since the last check that the consumers have not received.
-    pub(crate) fn not_consumed(&self) -> Vec<(View, Part, i64, Value)> {
+    pub fn not_consumed(&self) -> Vec<(View, Part, i64, Value)> {
         let mut missed = Vec::new();
         for number in self.checked..self.attempts.len() {
             for n in 0..self.attempts[number].writes.len() {

@@ -5,7 +5,7 @@ use std::fmt;
 use super::{Ack, History};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum AnomalyKind {
+pub enum AnomalyKind {
     /// A record that was acknowledged, committed or read earlier is missing.
     LostWrite,
     /// An aborted or uncommitted record was returned as committed.
@@ -35,11 +35,11 @@ pub(crate) enum AnomalyKind {
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct Anomaly {
-    pub(crate) what: AnomalyKind,
+pub struct Anomaly {
+    pub what: AnomalyKind,
     /// The round in which it was found.
-    pub(crate) round: u32,
-    pub(crate) detail: String,
+    pub round: u32,
+    pub detail: String,
 }
 
 impl fmt::Display for Anomaly {

@@ -11,11 +11,14 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-pub(crate) use anomaly::{Anomaly, AnomalyKind};
-pub(crate) use check::Rest;
+pub use anomaly::{Anomaly, AnomalyKind};
+pub use check::Rest;
+
+/// The maximum number of anomalies to print.
+pub const PRINTED: usize = 20;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Topic {
+pub enum Topic {
     /// The processors' input, which holds only non-transactional records.
     In,
     /// The topic that all clients except the feeders write to.
@@ -23,22 +26,22 @@ pub(crate) enum Topic {
 }
 
 impl Topic {
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::In => "in",
             Self::Out => "out",
         }
     }
 
-    pub(crate) fn of(name: &str) -> Self {
+    pub fn of(name: &str) -> Self {
         if name == Self::In.name() { Self::In } else { Self::Out }
     }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Part {
-    pub(crate) topic: Topic,
-    pub(crate) number: i32,
+pub struct Part {
+    pub topic: Topic,
+    pub number: i32,
 }
 
 impl fmt::Display for Part {
@@ -49,9 +52,9 @@ impl fmt::Display for Part {
 
 /// A record's unique value: its attempt and its index in that attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Value {
-    pub(crate) attempt: usize,
-    pub(crate) n: usize,
+pub struct Value {
+    pub attempt: usize,
+    pub n: usize,
 }
 
 impl fmt::Display for Value {
@@ -62,7 +65,7 @@ impl fmt::Display for Value {
 
 impl Value {
     /// Parses a payload, which is the value followed by a space and padding.
-    pub(crate) fn of(payload: &str) -> Option<Self> {
+    pub fn of(payload: &str) -> Option<Self> {
         let (attempt, n) = payload.split(' ').next()?.split_once('.')?;
         Some(Self { attempt: attempt.parse().ok()?, n: n.parse().ok()? })
     }
@@ -70,14 +73,14 @@ impl Value {
 
 /// An isolation level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum View {
+pub enum View {
     Committed,
     Uncommitted,
 }
 
 /// The kind of records that an attempt writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub enum Kind {
     /// Non-transactional records.
     Plain,
     /// Records of one transaction.
@@ -88,7 +91,7 @@ pub(crate) enum Kind {
 
 /// The outcome of an attempt, as its client knows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum KnownOutcome {
+pub enum KnownOutcome {
     /// Unknown, for example after a lost response. Either all records are visible or none.
     Nothing,
     Committed,
@@ -97,7 +100,7 @@ pub(crate) enum KnownOutcome {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Ack {
+pub enum Ack {
     None,
     /// The record was acknowledged. The offset is `None` if the response had none.
     At(Option<i64>),
@@ -123,7 +126,7 @@ struct Attempt {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct History {
+pub struct History {
     round: u32,
     attempts: Vec<Attempt>,
     /// The value that readers saw at each offset.
@@ -149,52 +152,52 @@ pub(crate) struct History {
 
 /// The totals of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Count {
-    pub(crate) transactions: usize,
-    pub(crate) committed: usize,
-    pub(crate) aborted: usize,
-    pub(crate) records: usize,
+pub struct Count {
+    pub transactions: usize,
+    pub committed: usize,
+    pub aborted: usize,
+    pub records: usize,
 }
 
 /// Events from writers.
 impl History {
     /// Sets the round that later events belong to.
-    pub(crate) fn enter_round(&mut self, round: u32) {
+    pub fn enter_round(&mut self, round: u32) {
         self.round = round;
     }
 
     /// Starts an attempt and returns its number.
-    pub(crate) fn begin(&mut self, who: &str, kind: Kind) -> usize {
+    pub fn begin(&mut self, who: &str, kind: Kind) -> usize {
         let (reported, round) = (KnownOutcome::Nothing, self.round);
         self.attempts.push(Attempt { who: who.to_owned(), kind, reported, writes: Vec::new(), mark: None, round });
         self.attempts.len() - 1
     }
 
     /// Registers a record before it is sent, and returns its value.
-    pub(crate) fn write(&mut self, attempt: usize, part: Part, source: Option<(i32, i64)>) -> Value {
+    pub fn write(&mut self, attempt: usize, part: Part, source: Option<(i32, i64)>) -> Value {
         let writes = &mut self.attempts[attempt].writes;
         writes.push(Write { part, ack: Ack::None, source });
         Value { attempt, n: writes.len() - 1 }
     }
 
-    pub(crate) fn part_of(&self, value: Value) -> Part {
+    pub fn part_of(&self, value: Value) -> Part {
         self.attempts[value.attempt].writes[value.n].part
     }
 
-    pub(crate) fn acknowledged(&mut self, value: Value, offset: Option<i64>) {
+    pub fn acknowledged(&mut self, value: Value, offset: Option<i64>) {
         self.attempts[value.attempt].writes[value.n].ack = Ack::At(offset);
     }
 
     /// Records that the attempt stages this offset for its client's own group.
-    pub(crate) fn stage(&mut self, attempt: usize, offset: i64) {
+    pub fn stage(&mut self, attempt: usize, offset: i64) {
         self.attempts[attempt].mark = Some(offset);
     }
 
-    pub(crate) fn end(&mut self, attempt: usize, reported: KnownOutcome) {
+    pub fn end(&mut self, attempt: usize, reported: KnownOutcome) {
         self.attempts[attempt].reported = reported;
     }
 
-    pub(crate) fn count(&self) -> Count {
+    pub fn count(&self) -> Count {
         let count = |which: &dyn Fn(&Attempt) -> bool| {
             self.attempts.iter().filter(|attempt| attempt.kind == Kind::Transaction && which(attempt)).count()
         };
@@ -206,7 +209,7 @@ impl History {
         }
     }
 
-    pub(crate) fn anomalies(&self) -> &[Anomaly] {
+    pub fn anomalies(&self) -> &[Anomaly] {
         &self.anomalies
     }
 }
@@ -214,13 +217,13 @@ impl History {
 /// Events from readers.
 impl History {
     /// Records that a long-running consumer received a record.
-    pub(crate) fn consumed(&mut self, view: View, part: Part, offset: i64, payload: &str) {
+    pub fn consumed(&mut self, view: View, part: Part, offset: i64, payload: &str) {
         self.live.insert((view, part, offset));
         self.saw(view, part, offset, payload);
     }
 
     /// Records a complete read of an offset range. Records seen there earlier must still be present.
-    pub(crate) fn read(&mut self, view: View, part: Part, (from, to): (i64, i64), records: &[(i64, String)]) {
+    pub fn read(&mut self, view: View, part: Part, (from, to): (i64, i64), records: &[(i64, String)]) {
         for (offset, payload) in records {
             self.saw(view, part, *offset, payload);
         }
@@ -236,12 +239,12 @@ impl History {
     }
 
     /// Returns the highest end offset seen so far. Later requests must not return less.
-    pub(crate) fn known_end(&self, view: View, part: Part) -> i64 {
+    pub fn known_end(&self, view: View, part: Part) -> i64 {
         self.ends.get(&(view, part)).copied().unwrap_or(0)
     }
 
     /// Records a last stable offset or high watermark. `known` is the highest one seen before the request.
-    pub(crate) fn ends_at(&mut self, view: View, part: Part, (known, end): (i64, i64)) {
+    pub fn ends_at(&mut self, view: View, part: Part, (known, end): (i64, i64)) {
         let highest = self.ends.entry((view, part)).or_default();
         *highest = end.max(*highest);
         if end < known {
@@ -250,12 +253,12 @@ impl History {
     }
 
     /// Returns the highest committed offset seen so far, or -1.
-    pub(crate) fn known_committed(&self, group: &str, number: i32) -> i64 {
+    pub fn known_committed(&self, group: &str, number: i32) -> i64 {
         self.offsets.get(&(group.to_owned(), number)).copied().unwrap_or(-1)
     }
 
     /// Records an OffsetFetch result. `known` is the highest one seen before the request.
-    pub(crate) fn record_committed(&mut self, group: &str, number: i32, known: i64, offset: i64) {
+    pub fn record_committed(&mut self, group: &str, number: i32, known: i64, offset: i64) {
         let highest = self.offsets.entry((group.to_owned(), number)).or_insert(-1);
         *highest = offset.max(*highest);
         if offset < known {
@@ -268,7 +271,7 @@ impl History {
     }
 
     /// Records an anomaly.
-    pub(crate) fn wrong(&mut self, what: AnomalyKind, value: Option<Value>, detail: String) {
+    pub fn wrong(&mut self, what: AnomalyKind, value: Option<Value>, detail: String) {
         let about = value.map(|value| format!("; {}", self.describe(value.attempt))).unwrap_or_default();
         self.anomalies.push(Anomaly { what, round: self.round, detail: format!("{detail}{about}") });
     }

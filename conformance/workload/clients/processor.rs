@@ -17,7 +17,7 @@ use crate::history::{Kind, KnownOutcome, Part, Topic};
 use crate::librdkafka::{self, CALL, Stop, settle};
 
 /// The group of all processors.
-pub(crate) const GROUP: &str = "processors";
+pub const GROUP: &str = "processors";
 /// The maximum number of records in a transaction.
 const RECORDS: usize = 25;
 /// A partial batch is processed after this long without a record.

@@ -29,7 +29,7 @@ const RELEASE: i8 = 2;
 
 /// What the clients of the queue know.
 #[derive(Debug, Default)]
-pub(crate) struct Ledger {
+pub struct Ledger {
     transactions: u64,
     /// The transactions for which a commit was sent.
     committed: BTreeSet<u64>,
@@ -37,11 +37,11 @@ pub(crate) struct Ledger {
     accepted: BTreeSet<i64>,
     /// The offsets whose accept was acknowledged, each with the number of those before it.
     finished: BTreeMap<i64, usize>,
-    pub(crate) deliveries: u64,
+    pub deliveries: u64,
 }
 
 /// The delivery limit is so high that no record reaches it.
-pub(crate) fn prepare(client: &mut raw::Client) {
+pub fn prepare(client: &mut raw::Client) {
     let topic = [
         ("cleanup.policy", "compact,delete"),
         ("internal.segment.bytes", "8000"),
@@ -207,7 +207,7 @@ fn wrong(run: &Run, what: AnomalyKind, offset: i64, why: &str) {
 
 /// Checks that the group has passed no record that was not accepted. Returns whether it has reached the end, or `None` if
 /// the broker cannot tell at present.
-pub(crate) fn check(run: &Run) -> Option<bool> {
+pub fn check(run: &Run) -> Option<bool> {
     let mut line = Reconnecting::new(run, &run.broker, "checker");
     let group = DescribeShareGroupOffsetsRequestGroup::default().with_group_id(text(JOBS).into()).with_topics(None);
     let described = line.ask(0, &DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]))?;
@@ -232,7 +232,7 @@ pub(crate) fn check(run: &Run) -> Option<bool> {
 }
 
 /// Has one worker accept what is left, which must bring the group to the end.
-pub(crate) fn drain(run: &Run) {
+pub fn drain(run: &Run) {
     let (mut worker, began) = (Worker::new(run, "drainer", None), now());
     while check(run) != Some(true) {
         if began.elapsed() > PATIENCE {

@@ -15,7 +15,7 @@ use crate::raw::admin::{offset_fetch_request, offset_fetched};
 use crate::raw::data::{Fetched, Isolation, LATEST, fetch_request, list_offsets_request};
 
 /// Every partition of the run.
-pub(crate) fn parts() -> impl Iterator<Item = Part> {
+pub fn parts() -> impl Iterator<Item = Part> {
     let inputs = (0..INPUTS).map(|number| Part { topic: Topic::In, number });
     inputs.chain((0..OUTPUTS).map(|number| Part { topic: Topic::Out, number }))
 }
@@ -28,7 +28,7 @@ fn isolation(view: View) -> Isolation {
 }
 
 /// Consumes all partitions with librdkafka, from the first record until the run ends.
-pub(crate) fn consume(run: &Run, view: View, over: &AtomicBool) {
+pub fn consume(run: &Run, view: View, over: &AtomicBool) {
     let level = match view {
         View::Committed => "read_committed",
         View::Uncommitted => "read_uncommitted",
@@ -65,7 +65,7 @@ pub(crate) fn consume(run: &Run, view: View, over: &AtomicBool) {
 }
 
 /// Continuously polls end offsets and committed offsets, and rereads random ranges.
-pub(crate) fn poll(run: &Run, over: &AtomicBool) {
+pub fn poll(run: &Run, over: &AtomicBool) {
     let mut poller = Poller::new(run);
     let mut dice = Dice::new(run.seed, 1 << 41);
     while !over.load(Ordering::Acquire) {
@@ -86,18 +86,18 @@ pub(crate) fn poll(run: &Run, over: &AtomicBool) {
 }
 
 /// Queries the broker directly, bypassing the proxy. A failed request returns `None`.
-pub(crate) struct Poller<'a> {
+pub struct Poller<'a> {
     run: &'a Run,
     line: Reconnecting<'a>,
 }
 
 impl<'a> Poller<'a> {
-    pub(crate) fn new(run: &'a Run) -> Self {
+    pub fn new(run: &'a Run) -> Self {
         Self { run, line: Reconnecting::new(run, &run.broker, "asker") }
     }
 
     /// Requests a partition's end offset in this view and records it in the history.
-    pub(crate) fn end(&mut self, part: Part, view: View) -> Option<i64> {
+    pub fn end(&mut self, part: Part, view: View) -> Option<i64> {
         let known = self.run.history.lock().known_end(view, part);
         let request = list_offsets_request(part.topic.name(), part.number, LATEST, isolation(view));
         let answer = self.line.ask(8, &request)?;
@@ -109,7 +109,7 @@ impl<'a> Poller<'a> {
     }
 
     /// Returns a group's committed offset in an input partition, or -1.
-    pub(crate) fn group(&mut self, group: &str, number: i32) -> Option<i64> {
+    pub fn group(&mut self, group: &str, number: i32) -> Option<i64> {
         let known = self.run.history.lock().known_committed(group, number);
         let request = offset_fetch_request(group, Topic::In.name(), number, true);
         let (code, offset) = offset_fetched(&self.line.ask(8, &request)?);
@@ -120,7 +120,7 @@ impl<'a> Poller<'a> {
     }
 
     /// Reads an offset range below the view's end into the history. Returns false if the request fails.
-    pub(crate) fn read(&mut self, view: View, part: Part, (from, to): (i64, i64)) -> bool {
+    pub fn read(&mut self, view: View, part: Part, (from, to): (i64, i64)) -> bool {
         let (mut records, mut at) = (Vec::new(), from);
         while at < to {
             let known = [View::Committed, View::Uncommitted].map(|view| self.run.history.lock().known_end(view, part));
@@ -160,7 +160,7 @@ impl<'a> Poller<'a> {
     }
 
     /// Returns the transactional ids with an unfinished transaction.
-    pub(crate) fn open(&mut self) -> Option<Vec<String>> {
+    pub fn open(&mut self) -> Option<Vec<String>> {
         let answer = self.line.ask(0, &ListTransactionsRequest::default())?;
         let at_rest = ["Empty", "CompleteCommit", "CompleteAbort"];
         let open = answer.transaction_states.iter().filter(|txn| !at_rest.contains(&txn.transaction_state.as_str()));
