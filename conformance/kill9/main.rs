@@ -2,13 +2,10 @@
 //!
 //! usage: kill9 --broker PROGRAM --dir DIR [--fill] [--rounds N] [--seconds-a-round S] [--seed N] [--clients N]
 //! [--transaction-version 1|2] [--group-protocol classic|consumer]
-//!
-//! `kill9 cluster` is the program of `conformance/cluster`.
 
 #![expect(clippy::unwrap_used, reason = "a run that cannot go on has failed")]
 #![expect(clippy::indexing_slicing, reason = "a run that finds less than it asked for has failed")]
 
-mod cluster;
 mod fault;
 mod rounds;
 
@@ -21,7 +18,7 @@ use std::time::Duration;
 
 use lexopt::Arg::{Long, Short, Value};
 use oncelog_test_support::dice::first_seed;
-use oncelog_test_support::{child, librdkafka, raw};
+use oncelog_test_support::{child, raw};
 use workload::{ballast, checker, clients, dice, history, process, proxy, readers, route};
 
 use clients::{Mode, Run};
@@ -44,9 +41,6 @@ struct Options {
 }
 
 fn main() -> ExitCode {
-    if std::env::args().nth(1).as_deref() == Some("cluster") {
-        return cluster::main();
-    }
     let options = match parse() {
         Ok(options) => options,
         Err(wrong) => {

@@ -2,6 +2,9 @@
 //!
 //! Each scenario has a thread, a database and a prefix in the bucket. It fails by panicking.
 
+#![expect(clippy::unwrap_used, reason = "a run that cannot go on has failed")]
+#![expect(clippy::indexing_slicing, reason = "a run that finds less than it asked for has failed")]
+
 mod brokers;
 mod bucket;
 mod database;
@@ -31,9 +34,11 @@ use std::time::Duration;
 use lexopt::Arg::{Long, Short, Value};
 use oncelog_test_support::dice::first_seed;
 use oncelog_test_support::servers::{Servers, Standby};
+use oncelog_test_support::{child, librdkafka, raw};
 use parking_lot::Mutex;
+use workload::{ballast, checker, clients, dice, history, process, proxy, readers, route};
 
-use crate::child::{Wait, now};
+use child::{Wait, now};
 use fixture::Cluster;
 
 /// The time for anything that a scenario waits for. The machine may be busy with other suites.
@@ -141,7 +146,7 @@ fn parse() -> Result<Options, lexopt::Error> {
         names: Vec::new(),
     };
     let known: Vec<_> = ROUNDS.iter().chain(FAILURES).map(|(name, _)| *name).chain(["rounds", "failures"]).collect();
-    let mut words = lexopt::Parser::from_args(std::env::args_os().skip(2));
+    let mut words = lexopt::Parser::from_env();
     while let Some(word) = words.next()? {
         match word {
             Long("broker") => options.broker = words.value()?.into(),
@@ -193,7 +198,7 @@ impl Options {
     }
 }
 
-pub(crate) fn main() -> ExitCode {
+fn main() -> ExitCode {
     let options = match parse() {
         Ok(options) => options,
         Err(wrong) => {
