@@ -34,9 +34,9 @@ use std::time::Duration;
 use lexopt::Arg::{Long, Short, Value};
 use oncelog_test_support::dice::first_seed;
 use oncelog_test_support::servers::{Servers, Standby};
-use oncelog_test_support::{child, librdkafka, raw};
+use oncelog_test_support::{child, raw};
 use parking_lot::Mutex;
-use workload::{ballast, checker, clients, dice, history, process, proxy, readers, route};
+use workload::{ballast, checker, clients, dice, history, librdkafka, process, proxy, readers, route};
 
 use child::{Wait, now};
 use fixture::Cluster;

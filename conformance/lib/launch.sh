@@ -31,7 +31,7 @@ find_tool() {
     if [ -n "${ONCELOG_BINARY:-}" ] && [ -x "${ONCELOG_BINARY%/*}/$1" ]; then
         tool=${ONCELOG_BINARY%/*}/$1
     else
-        (cd "$repository" && cargo build --quiet --locked --workspace --bin "$1" >&2)
+        (cd "$repository" && cargo build --quiet --locked --workspace --features oncelog-conformance/librdkafka --bin "$1" >&2)
         tool=$target/debug/$1
     fi
 }

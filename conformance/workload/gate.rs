@@ -42,12 +42,14 @@ pub struct Registration<'a> {
     name: String,
 }
 
-impl Gate {
-    pub(crate) fn new() -> Self {
+impl Default for Gate {
+    fn default() -> Self {
         let inside = Inside { phase: Phase::Shut, pause: Duration::ZERO, places: BTreeMap::new() };
         Self { inside: Mutex::new(inside), changed: Condvar::new() }
     }
+}
 
+impl Gate {
     pub fn registration(&self, name: &str) -> Registration<'_> {
         self.inside.lock().places.insert(name.to_owned(), ClientState::Waiting);
         Registration { gate: self, name: name.to_owned() }

@@ -5,14 +5,19 @@
 #![expect(clippy::indexing_slicing, reason = "a run that finds less than it asked for has failed")]
 
 pub mod ballast;
+#[cfg(feature = "librdkafka")]
 pub mod checker;
+#[cfg(feature = "librdkafka")]
 pub mod clients;
 pub mod dice;
 pub mod gate;
 pub mod history;
+#[cfg(feature = "librdkafka")]
+pub mod librdkafka;
 pub mod process;
 pub mod proxy;
+#[cfg(feature = "librdkafka")]
 pub mod readers;
 pub mod route;
 
-use oncelog_test_support::{child, librdkafka, raw};
+use oncelog_test_support::{child, raw};

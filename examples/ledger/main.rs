@@ -3,6 +3,9 @@
 //! `run` reads payments, keeps the balance of each account, and writes each change to two topics. The output records
 //! and the input offsets are committed in one transaction, so after a crash of this program, its machine or the broker,
 //! either both are stored or neither is. `verify` checks the output against the input file.
+//!
+//! `examples/ledger/demo` runs it through kills. To build it alone, which takes a C++ compiler and make:
+//! `cargo build --workspace --features oncelog-conformance/librdkafka --example ledger`.
 
 mod clients;
 mod load;

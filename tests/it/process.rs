@@ -1,12 +1,9 @@
 //! Startup, kill, shutdown and restart of the broker as a separate process.
 
-mod attempts;
 mod away;
 mod bad_starts;
 pub(crate) mod copies;
-mod exactly_once;
 mod idle;
-mod kcat;
 mod replaced;
 mod restarts;
 mod stop;
@@ -16,7 +13,7 @@ mod takeovers;
 use std::path::Path;
 use std::process::Command;
 
-pub(crate) use oncelog_test_support::{child, librdkafka};
+pub(crate) use oncelog_test_support::child;
 
 use child::Server;
 

@@ -13,7 +13,6 @@ use crate::backup::{refused, said, text, well};
 use crate::broker::TestBroker;
 use crate::process::child::{eventually, page};
 use crate::process::copies::copy_dir;
-use crate::process::librdkafka;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation;
 use crate::raw::http::request;
@@ -138,7 +137,7 @@ fn after_any_flipped_bit_both_kinds_of_repair_end_with_a_ready_broker() {
 }
 
 #[test]
-fn the_broker_leads_to_the_command_and_librdkafka_reads_across_its_gaps() {
+fn the_broker_leads_to_the_command_and_a_consumer_reads_across_its_gaps() {
     let mut broker = filled("delete");
     let (truth, files, data) = (committed(&broker), logs(&broker), broker.config().data_dir.clone());
     refused(&["repair", text(&data), "--give-up"], "is in use by");
@@ -169,8 +168,7 @@ fn the_broker_leads_to_the_command_and_librdkafka_reads_across_its_gaps() {
     broker.start_again(|_| {});
     let left = truth.into_iter().filter(|(offset, _)| !lost(&plan).contains(offset)).map(|(_, value)| value);
     let mut left: Vec<String> = left.collect();
-    let read =
-        |broker: &TestBroker| librdkafka::read(&broker.address().to_string(), "t", 1, "read_committed").remove(0);
+    let read = |broker: &TestBroker| broker.connect().read_all("t", 0, Isolation::ReadCommitted);
     assert_eq!(read(&broker), left, "{plan}");
     assert_eq!(broker.connect().produce("t", 0, None, &Batch::plain(1).values("next", 1)).base_offset, 48);
     left.push("next-0".to_owned());

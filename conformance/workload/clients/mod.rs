@@ -86,7 +86,7 @@ impl Run {
             broker,
             history: Mutex::default(),
             queue: Mutex::default(),
-            gate: Gate::new(),
+            gate: Gate::default(),
             group_protocol: "classic".to_owned(),
             offers_version_2: false,
             version_2_ends: AtomicU32::new(0),

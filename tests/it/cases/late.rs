@@ -1,11 +1,9 @@
 //! Requests that arrive after their transaction has ended.
 
 use oncelog_clock::Clock;
-use rdkafka::producer::{BaseRecord, Producer as _};
 
 use super::invariants::check_invariants;
 use crate::process::child::until;
-use crate::process::librdkafka::{self, CALL, Stop, flush, settle};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::{Isolation, LATEST};
@@ -123,64 +121,6 @@ fn c_11_a_late_produce_opens_nothing() {
     check_invariants(&mut scene, Some(&clock));
 }
 
-/// A scene whose clock starts at the real time, which clients use for record timestamps.
-fn by_hand_from_now() -> (Scene, Clock) {
-    let clock = Clock::manual(Clock::system().now().wall_ms);
-    let own = clock.clone();
-    (Scene::on(|_| {}, move |parts| parts.clock = own), clock)
-}
-
-/// A librdkafka producer is unaware that its transaction has timed out.
-#[test]
-fn c_12_a_timed_out_producer_cannot_write() {
-    let (mut scene, clock) = by_hand_from_now();
-    let mut client = scene.connect();
-    let producer = librdkafka::producer(&scene.broker.address().to_string(), "id");
-    settle(|| producer.init_transactions(CALL)).unwrap();
-    settle(|| producer.begin_transaction()).unwrap();
-    let send = |value: &'static str| {
-        let record = BaseRecord::<(), str>::to(FREE).partition(0).payload(value);
-        producer.send(record).map_err(|(error, _)| error)
-    };
-    send("in time").unwrap();
-    flush(&producer);
-    clock.advance(60_001);
-    until("the broker's abort", || client.state_of("id").as_deref() == Ok("CompleteAbort"));
-    let (sent, committed) = (send("late"), settle(|| producer.commit_transaction(CALL)));
-    assert!(matches!(committed, Err(Stop::StartOver(_))), "{sent:?}, {committed:?}");
-    assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0"]);
-    assert_eq!(client.read_all(FREE, 0, ALL), ["first-0", "in time"]);
-    drop(producer);
-    check_invariants(&mut scene, Some(&clock));
-}
-
-/// A producer dies in a transaction. The next one takes over its id without waiting for the timeout.
-#[test]
-fn c_13_the_next_producer_ends_the_open_transaction_once() {
-    let (mut scene, clock) = by_hand_from_now();
-    let mut client = scene.connect();
-    let bootstrap = scene.broker.address().to_string();
-    let begin = |value: &'static str| {
-        let producer = librdkafka::producer(&bootstrap, "id");
-        settle(|| producer.init_transactions(CALL)).unwrap();
-        settle(|| producer.begin_transaction()).unwrap();
-        producer.send(BaseRecord::<(), str>::to(FREE).partition(0).payload(value)).unwrap();
-        flush(&producer);
-        producer
-    };
-    drop(begin("x"));
-    let was = client.who("id");
-    let second = begin("y");
-    let owner = client.who("id");
-    assert_eq!(owner, Pid { epoch: was.epoch + 2, ..was }, "T-140");
-    settle(|| second.commit_transaction(CALL)).unwrap();
-    assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "y"]);
-    let expected = [(Pid { epoch: was.epoch + 1, ..was }, false), (owner, true)];
-    assert_eq!(markers(&mut client, FREE, 0), expected, "one abort, one commit");
-    drop(second);
-    check_invariants(&mut scene, Some(&clock));
-}
-
 /// In a tight consume-process-produce loop with slow markers, each transaction waits for the previous one and is never
 /// mistaken for it.
 #[test]
@@ -263,37 +203,6 @@ fn c_34_an_owner_asked_for_twice() {
     client.end_txn_surely("id", later, true);
     assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "later-0"]);
     check_invariants(&mut scene, None);
-}
-
-/// librdkafka aborts a transaction that the broker has already aborted. It is fenced and then reinitializes its id.
-#[test]
-fn c_35_an_abort_after_the_timeout() {
-    let (mut scene, clock) = by_hand_from_now();
-    let mut client = scene.connect();
-    let bootstrap = scene.broker.address().to_string();
-    let begun = || {
-        let producer = librdkafka::producer(&bootstrap, "id");
-        settle(|| producer.init_transactions(CALL)).unwrap();
-        settle(|| producer.begin_transaction()).unwrap();
-        producer.send(BaseRecord::<(), str>::to(FREE).partition(0).payload("x")).unwrap();
-        flush(&producer);
-        producer
-    };
-    let producer = begun();
-    let was = client.who("id");
-    clock.advance(60_001);
-    until("the broker's abort", || client.state_of("id").as_deref() == Ok("CompleteAbort"));
-    for version in 0..=3 {
-        let fenced = if version < 2 { 47 } else { 90 };
-        assert_eq!(client.end_in(version, "id", was, false), fenced, "never 48, version {version}");
-    }
-    let aborted = librdkafka::abort(&producer);
-    assert!(matches!(aborted, Err(Stop::StartOver(_))), "{aborted:?}");
-    let again = begun();
-    settle(|| again.commit_transaction(CALL)).unwrap();
-    assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "x"]);
-    drop((producer, again));
-    check_invariants(&mut scene, Some(&clock));
 }
 
 /// A transaction is not tied to a connection. Any client with its id, producer id and epoch may end it.

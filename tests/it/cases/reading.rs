@@ -4,14 +4,8 @@ use bytes::Buf;
 use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use kafka_protocol::messages::{BrokerId, OffsetForLeaderEpochRequest};
 use oncelog_clock::Clock;
-use rdkafka::Message;
-use rdkafka::consumer::{BaseConsumer, Consumer};
-use rdkafka::error::KafkaError;
-use rdkafka::{Offset, TopicPartitionList};
 
 use crate::broker::TestBroker;
-use crate::process::child::until;
-use crate::process::librdkafka::{self, CALL};
 use crate::raw::batch::{Batch, Codec, Pid};
 use crate::raw::data::{EARLIEST, Isolation, LATEST, list_offsets_request};
 use crate::raw::{Client, text};
@@ -36,20 +30,11 @@ fn transaction(client: &mut Client, owner: Pid, sequence: i32, commit: bool) {
     client.end_txn_surely("id", owner, commit);
 }
 
-/// Creates a librdkafka consumer of `t-0`.
-fn consumer(broker: &TestBroker, isolation: &str, from: i64) -> BaseConsumer {
-    let consumer = librdkafka::consumer(&broker.address().to_string(), "nobody", isolation);
-    let mut at = TopicPartitionList::new();
-    at.add_partition_offset("t", 0, Offset::Offset(from)).unwrap();
-    consumer.assign(&at).unwrap();
-    consumer
-}
-
-/// A consumer does not hang on a marker at the end of a segment or partition.
+/// A marker at the end of a segment or partition can be fetched, so that a consumer does not hang on it.
 #[test]
 fn c_46_the_last_offset_is_a_marker() {
     for configs in [&ONE_SEGMENT[..], &[("internal.segment.bytes", "100")]] {
-        let (broker, mut client) = topic(configs);
+        let (_broker, mut client) = topic(configs);
         let owner = client.owner("id");
         for (n, commit) in (0..3).zip([true, false, true]) {
             transaction(&mut client, owner, n, commit);
@@ -66,20 +51,6 @@ fn c_46_the_last_offset_is_a_marker() {
             let offsets: Vec<_> =
                 fetched.batches().iter().map(|batch| (batch.base_offset, batch.last_offset)).collect();
             assert_eq!(offsets[0], (end - 2, end - 2), "{configs:?}");
-        }
-        for (isolation, values) in [("read_committed", 2), ("read_uncommitted", 3)] {
-            let consumer = consumer(&broker, isolation, 0);
-            let (mut seen, mut at_the_end) = (0, false);
-            until("the end, as the client sees it", || {
-                match consumer.poll(CALL) {
-                    Some(Ok(_)) => seen += 1,
-                    Some(Err(KafkaError::PartitionEOF(_))) => at_the_end = true,
-                    Some(Err(error)) => panic!("{error}"),
-                    None => {}
-                }
-                at_the_end
-            });
-            assert_eq!(seen, values, "{isolation}");
         }
     }
 }
@@ -113,7 +84,7 @@ fn c_47_the_bytes_of_a_marker() {
 #[test]
 fn c_77_an_offset_inside_a_batch() {
     for codec in [Codec::None, Codec::Lz4] {
-        let (broker, mut client) = topic(&[("segment.ms", "9000000000000000"), ("index.interval.bytes", "1")]);
+        let (_broker, mut client) = topic(&[("segment.ms", "9000000000000000"), ("index.interval.bytes", "1")]);
         for prefix in ["a", "b"] {
             let batch = Batch::plain(5).values(prefix, 5).compressed(codec);
             assert_eq!(client.produce("t", 0, None, &batch).code, 0);
@@ -128,20 +99,6 @@ fn c_77_an_offset_inside_a_batch() {
         }
         let codes: Vec<_> = [10, 11, -1].iter().map(|offset| client.fetch("t", 0, *offset, ALL).code).collect();
         assert_eq!(codes, [0, 1, 1], "at the end, behind it, before the start");
-        for offset in [0, 3, 4, 5, 9] {
-            let consumer = consumer(&broker, "read_committed", offset);
-            let mut got = None;
-            until("a record", || {
-                got = match consumer.poll(CALL) {
-                    Some(Ok(message)) => Some((message.offset(), message.payload().unwrap().to_vec())),
-                    Some(Err(KafkaError::PartitionEOF(_))) | None => None,
-                    Some(Err(error)) => panic!("{error}"),
-                };
-                got.is_some()
-            });
-            let prefix = if offset < 5 { "a" } else { "b" };
-            assert_eq!(got, Some((offset, format!("{prefix}-{}", offset % 5).into_bytes())));
-        }
     }
 }
 

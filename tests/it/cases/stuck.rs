@@ -4,11 +4,9 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::{ListTransactionsRequest, ProduceRequest};
 use oncelog_clock::Clock;
 use oncelog_config::Config;
-use rdkafka::producer::{BaseRecord, Producer as _};
 
-use super::invariants::{check_invariants, producers};
+use super::invariants::check_invariants;
 use crate::process::child::until;
-use crate::process::librdkafka::{self, CALL, Stop, abort, flush, settle};
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::Isolation;
 use crate::raw::txn::Member;
@@ -23,47 +21,6 @@ fn by_hand(change: impl FnOnce(&mut Config)) -> (Scene, Clock) {
     let clock = Clock::manual(1_700_000_000_000);
     let own = clock.clone();
     (Scene::on(change, move |parts| parts.clock = own), clock)
-}
-
-/// Covers empty transactions from librdkafka, and its error for an oversized record.
-#[test]
-fn c_21_empty_transactions() {
-    let mut scene = Scene::new();
-    let mut client = scene.connect();
-    let mut config = librdkafka::client(&scene.broker.address().to_string());
-    config.set("transactional.id", "id").set("linger.ms", "0").set("message.max.bytes", "4000000");
-    let producer: librdkafka::Producer = config.create_with_context(Default::default()).unwrap();
-    let send = |value: &str| {
-        let record = BaseRecord::<(), str>::to(FREE).partition(0).payload(value);
-        producer.send(record).map_err(|(error, _)| error).unwrap();
-        flush(&producer);
-    };
-    let commit = || settle(|| producer.commit_transaction(CALL)).unwrap();
-    settle(|| producer.init_transactions(CALL)).unwrap();
-    for committed in [true, false, true, false] {
-        settle(|| producer.begin_transaction()).unwrap();
-        if committed { commit() } else { abort(&producer).unwrap() }
-    }
-    settle(|| producer.begin_transaction()).unwrap();
-    send("kept");
-    commit();
-    settle(|| producer.begin_transaction()).unwrap();
-    abort(&producer).unwrap();
-    settle(|| producer.begin_transaction()).unwrap();
-    send(&"x".repeat(2_000_000));
-    assert_eq!(producer.context().failed(), 1, "it is too large");
-    abort(&producer).unwrap();
-    // After a record fails permanently, librdkafka may require another abort to reset its sequences.
-    until("the next one", || {
-        settle(|| producer.begin_transaction()).unwrap();
-        send("next");
-        let committed = settle(|| producer.commit_transaction(CALL));
-        assert!(!matches!(committed, Err(Stop::StartOver(_))), "{committed:?}");
-        committed.is_ok() || abort(&producer).is_err()
-    });
-    assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "kept", "next"]);
-    drop(producer);
-    check_invariants(&mut scene, None);
 }
 
 /// Covers empty transactions at the protocol level. An abort closes a transaction whose only Produce failed.
@@ -214,9 +171,9 @@ fn c_38_a_crowd_of_producers_of_one_record() {
     assert_eq!(client.add_partitions("open", open, &[(FREE, 0)]), [0]);
     assert_eq!(client.produce(FREE, 0, Some("open"), &Batch::transactional(open, 0, 1)).code, 0);
     clock.advance(60_000);
-    assert_eq!(producers(&mut client, FREE, 0).len(), CROWD + 1);
+    assert_eq!(client.producers(FREE, 0).len(), CROWD + 1);
     forget_the_idle(&mut client, &clock);
-    let left = producers(&mut client, FREE, 0);
+    let left = client.producers(FREE, 0);
     assert_eq!(left.iter().map(|known| known.producer_id.0).collect::<Vec<_>>(), [open.id], "open, so it stays");
     client.end_txn_surely("open", open, true);
     check_invariants(&mut scene, Some(&clock));

@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use kafka_protocol::messages::{DescribeTransactionsRequest, ListTransactionsRequest, ListTransactionsResponse};
 use oncelog_clock::Clock;
 
-use super::invariants::{check_invariants, producers};
+use super::invariants::check_invariants;
 use crate::process::child::{PATIENCE, Server, eventually, now};
 use crate::process::serve;
 use crate::raw::batch::{Batch, NOBODY, Pid};
@@ -90,7 +90,7 @@ fn c_52_transactions_and_producers_as_tools_see_them() {
     assert_eq!(ids(&unknown), all[4..]);
     assert_eq!(unknown.unknown_state_filters, [text("ongoing"), text("Lost")]);
     check_described(&mut client, open);
-    let known = producers(&mut client, FREE, 0);
+    let known = client.producers(FREE, 0);
     let of = |owner: Pid| known.iter().find(|known| known.producer_id.0 == owner.id).unwrap();
     assert_eq!((of(open).last_sequence, of(open).current_txn_start_offset), (1, 7));
     let came = began..=Clock::system().now().wall_ms;

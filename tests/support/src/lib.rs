@@ -5,7 +5,5 @@
 
 pub mod child;
 pub mod dice;
-#[cfg(feature = "librdkafka")]
-pub mod librdkafka;
 pub mod raw;
 pub mod servers;

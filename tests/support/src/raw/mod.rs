@@ -1,6 +1,7 @@
 //! A low-level Kafka client that sends exactly the request and version that a test specifies.
 
 pub mod admin;
+mod at_rest;
 pub mod batch;
 pub mod data;
 pub mod groups;

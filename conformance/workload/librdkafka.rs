@@ -10,7 +10,7 @@ use rdkafka::producer::{BaseProducer, Producer as _, ProducerContext};
 use rdkafka::types::RDKafkaErrorCode;
 use rdkafka::{ClientConfig, ClientContext, Message, Offset, TopicPartitionList};
 
-use super::child::now;
+use crate::child::now;
 
 /// The client backs off after each failure, and a cluster may need several tries to find a leader.
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -3,8 +3,8 @@
 use std::io::Write;
 use std::process::{Command, Stdio};
 
-use super::child::Server;
-use super::serve;
+use crate::child::Server;
+use crate::serve;
 
 /// Runs kcat against the broker with these arguments and returns its output.
 fn kcat(server: &Server, words: &[&str], input: &str) -> String {

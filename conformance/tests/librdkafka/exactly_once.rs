@@ -9,13 +9,13 @@ use rdkafka::error::KafkaError;
 use rdkafka::producer::{BaseRecord, Producer as _};
 use rdkafka::{Message, Offset, TopicPartitionList};
 
-use super::attempts::{Attempt, Attempts, Outcome};
-use super::child::{PATIENCE, Server, eventually, now};
-use super::librdkafka::{self, CALL, Producer, Stop, abort, committed, flush, is_passing, settle};
-use super::serve;
+use crate::attempts::{Attempt, Attempts, Outcome};
+use crate::child::{PATIENCE, Server, eventually, now};
+use crate::librdkafka::{self, CALL, Producer, Stop, abort, committed, flush, is_passing, settle};
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::{Isolation, LATEST};
+use crate::serve;
 
 /// The number of groups. Each has one processor with its own transactional id.
 const GROUPS: usize = 2;
