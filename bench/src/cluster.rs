@@ -4,7 +4,7 @@ mod age;
 mod bulk;
 mod commits;
 mod distant_bucket;
-mod relay;
+mod latency;
 mod stand_ins;
 
 use std::cell::Cell;

@@ -9,10 +9,10 @@ use rdkafka::producer::{BaseRecord, Producer as _};
 use rustix::process::Signal;
 
 use super::fixture::{CACHE_BYTES, Cluster, LEASE};
+use super::link::Link;
 use super::load::Load;
 use super::node::FOLLOWS;
 use super::records::{self, Bulk, Open, PADDING, PAIRS, TICKS};
-use super::relay::Link;
 use super::{throughout, wait};
 use crate::ballast::Ballast;
 use crate::child::now;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::fixture::{Cluster, JOURNAL_BYTES, LEASE};
+use super::link::Link;
 use super::load::Load;
 use super::records::{self, Bulk, IN_BULK, KAFKA_STORAGE_ERROR, Keyed, PADDING, PAIRS};
-use super::relay::Link;
 use super::{throughout, wait};
 use crate::child::now;
 use crate::clients::{RETRIABLE, Reconnecting};

@@ -5,10 +5,10 @@ use std::time::Duration;
 use oncelog_test_support::servers::Postgres;
 
 use super::fixture::{Cluster, JOURNAL, LEASE};
+use super::link::Link;
 use super::load::Load;
 use super::node::FOLLOWS;
 use super::records::{self, Open, PAIRS, TICKS};
-use super::relay::Link;
 use super::{throughout, wait};
 use crate::child::now;
 use crate::raw::Client;

@@ -9,9 +9,9 @@ use oncelog_backends::bucket::{BucketPolicy, BucketSettings, Credentials};
 use oncelog_cluster::backend::Objects;
 use oncelog_test_support::servers::{Postgres, Seaweed, Servers, Standby};
 
+use super::link::FaultyRelay;
 use super::node::{FOLLOWS, Node};
 use super::records::{self, Pairs};
-use super::relay::Relay;
 use super::{Options, wait};
 use crate::clients::{Mode, Run};
 use crate::proxy::Proxy;
@@ -144,23 +144,23 @@ impl Cluster<'_> {
     }
 
     /// Puts a relay between the first broker and the database.
-    pub(super) fn relay_database(&mut self) -> Relay {
-        let relay = Relay::to(self.servers.database.primary.port());
+    pub(super) fn relay_database(&mut self) -> FaultyRelay {
+        let relay = FaultyRelay::to(self.servers.database.primary.port());
         let url = self.url(&relay.host());
         self.nodes[0].process.set("ONCELOG_CLUSTER__DATABASE", &url);
         relay
     }
 
     /// Puts a relay between all brokers and the bucket.
-    pub(super) fn relay_bucket(&mut self) -> Relay {
-        let relay = Relay::to(self.servers.bucket.port());
+    pub(super) fn relay_bucket(&mut self) -> FaultyRelay {
+        let relay = FaultyRelay::to(self.servers.bucket.port());
         self.set("CLUSTER__BUCKET_ENDPOINT", &format!("http://{}", relay.host()));
         relay
     }
 
     /// Puts a relay between the first broker and the bucket.
-    pub(super) fn relay_bucket_of_first(&mut self) -> Relay {
-        let relay = Relay::to(self.servers.bucket.port());
+    pub(super) fn relay_bucket_of_first(&mut self) -> FaultyRelay {
+        let relay = FaultyRelay::to(self.servers.bucket.port());
         self.nodes[0].process.set("ONCELOG_CLUSTER__BUCKET_ENDPOINT", &format!("http://{}", relay.host()));
         relay
     }

@@ -10,8 +10,8 @@ use rustix::process::Signal;
 
 use super::brokers::{wide_value, write_wide};
 use super::fixture::Cluster;
+use super::link::{FaultyRelay, Link};
 use super::records::{self, TICKS};
-use super::relay::{Link, Relay};
 use super::three::{ALL, others};
 use super::{WAIT, wait};
 use crate::child::{Wait, free_port, now};
@@ -76,7 +76,7 @@ pub(super) fn warm(cluster: &mut Cluster<'_>) {
 pub(super) fn unreachable_tunnel(cluster: &mut Cluster<'_>) {
     cluster.make_three(None);
     let port = free_port();
-    let relay = Relay::to(port);
+    let relay = FaultyRelay::to(port);
     cluster.nodes[0].process.set("ONCELOG_CLUSTER__BIND", &format!("127.0.0.1:{port}"));
     cluster.nodes[0].process.set("ONCELOG_CLUSTER__ADVERTISED", &relay.host());
     // This scenario expects no change of the leader.

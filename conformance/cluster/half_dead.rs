@@ -5,9 +5,9 @@ use std::time::Duration;
 use oncelog_test_support::servers::Postgres;
 
 use super::fixture::{Cluster, JOURNAL_BYTES};
+use super::link::Link;
 use super::load::Load;
 use super::records::Bulk;
-use super::relay::Link;
 use super::three::ALL;
 use super::wait;
 

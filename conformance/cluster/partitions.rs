@@ -8,10 +8,10 @@ use rustix::process::Signal;
 
 use super::brokers::wake;
 use super::fixture::Cluster;
+use super::link::FaultyRelay;
 use super::load::Load;
 use super::network::{BUCKET, CLIENTS, DATABASE, Direction, Network};
 use super::records::{self, Open, Steady};
-use super::relay::Relay;
 use super::three::{ALL, id_of, others};
 use super::wait;
 use crate::child::now;
@@ -89,8 +89,8 @@ struct Round {
 
 pub(super) fn rounds(cluster: &mut Cluster<'_>) {
     let network = Network::build();
-    let database = Relay::at(DATABASE, cluster.servers.database.primary.port());
-    let bucket = Relay::at(BUCKET, cluster.servers.bucket.port());
+    let database = FaultyRelay::at(DATABASE, cluster.servers.database.primary.port());
+    let bucket = FaultyRelay::at(BUCKET, cluster.servers.bucket.port());
     cluster.make_three(Some(&network));
     cluster.set("CLUSTER__DATABASE", &cluster.url(&database.host()));
     cluster.set("CLUSTER__BUCKET_ENDPOINT", &format!("http://{}", bucket.host()));

@@ -6,7 +6,7 @@ use oncelog_test_support::servers::Postgres;
 
 use super::database::{fail_over_with_loss, leave_standby_behind};
 use super::fixture::{Cluster, LEASE};
-use super::relay::{Link, Relay};
+use super::link::{FaultyRelay, Link};
 use super::{throughout, wait};
 
 const ADVICE: &str = "oncelog cluster restore";
@@ -44,7 +44,7 @@ fn assert_goes_on(cluster: &mut Cluster<'_>) {
 /// A new broker claims the promoted standby before the old leader can send the lost frames again.
 pub(super) fn loss_halted(cluster: &mut Cluster<'_>) {
     let mut database = cluster.own_database();
-    let relay = Relay::to(database.standby().port());
+    let relay = FaultyRelay::to(database.standby().port());
     relay.set(Link::Cut);
     let url = Postgres::url_of(&format!("{},{}", database.primary.host(), relay.host()));
     cluster.nodes[0].process.set("ONCELOG_CLUSTER__DATABASE", &url);

@@ -3,8 +3,8 @@
 use oncelog_test_support::servers::{Keys, Postgres, Seaweed};
 
 use super::fixture::Cluster;
+use super::link::Link;
 use super::node::Node;
-use super::relay::Link;
 use super::wait;
 
 const WRONG_PASSWORD: &str = "wrong-password-31f8";

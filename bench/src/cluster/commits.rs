@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use oncelog_test_support::dice::Dice;
 
-use super::{Bench, LONG_LEASE, median, metric, relay};
+use super::{Bench, LONG_LEASE, latency, median, metric};
 use crate::child::{Server, now};
 use crate::figures::{figure, heading};
 use crate::raw::Client;
@@ -90,7 +90,7 @@ fn measure(server: &Server, version: u8, work: Work, producers: i32, time: Durat
 
 impl Bench<'_> {
     pub(super) fn commits(&self) {
-        let host = relay::delayed(self.servers.database.primary.port(), DELAY).to_string();
+        let host = latency::delayed(self.servers.database.primary.port(), DELAY).to_string();
         let time = 2 * self.plan.time;
         for version in [1, 2] {
             self.create_database();

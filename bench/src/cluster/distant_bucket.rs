@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use super::{Bench, CACHE, LONG_LEASE, OFTEN, await_checkpoint, await_warm, metric, relay, requests};
+use super::{Bench, CACHE, LONG_LEASE, OFTEN, await_checkpoint, await_warm, latency, metric, requests};
 use crate::child::{Server, now};
 use crate::figures::{figure, heading, ms};
 use crate::raw::batch::Batch;
@@ -35,7 +35,7 @@ fn fill(server: &Server, partitions: i32, connections: i32, batches: i64, batch:
 
 impl Bench<'_> {
     fn distant_endpoint(&self) -> String {
-        format!("cluster.bucket_endpoint=http://{}", relay::delayed(self.servers.bucket.port(), DELAY))
+        format!("cluster.bucket_endpoint=http://{}", latency::delayed(self.servers.bucket.port(), DELAY))
     }
 
     pub(super) fn warming(&self) {

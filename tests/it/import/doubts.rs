@@ -1,9 +1,9 @@
 //! A source that answers with less than it has, and without an error.
 
-use std::io::{self, Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::{Arc, Mutex};
-use std::{fs, thread};
+use std::fs;
+use std::io::{self, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
@@ -12,6 +12,7 @@ use kafka_protocol::messages::{
     MetadataResponse, ResponseHeader,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion};
+use oncelog_test_support::relay::{ANY_PORT, Connection, Relay, read_frame};
 use tempfile::TempDir;
 
 use super::{assert_same, assert_says, import, start, write};
@@ -37,18 +38,21 @@ struct Relayed {
 
 impl Relayed {
     fn start() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = listener.local_addr().unwrap().to_string();
+        // The broker must know the relay's address before it has its own.
+        let broker = Arc::new(OnceLock::<SocketAddr>::new());
+        let change = Arc::new(Mutex::new(None));
+        let (known, shared) = (Arc::clone(&broker), Arc::clone(&change));
+        let address = Relay::start(
+            ANY_PORT,
+            move || TcpStream::connect(known.get()?).ok(),
+            move |connection| carry(connection, &shared),
+        )
+        .unwrap()
+        .detach();
         let source =
             serve(&[&format!("listeners.external.advertised={address}"), "groups.initial_rebalance_delay_ms=0"]);
-        let change = Arc::new(Mutex::new(None));
-        let (broker, shared) = (source.address(), Arc::clone(&change));
-        thread::spawn(move || {
-            for (client, change) in listener.incoming().flatten().zip(std::iter::repeat(shared)) {
-                thread::spawn(move || relay(client, broker, &change));
-            }
-        });
-        Self { source, address, change }
+        broker.set(source.address()).unwrap();
+        Self { source, address: address.to_string(), change }
     }
 
     fn answer_with(&self, change: Option<Change>) {
@@ -60,21 +64,15 @@ impl Relayed {
     }
 }
 
-/// Passes requests on to `source`, one at a time.
-fn relay(mut client: TcpStream, source: SocketAddr, change: &Mutex<Option<Change>>) -> io::Result<()> {
-    let frame = |from: &mut TcpStream| {
-        let mut length = [0; 4];
-        from.read_exact(&mut length)?;
-        let mut body = vec![0; u32::from_be_bytes(length) as usize];
-        from.read_exact(&mut body).map(|()| body)
-    };
-    let mut broker = TcpStream::connect(source)?;
+/// Passes requests on, one at a time.
+fn carry(connection: &Connection, change: &Mutex<Option<Change>>) -> io::Result<()> {
+    let (mut client, mut broker) = (&connection.client, &connection.server);
     loop {
-        let request = frame(&mut client)?;
-        broker.write_all(&framed(&request))?;
-        let mut answer = frame(&mut broker)?;
+        let request = read_frame(client)?;
+        broker.write_all(&request)?;
+        let mut answer = read_frame(broker)?.split_off(4);
         if let Some(change) = change.lock().unwrap().as_mut() {
-            let [key, version] = [0, 2].map(|at| i16::from_be_bytes([request[at], request[at + 1]]));
+            let [key, version] = [4, 6].map(|at| i16::from_be_bytes([request[at], request[at + 1]]));
             answer = change(key, version, answer);
         }
         client.write_all(&framed(&answer))?;

@@ -6,4 +6,5 @@
 pub mod child;
 pub mod dice;
 pub mod raw;
+pub mod relay;
 pub mod servers;
