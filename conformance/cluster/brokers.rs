@@ -8,7 +8,7 @@ use kafka_protocol::messages::{EndTxnRequest, FetchRequest, ListOffsetsRequest, 
 use rdkafka::producer::{BaseRecord, Producer as _};
 use rustix::process::Signal;
 
-use super::fixture::{CACHE_BYTES, Cluster, LEASE};
+use super::fixture::{CACHE_BYTES, Cluster};
 use super::link::Link;
 use super::load::Load;
 use super::node::FOLLOWS;
@@ -114,7 +114,7 @@ fn rounds(cluster: &mut Cluster<'_>, brokers: usize, fault: Fault) {
     bulk.write(BULK_BATCHES);
     cluster.checkpoint(0);
     cluster.nodes[0].process.terminate().unwrap();
-    cluster.set("CLUSTER__LEASE_MS", "1000");
+    cluster.set("CLUSTER__LEASE_MS", cluster.long_or("1000", "5000"));
     cluster.set("CLUSTER__CHECKPOINT_INTERVAL_MS", "1500");
     cluster.nodes.iter_mut().take(brokers).for_each(|node| node.process.spawn());
     cluster.leader();
@@ -307,7 +307,11 @@ pub(super) fn one_node_id(cluster: &mut Cluster<'_>) {
     cluster.nodes[0].process.terminate().unwrap();
     let began = now();
     cluster.await_lead_of(1);
-    cluster.say(&format!("after SIGTERM the other led within {:.1?}; the lease is {LEASE:?}", began.elapsed()));
+    cluster.say(&format!(
+        "after SIGTERM the other led within {:.1?}; the lease is {:?}",
+        began.elapsed(),
+        cluster.lease()
+    ));
     assert_eq!(cluster.nodes[0].logged("this broker has resigned"), 1);
     assert_ne!(cluster.sql("SELECT node, writer FROM oncelog.broker"), holder);
     cluster.pairs.commit(&open);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use oncelog_test_support::servers::Postgres;
 
-use super::fixture::{Cluster, JOURNAL, LEASE};
+use super::fixture::{Cluster, JOURNAL};
 use super::link::Link;
 use super::load::Load;
 use super::node::FOLLOWS;
@@ -20,13 +20,13 @@ const NOT_LEADER: i16 = 6;
 const CUT_OFF: &str = "cut off from the database";
 
 /// Sends a record, and returns whether it is refused or the connection is closed, well before a client's timeout.
-fn is_sent_away(client: &mut Client) -> bool {
+fn is_sent_away(client: &mut Client, lease: Duration) -> bool {
     let began = now();
     let is_turned_away = match client.try_call(9, &produce_request(TICKS, 0, None, Batch::plain(1).bytes())) {
         Ok(answer) => answer.responses[0].partition_responses[0].error_code == NOT_LEADER,
         Err(_) => true,
     };
-    is_turned_away && began.elapsed() < 5 * LEASE
+    is_turned_away && began.elapsed() < 5 * lease
 }
 
 /// The clients at work, a transaction that is open, and a connection to the first broker.
@@ -47,7 +47,7 @@ impl Busy {
     #[track_caller]
     fn expect_outage(&mut self, cluster: &mut Cluster<'_>, reason: &str) {
         cluster.nodes[0].await_unready(CUT_OFF);
-        assert!(is_sent_away(&mut self.client), "an old connection is kept");
+        assert!(is_sent_away(&mut self.client, cluster.lease()), "an old connection is kept");
         let mut client = Client::connect(cluster.nodes[0].process.address());
         assert_eq!(client.fetch(PAIRS, 0, 0, ReadCommitted).code, NOT_LEADER);
         cluster.nodes[0].await_unready(reason);
@@ -114,7 +114,7 @@ pub(super) fn request_in_flight(cluster: &mut Cluster<'_>) {
     cluster.start_both();
     let mut client = Client::connect(cluster.nodes[0].process.address());
     relay.set(Link::Silent);
-    assert!(is_sent_away(&mut client), "a connection with a request in flight stays open");
+    assert!(is_sent_away(&mut client, cluster.lease()), "a connection with a request in flight stays open");
     cluster.await_lead_of(1);
     assert_eq!(records::read(cluster.run, (TICKS, 0)), [""; 0]);
 }
@@ -234,7 +234,7 @@ pub(super) fn full(cluster: &mut Cluster<'_>) {
 /// A session holds the lock that `pg_dump` takes.
 pub(super) fn held_table(cluster: &mut Cluster<'_>) {
     const HOLD: &str =
-        "LOCK oncelog.journal_0, oncelog.journal_1, oncelog.journal_2 IN ACCESS SHARE MODE; SELECT pg_sleep(90)";
+        "LOCK oncelog.journal_0, oncelog.journal_1, oncelog.journal_2 IN ACCESS SHARE MODE; SELECT pg_sleep(600)";
     cluster.start();
     let busy = Busy::on(cluster);
     wait("a first trim", || cluster.journal().0 > 0);

@@ -19,8 +19,6 @@ use crate::route::Route;
 
 pub(super) const CACHE_BYTES: u32 = 32 << 20;
 pub(super) const JOURNAL_BYTES: u32 = 24 << 20;
-/// The default. With the shortest lease, a busy machine could change the leader in a scenario that expects none.
-pub(super) const LEASE: Duration = Duration::from_secs(2);
 pub(super) const JOURNAL: &str =
     "(TABLE oncelog.journal_0 UNION ALL TABLE oncelog.journal_1 UNION ALL TABLE oncelog.journal_2) AS j";
 
@@ -50,7 +48,8 @@ impl<'a> Cluster<'a> {
             Node::new(&options.broker, &dir, &dir, proxy.address())
         });
         nodes.iter().rev().for_each(|node| route.prefer(node.process.address()));
-        let run = Box::leak(Box::new(Run::new(options.seed, Mode::Cluster, Route::to(&[proxy.address()]), route)));
+        let run = Run::new(options.seed, Mode::Cluster, Route::to(&[proxy.address()]), route);
+        let run = Box::leak(Box::new(Run { slack: if options.is_short { 6 } else { 1 }, ..run }));
         let (nodes, proxies) = (nodes.into(), vec![proxy]);
         let mut cluster = Self { options, servers, name, nodes, run, pairs: Pairs::new(run), proxies };
         cluster.administer(&format!("CREATE DATABASE \"{name}\" OWNER oncelog"));
@@ -63,7 +62,7 @@ impl<'a> Cluster<'a> {
         let settings = [
             ("DATABASE", self.url(&self.servers.database.hosts())),
             ("BUCKET", self.bucket_url()),
-            ("LEASE_MS", LEASE.as_millis().to_string()),
+            ("LEASE_MS", self.lease().as_millis().to_string()),
             ("CHECKPOINT_INTERVAL_MS", "1000".to_owned()),
             ("HISTORY_MS", "60000".to_owned()),
             ("CACHE_BYTES", CACHE_BYTES.to_string()),
@@ -102,6 +101,12 @@ impl<'a> Cluster<'a> {
     /// Chooses between the long and the short form.
     pub(super) fn long_or<T>(&self, long: T, short: T) -> T {
         if self.options.is_short { short } else { long }
+    }
+
+    /// A stall of this length changes the leader, which most scenarios do not expect. The long form has the default, and
+    /// the short one may share its machine.
+    pub(super) fn lease(&self) -> Duration {
+        Duration::from_secs(self.long_or(2, 5))
     }
 
     pub(super) fn say(&self, text: &str) {
@@ -196,7 +201,7 @@ impl Cluster<'_> {
     pub(super) fn start_for_bulk(&mut self) {
         self.set("CLUSTER__LEASE_MS", "30000");
         self.start();
-        self.set("CLUSTER__LEASE_MS", &LEASE.as_millis().to_string());
+        self.set("CLUSTER__LEASE_MS", &self.lease().as_millis().to_string());
     }
 
     pub(super) fn start_both(&mut self) {

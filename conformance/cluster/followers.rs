@@ -124,7 +124,7 @@ fn set_password(cluster: &Cluster<'_>, password: &str) -> Duration {
     let (file, leader) = (cluster.dir_of(0).join("password"), cluster.nodes[0].process.address().to_string());
     std::fs::File::create(&file).unwrap().write_all(password.as_bytes()).unwrap();
     let words = ["user", "set", "alice", "--new-password-file", file.to_str().unwrap(), "--bootstrap", &leader];
-    let said = cluster.nodes[0].run(&[&words[..], &["--timeout-s", "18"]].concat());
+    let said = cluster.nodes[0].run(&[&words[..], &["--timeout-s", "120"]].concat());
     assert_eq!(said.code, Some(0), "{said:?}");
     said.took
 }

@@ -9,7 +9,7 @@ use super::link::Link;
 use super::load::Load;
 use super::records::Bulk;
 use super::three::ALL;
-use super::wait;
+use super::{WAIT, wait};
 
 const STRANGER: &str = "not from a known member";
 
@@ -32,7 +32,7 @@ fn expect_all_on_standby(cluster: &mut Cluster<'_>, database: &mut Postgres) {
     let exported = exported.to_str().unwrap();
     let mut to_old = cluster.nodes[leader].process.command();
     to_old.env("ONCELOG_CLUSTER__DATABASE", Postgres::url_of(&database.primary.host()));
-    let said = crate::child::run(to_old.args(["cluster", "export", exported]));
+    let said = crate::child::run_within(WAIT.patience, to_old.args(["cluster", "export", exported]));
     assert!(said.code != Some(0) && said.stderr.contains("new primary"), "{said:?}");
     cluster.nodes[leader].output(&["cluster", "export", exported], 0);
 }

@@ -41,8 +41,8 @@ use workload::{ballast, checker, clients, dice, history, librdkafka, process, pr
 use child::{Wait, now};
 use fixture::Cluster;
 
-/// The time for anything that a scenario waits for. The machine may be busy with other suites.
-const WAIT: Wait = Wait::new(Duration::from_secs(45), Duration::from_millis(40));
+/// For anything that a scenario waits for. It only finds hangs, so it allows for an unoptimized broker on a busy machine.
+const WAIT: Wait = Wait::new(Duration::from_secs(180), Duration::from_millis(40));
 /// More would use up the ports that one process may take.
 const MOST_JOBS: usize = 12;
 

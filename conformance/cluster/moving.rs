@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use super::fixture::{Cluster, LEASE};
+use super::fixture::Cluster;
 use super::records::Bulk;
 use super::restore::assert_says;
-use super::{throughout, wait};
+use super::{WAIT, throughout, wait};
 use crate::raw::Client;
 use crate::raw::txn::Member;
 
@@ -77,7 +77,7 @@ fn move_in(cluster: &mut Cluster<'_>, bulk: &mut Bulk) {
     cluster.nodes[0].process.kill();
     assert_says(&adopt(cluster, &[text(&data)], 1), "needs a recovery");
     cluster.lead(0);
-    throughout(LEASE, || assert!(!cluster.nodes[1].is_ready()));
+    throughout(cluster.lease(), || assert!(!cluster.nodes[1].is_ready()));
     cluster.nodes[0].process.terminate().unwrap();
     // The draft has all but half a megabyte.
     assert_says(&adopt(cluster, &[text(&data)], 0), "kB had to be uploaded");
@@ -105,7 +105,8 @@ fn move_out(cluster: &mut Cluster<'_>, bulk: &mut Bulk) {
     cluster.pairs.commit_one();
     let (before, mut export) = (cluster.pairs.committed.len(), cluster.nodes[1].process.command());
     std::thread::scope(|scope| {
-        let export = scope.spawn(|| crate::child::run(export.args(["cluster", "export", text(&busy)])));
+        let export =
+            scope.spawn(|| crate::child::run_within(WAIT.patience, export.args(["cluster", "export", text(&busy)])));
         wait("the export", || {
             cluster.pairs.commit_one();
             export.is_finished()

@@ -3,13 +3,12 @@
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use super::network::Host;
-use super::wait;
-use crate::child::{self, Said, free_port, series};
+use super::{WAIT, wait};
+use crate::child::{self, PATIENCE, Said, free_port, series};
 use crate::process::Broker;
 
 /// A follower's port looks free, and `free_port` begins again after a hundred. So the ports of earlier nodes are used first.
@@ -29,6 +28,7 @@ impl Node {
         let [port, admin] = [(); 2].map(|()| SPARE_PORTS.lock().pop().unwrap_or_else(free_port));
         let admin = SocketAddr::from(([127, 0, 0, 1], admin));
         let mut process = Broker::new(program, dir, notes, port, advertised, 1);
+        process.patience = WAIT.patience;
         process.set("ONCELOG_ADMIN__BIND", &admin.to_string());
         process.set("ONCELOG_CONSOLE__BIND", "off");
         process.set("ONCELOG_TOPICS__COMPACTION_CHECK_INTERVAL_MS", "1000");
@@ -53,7 +53,7 @@ impl Node {
     pub(super) fn page(&self, path: &str) -> String {
         let ask = || -> std::io::Result<String> {
             let (mut stream, mut answer) = (TcpStream::connect(self.admin)?, String::new());
-            stream.set_read_timeout(Some(Duration::from_secs(5)))?;
+            stream.set_read_timeout(Some(PATIENCE))?;
             stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").as_bytes())?;
             stream.read_to_string(&mut answer).map(|_| answer)
         };
@@ -114,7 +114,7 @@ impl Node {
 
     /// Runs a command with this broker's settings.
     pub(super) fn run(&self, words: &[&str]) -> Said {
-        child::run(self.process.command().args(words))
+        child::run_within(WAIT.patience, self.process.command().args(words))
     }
 
     /// Returns all output of a command, which must end with this code.

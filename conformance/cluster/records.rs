@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use kafka_protocol::messages::AddPartitionsToTxnResponse;
 
-use super::wait;
+use super::{WAIT, wait};
 use crate::clients::{RETRIABLE, Reconnecting, Run};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, NOBODY, Pid};
@@ -92,7 +92,7 @@ impl Pairs {
 
     /// Begins a transaction with the timeout [`BRIEF`]. On a busy machine it can expire before it has its records.
     pub(super) fn begin_brief(&mut self) -> Open {
-        (0..10).find_map(|_| self.begin_as("brief", BRIEF).ok()).unwrap()
+        WAIT.eventually("a brief transaction", || self.begin_as("brief", BRIEF).ok())
     }
 
     pub(super) fn commit_one(&mut self) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use oncelog_test_support::servers::Postgres;
 
 use super::database::{fail_over_with_loss, leave_standby_behind};
-use super::fixture::{Cluster, LEASE};
+use super::fixture::Cluster;
 use super::link::{FaultyRelay, Link};
 use super::{throughout, wait};
 
@@ -28,7 +28,7 @@ fn replace_database(cluster: &Cluster<'_>, template: &str) {
 /// No broker may become ready, for longer than it would wait before a claim.
 #[track_caller]
 fn assert_stays_down(cluster: &Cluster<'_>) {
-    throughout(LEASE + Duration::from_secs(1), || assert!(!cluster.nodes.iter().any(|node| node.is_ready())));
+    throughout(cluster.lease() + Duration::from_secs(1), || assert!(!cluster.nodes.iter().any(|node| node.is_ready())));
 }
 
 /// The restored cluster must take writes, and keep them across the loss of its brokers.
@@ -165,7 +165,7 @@ pub(super) fn moved(cluster: &mut Cluster<'_>) {
     cluster.set("CLUSTER__DATABASE", &url);
     assert_says(&cluster.nodes[0].output(FORCE, 0), "fenced nobody");
     cluster.lead(0);
-    throughout(LEASE + Duration::from_secs(1), || assert!(!cluster.nodes[1].is_ready()));
+    throughout(cluster.lease() + Duration::from_secs(1), || assert!(!cluster.nodes[1].is_ready()));
     cluster.pairs.commit(&open);
     assert_goes_on(cluster);
 }

@@ -30,9 +30,10 @@ impl<'a> Checker<'a> {
 
     /// Pauses the clients. If one hangs, this records an anomaly and returns false.
     pub fn pause(&self) -> bool {
-        let busy = self.run.gate.shut(OUTCOME);
+        let patience = self.run.allow(OUTCOME);
+        let busy = self.run.gate.shut(patience);
         if !busy.is_empty() {
-            let detail = format!("without an outcome within {OUTCOME:?}: {}", busy.join(", "));
+            let detail = format!("without an outcome within {patience:?}: {}", busy.join(", "));
             self.run.history.lock().wrong(AnomalyKind::Stuck, None, detail);
         }
         busy.is_empty()
@@ -45,50 +46,48 @@ impl<'a> Checker<'a> {
 
     /// Waits for transactions to end, then reads and checks the new records.
     pub fn check(&mut self) -> Result<(), Failed> {
-        let mut rest = self.settle()?;
+        let patience = self.run.allow(AT_REST);
+        let mut rest = self.settle(patience)?;
         for (part, stable, high_watermark) in &rest.ends {
             let from = self.checked.insert(*part, *stable).unwrap_or(0);
             // A partition that is being opened or reloaded returns a retriable error.
-            let read = (0..40).any(|tries| {
-                std::thread::sleep(Duration::from_millis(if tries == 0 { 0 } else { 250 }));
-                self.poller.read(View::Uncommitted, *part, (from, *high_watermark))
-                    && self.poller.read(View::Committed, *part, (from, *stable))
-            });
-            if !read {
-                return Err(Failed::new(&format!("{part} cannot be read")));
-            }
+            patiently(patience, &format!("the records of {part}"), || {
+                let is_read = self.poller.read(View::Uncommitted, *part, (from, *high_watermark))
+                    && self.poller.read(View::Committed, *part, (from, *stable));
+                is_read.then_some(())
+            })?;
         }
         rest.processors = (GROUP.to_owned(), BTreeMap::new());
         for number in 0..INPUTS {
-            let stands = patiently("a group's offset", || self.poller.group(GROUP, number))?;
+            let stands = patiently(patience, "a group's offset", || self.poller.group(GROUP, number))?;
             rest.processors.1.insert(number, stands);
         }
         for name in self.clients.iter().filter(|name| name.starts_with("raw")) {
-            let stands = patiently("a client's own offset", || self.poller.group(name, 0))?;
+            let stands = patiently(patience, "a client's own offset", || self.poller.group(name, 0))?;
             rest.own.insert(name.clone(), stands);
         }
         let began = now();
-        while !self.run.history.lock().not_consumed().is_empty() && began.elapsed() < AT_REST {
+        while !self.run.history.lock().not_consumed().is_empty() && began.elapsed() < patience {
             std::thread::sleep(GLANCE);
         }
         self.run.history.lock().check(&rest);
-        patiently("the share group's progress", || queue::check(self.run)).map(drop)
+        patiently(patience, "the share group's progress", || queue::check(self.run)).map(drop)
     }
 
     /// Waits until no transaction is open or blocks a last stable offset, and returns that state.
-    fn settle(&mut self) -> Result<Rest, Failed> {
+    fn settle(&mut self, patience: Duration) -> Result<Rest, Failed> {
         let began = now();
         loop {
             let mut ends = Vec::new();
             for part in parts() {
                 let poller = &mut self.poller;
-                let stable = patiently("a last stable offset", || poller.end(part, View::Committed))?;
-                let high_watermark = patiently("a high watermark", || poller.end(part, View::Uncommitted))?;
+                let stable = patiently(patience, "a last stable offset", || poller.end(part, View::Committed))?;
+                let high_watermark = patiently(patience, "a high watermark", || poller.end(part, View::Uncommitted))?;
                 ends.push((part, stable, high_watermark));
             }
-            let open = patiently("the transactions", || self.poller.open())?;
+            let open = patiently(patience, "the transactions", || self.poller.open())?;
             let settled = open.is_empty() && ends.iter().all(|(_, stable, high_watermark)| stable == high_watermark);
-            if settled || began.elapsed() > AT_REST {
+            if settled || began.elapsed() > patience {
                 return Ok(Rest { ends, open, ..Rest::default() });
             }
             std::thread::sleep(self.run.mode.idle() / 2);
@@ -96,14 +95,14 @@ impl<'a> Checker<'a> {
     }
 }
 
-fn patiently<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> Result<T, Failed> {
+fn patiently<T>(patience: Duration, what: &str, mut ask: impl FnMut() -> Option<T>) -> Result<T, Failed> {
     let began = now();
     loop {
         if let Some(answer) = ask() {
             return Ok(answer);
         }
-        if began.elapsed() > AT_REST {
-            return Err(Failed::new(&format!("{what} cannot be had within {AT_REST:?}")));
+        if began.elapsed() > patience {
+            return Err(Failed::new(&format!("{what} cannot be had within {patience:?}")));
         }
         std::thread::sleep(GLANCE);
     }

@@ -24,6 +24,8 @@ pub struct Broker {
     transaction_version: i16,
     /// These variables override the usual settings.
     variables: Vec<(String, String)>,
+    /// How long a startup or a shutdown may take.
+    pub patience: Duration,
     starts: u32,
     child: Option<Child>,
 }
@@ -58,6 +60,7 @@ impl Broker {
             advertised,
             transaction_version,
             variables: Vec::new(),
+            patience: PATIENCE,
             starts: 0,
             child: None,
         }
@@ -164,8 +167,8 @@ impl Broker {
             if is_answered(self.address()) {
                 return Ok(());
             }
-            if began.elapsed() > PATIENCE {
-                return Err(Failed(format!("the broker does not serve within {PATIENCE:?}")));
+            if began.elapsed() > self.patience {
+                return Err(Failed(format!("the broker does not serve within {:?}", self.patience)));
             }
             std::thread::sleep(Duration::from_millis(2));
         }
@@ -207,7 +210,7 @@ impl Broker {
         self.signal(Signal::TERM);
         let mut child = self.child.take().unwrap();
         let began = now();
-        while began.elapsed() < PATIENCE {
+        while began.elapsed() < self.patience {
             match child.try_wait().unwrap() {
                 Some(status) if status.success() => return Ok(()),
                 Some(status) => return Err(Failed(format!("told to stop, the broker ended with {status}"))),
@@ -216,7 +219,7 @@ impl Broker {
         }
         child.kill().unwrap();
         child.wait().unwrap();
-        Err(Failed(format!("told to stop, the broker did not within {PATIENCE:?}")))
+        Err(Failed(format!("told to stop, the broker did not within {:?}", self.patience)))
     }
 
     pub fn signal(&self, signal: Signal) {

@@ -47,14 +47,14 @@ impl Client for Feeder<'_> {
         std::thread::sleep(self.dice.ms(5, 25));
         producer.report(self.run);
         if producer.is_fatal() {
-            producer.flush(self.run, LONGEST);
+            producer.flush(self.run, self.run.allow(LONGEST));
             self.producer = None;
         }
     }
 
     fn rest(&mut self) {
         if let Some((_, producer)) = &self.producer {
-            producer.flush(self.run, LONGEST);
+            producer.flush(self.run, self.run.allow(LONGEST));
         }
     }
 }

@@ -57,6 +57,8 @@ impl Mode {
 pub struct Run {
     pub seed: u64,
     pub mode: Mode,
+    /// Multiplies the checks' bounds on time, for a run that shares its machine and only looks for hangs.
+    pub slack: u32,
     /// The address of the fault-injecting proxy.
     pub proxy: Route,
     /// The broker's direct address.
@@ -82,6 +84,7 @@ impl Run {
         Self {
             seed,
             mode,
+            slack: 1,
             proxy,
             broker,
             history: Mutex::default(),
@@ -93,6 +96,11 @@ impl Run {
             refuses: AtomicBool::new(false),
             refusals: Mutex::default(),
         }
+    }
+
+    /// Returns the time that this run allows for something that has this bound on an idle machine.
+    pub fn allow(&self, bound: Duration) -> Duration {
+        self.slack * bound
     }
 
     pub fn bootstrap(&self) -> String {

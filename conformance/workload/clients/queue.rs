@@ -235,7 +235,7 @@ pub fn check(run: &Run) -> Option<bool> {
 pub fn drain(run: &Run) {
     let (mut worker, began) = (Worker::new(run, "drainer", None), now());
     while check(run) != Some(true) {
-        if began.elapsed() > PATIENCE {
+        if began.elapsed() > run.allow(PATIENCE) {
             return wrong(run, AnomalyKind::Stuck, -1, "the share group does not reach the end");
         }
         (0..10).for_each(|_| worker.attempt());

@@ -107,7 +107,7 @@ impl<'a> Reconnecting<'a> {
         request: &R,
         code: impl Fn(&R::Response) -> i16,
     ) -> (R::Response, bool) {
-        let (began, patience, mut lost) = (now(), self.run.mode.patience(), false);
+        let (began, patience, mut lost) = (now(), self.run.allow(self.run.mode.patience()), false);
         loop {
             match self.ask(version, request) {
                 None => lost = true,

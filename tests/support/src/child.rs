@@ -121,9 +121,16 @@ pub struct Said {
 
 /// Runs the command to completion.
 pub fn run(command: &mut Command) -> Said {
+    run_within(PATIENCE, command)
+}
+
+/// Like `run`, but kills the command only after `patience`.
+pub fn run_within(patience: Duration, command: &mut Command) -> Said {
     let began = now();
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let ended = catch_unwind(AssertUnwindSafe(|| eventually("its end", || child.try_wait().unwrap())));
+    let ended = catch_unwind(AssertUnwindSafe(|| {
+        Wait { patience, ..WAIT }.eventually("its end", || child.try_wait().unwrap())
+    }));
     let status = ended.unwrap_or_else(|_| {
         child.kill().unwrap();
         child.wait().unwrap()
