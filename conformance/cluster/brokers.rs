@@ -108,7 +108,7 @@ pub(super) fn wake(cluster: &Cluster<'_>, old: usize, clients: [Client; 4], comm
 }
 
 fn rounds(cluster: &mut Cluster<'_>, brokers: usize, fault: Fault) {
-    let count = cluster.options.rounds.unwrap_or(cluster.long_or(200, 5));
+    let count = cluster.options.rounds.unwrap_or(cluster.long_or(200, 3));
     cluster.start_for_bulk();
     let mut bulk = Bulk::create(cluster.run, "bulk");
     bulk.write(BULK_BATCHES);

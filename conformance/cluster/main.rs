@@ -99,6 +99,24 @@ const FAILURES: &[Scenario] = &[
     ("secrets", settings::secrets),
 ];
 
+/// A short run without names plays this third of the failures. They cover the database, the bucket, followers, restores
+/// and moves, with two brokers and with three.
+const SAMPLE: [&str; 13] = [
+    "bucket-away",
+    "old-primary-returns",
+    "lost-answers",
+    "loss-repaired",
+    "loss-halted",
+    "journal-limit",
+    "lost-object",
+    "cut-off",
+    "dropped-database",
+    "in-and-out",
+    "warm-follower",
+    "changed-password",
+    "secrets",
+];
+
 /// A short run plays these only if they are named, because they take minutes.
 const SLOW: [&str; 7] = [
     "partitions",
@@ -188,7 +206,8 @@ impl Options {
 
     fn chosen(&self, group: &str, scenarios: &[Scenario]) -> Vec<Scenario> {
         let is_named = |name: &str| self.names.iter().any(|it| it == name);
-        let is_chosen = |name| self.names.is_empty() || is_named(name) || is_named(group);
+        let is_default = |name| !self.is_short || group == "rounds" || SAMPLE.contains(&name);
+        let is_chosen = |name| if self.names.is_empty() { is_default(name) } else { is_named(name) || is_named(group) };
         let can_run = |name| {
             let is_too_slow = self.is_short && SLOW.contains(&name) && !is_named(name);
             let why = if is_too_slow { Some("a short run plays it only by name") } else { self.obstacle(name) };
