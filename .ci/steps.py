@@ -105,7 +105,7 @@ THREADS = f"RUST_TEST_THREADS={CORES + 1}"
 README_TEST = readme_command("cargo test")
 # In the usual folder, its program would replace the one that the suites are running.
 README_RUN = f"CARGO_TARGET_DIR=target/first-run {readme_command('cargo run')} -- config"
-LIBRDKAFKA_TESTS = f"cargo test {WITH_LIBRDKAFKA} --test librdkafka --bin kill9"
+LIBRDKAFKA_TESTS = f"cargo test {WITH_LIBRDKAFKA} --test librdkafka"
 # These tests repeat kills, damage or transactions many times, and take as long as all others together.
 NOT_LONG = "--skip process:: --skip flip --skip hostile:: --skip back_to_back:: --skip exhausted::"
 SHORT_TESTS = f"{THREADS} cargo test {ALL} --no-fail-fast --lib --bins --test it -- {NOT_LONG}"
