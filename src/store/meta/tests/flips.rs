@@ -61,9 +61,9 @@ fn bits(content: &[u8], count: usize) -> Vec<usize> {
     if std::env::var("META_FLIPS").is_ok_and(|flips| flips == "all") {
         return (0..content.len() * 8).collect();
     }
-    let given = std::env::var("META_FLIPS_SEED").map(|seed| seed.parse().unwrap());
-    let mut seed: u64 = given.unwrap_or_else(|_| uuid::Uuid::new_v4().as_u64_pair().1);
-    println!("META_FLIPS_SEED={seed}");
+    let seed = std::env::var("TEST_SEED").unwrap_or_else(|_| include_str!("../../../../tests/seed").to_owned());
+    let mut seed: u64 = seed.trim().parse().unwrap();
+    println!("TEST_SEED={seed}");
     let is_used = |at: &usize| content[*at..].iter().take(8).any(|byte| *byte != 0);
     let used: Vec<usize> = (0..content.len()).filter(is_used).collect();
     let mut draw = || {
