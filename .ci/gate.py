@@ -235,14 +235,16 @@ def main(arguments: list[str]) -> int:
     os.environ["ONCELOG_REVISION"] = "gate"
     with folder.locked():
         began = time.monotonic()
+        # A single step must leave a stopped soak its seed.
+        owns_seed = "soak" in words or not soak.FRESH_SEED.exists()
         steps = [seeded for step in chosen for seeded in soak.with_seeds(step)]
         if "--again" in arguments:
             for step in steps:
                 record.forget(step)
         gate = Gate(steps, folder.copy_clone())
         gate.run()
-        if any(step.is_random for step in steps):
-            soak.FRESH_SEED.unlink()
+        if owns_seed:
+            soak.FRESH_SEED.unlink(missing_ok=True)
         results = {step.name: gate.results[step.name] for step in steps}
         print_results(results, time.monotonic() - began, AIMS.get(" ".join(words)))
     return 0 if all(result.is_good() for result in results.values()) else 1

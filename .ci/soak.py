@@ -48,4 +48,4 @@ def keep_finding(step: Step, log: str) -> None:
     for name, seed in named or [(step.name, str(fresh_seed()))]:
         if (name, seed) not in kept(file):
             file.write_text(f"{file.read_text()}{name} {seed} found by the soak\n")
-            print(f"kept the seed {seed} of {name} in {file}: mend the fault, and say there what it was", flush=True)
+            print(f"kept the seed {seed} of {name} in {file}: say there what it found, or remove it", flush=True)

@@ -52,6 +52,9 @@ class Step:
     is_random: bool = False
 
     def reads(self, path: str) -> bool:
+        # The seeds of steps are in their commands. A soak must be able to go on after it has kept a seed.
+        if path == ".ci/seeds.txt" or (path == "tests/sim/seeds.txt" and self.tier == Tier.SOAK):
+            return False
         return not path.startswith(self.ignores)
 
     def limit_minutes(self) -> int:

@@ -189,6 +189,8 @@ class Gate(unittest.TestCase):
             return (scene.folder / "seeds").read_text().split()[1::2]
 
         first, _ = seeds(Call("rounds turns", "soak", variables="STOPPING=turns"))
+        findings = "echo other 1 >> .ci/seeds.txt && echo damage 1 >> tests/sim/seeds.txt"
+        self.assertEqual(seeds(Call("", "rounds", before=findings)), [])
         self.assertEqual(seeds(Call("turns", "soak")), [first])
         second, _ = seeds(Call("rounds turns", "soak", variables="FAILING=rounds"))
         self.assertNotEqual(second, first)
