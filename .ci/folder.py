@@ -7,6 +7,7 @@ import hashlib
 import os
 import shutil
 import subprocess
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -15,6 +16,7 @@ CLONE = Path(__file__).resolve().parent.parent
 FOLDER = Path(os.environ.get("GATE_FOLDER") or Path.home() / ".cache/oncelog-gate").resolve()
 TREE = FOLDER / "tree"
 LOGS = FOLDER / "logs"
+MARK = FOLDER / "tree-is-a-copy"
 # What the steps build and install in the tree. Anything else that the clone lacks is removed.
 BUILT = (TREE / "target", TREE / "tests/console/node_modules")
 
@@ -62,6 +64,9 @@ def copy_clone() -> dict[str, str]:
     listed = git("ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")
     names = [name for name in listed if (CLONE / name).is_file() or (CLONE / name).is_symlink()]
     TREE.mkdir(exist_ok=True)
+    if any(TREE.iterdir()) and not MARK.exists():
+        sys.exit(f"{TREE} has files that the gate did not put there: set GATE_FOLDER to a new folder")
+    MARK.touch()
     remove_others(TREE, {TREE / name for name in names})
     digests: dict[str, str] = {}
     for name in names:

@@ -218,7 +218,7 @@ def print_results(results: dict[str, Result], seconds: float, aim_minutes: int |
 
 
 def main(arguments: list[str]) -> int:
-    if arguments in (["-h"], ["--help"]):
+    if "-h" in arguments or "--help" in arguments:
         print(__doc__, end="")
         return 0
     if arguments == ["--list"]:
@@ -228,7 +228,9 @@ def main(arguments: list[str]) -> int:
     # Every run resumes, so --resume changes nothing.
     words = [word for word in arguments if word not in ("--again", "--resume")] or ["landing"]
     chosen = choose(words)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    # The steps have sessions of their own, and must not outlive the lock.
+    for ending in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(ending, lambda *_: sys.exit(1))
     # Cargo tells sources apart only by their times, so two trees must not share a target folder.
     os.environ.pop("CARGO_TARGET_DIR", None)
     # With its commit in it, the same program would get another hash.

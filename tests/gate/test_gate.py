@@ -180,6 +180,17 @@ class Gate(unittest.TestCase):
             self.assertFalse((scene.folder / "tree").exists())
         self.check(scene, FIRST, second)
 
+    def test_a_tree_of_somebody_else_is_left_alone(self):
+        scene = self.scene()
+        process = scene.start(Call("", before="mkdir ../folder/tree && touch ../folder/tree/mine"))
+        self.assertIn("did not put there", process.communicate()[1])
+        self.assertTrue((scene.folder / "tree/mine").exists())
+
+    def test_a_hang_up_ends_the_steps(self):
+        scene = self.scene()
+        scene.start(Call("", "suite", variables="MEANWHILE='echo $$ > ../pid; kill -HUP $PPID; sleep 9'")).communicate()
+        self.assertFalse(Path("/proc", (scene.folder / "pid").read_text().strip()).exists())
+
     def test_the_soak_resumes_and_keeps_its_findings(self):
         scene = self.scene()
 
