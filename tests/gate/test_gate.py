@@ -16,7 +16,7 @@ import steps  # noqa: E402
 # `build` makes a program of src/main.rs without its comments. A step fails if $FAILING names it, and stops the gate if
 # $STOPPING does.
 DRIVER = """
-import sys
+import os, sys
 import gate, steps
 
 BUILD = "mkdir -p target; grep -v // src/main.rs > target/program"
@@ -36,6 +36,9 @@ steps.STEPS[:] = [
     soak("rounds", "true"),
     soak("turns", '[ "$FAILING" != turns ] || echo seed to keep: cluster-files 77'),
 ]
+if os.environ.get("HANGING"):
+    steps.LIMIT_MINUTES = 0
+    steps.STEPS[1] = step("lint", (), "sleep 9")
 steps.BY_NAME.update({step.name: step for step in steps.STEPS})
 sys.exit(gate.main(sys.argv[1:]))
 """
@@ -180,6 +183,13 @@ class Gate(unittest.TestCase):
             self.assertFalse((scene.folder / "tree").exists())
         self.check(scene, FIRST, second)
 
+    def test_a_step_that_hangs_has_not_passed(self):
+        scene = self.scene()
+        process = scene.start(Call("", "lint", variables="HANGING=1"))
+        self.assertIn("TIMED OUT", process.communicate()[0])
+        self.assertEqual(process.returncode, 1)
+        self.assertEqual(list(scene.folder.glob("passes/*")), [])
+
     def test_a_tree_of_somebody_else_is_left_alone(self):
         scene = self.scene()
         process = scene.start(Call("", before="mkdir ../folder/tree && touch ../folder/tree/mine"))
@@ -236,6 +246,27 @@ class Tiers(unittest.TestCase):
             for needed in (steps.BY_NAME[name] for name in step.needs):
                 self.assertIn(needed, steps.STEPS[:at], step.name)
                 self.assertTrue(needed.tier <= steps.LANDING or needed.tier == step.tier, step.name)
+
+    def test_a_step_that_ignores_the_sources_has_its_programs_as_inputs(self):
+        for step in steps.STEPS:
+            made = {program for name in step.needs for program in steps.BY_NAME[name].makes}
+            named = set(re.findall(r"target/\w+/(?:oncelog-sim|oncelog|bench)\b", step.command))
+            if not step.reads("src/main.rs"):
+                self.assertLessEqual(named, made, step.name)
+        programs = re.findall(r'\[\[bin]]\nname = "(.*)"', (ROOT / "conformance/Cargo.toml").read_text())
+        self.assertLessEqual({f"target/debug/{name}" for name in ["oncelog", *programs]}, set(steps.DEBUG))
+        self.assertEqual(steps.BY_NAME["build"].makes, steps.DEBUG)
+
+    def test_a_suite_that_names_a_page_or_the_chart_reads_it(self):
+        named = {}
+        for script in [*ROOT.glob("conformance/*/*.py"), *ROOT.glob("conformance/clients/*/*.py")]:
+            for top in re.findall(r'/ f?"(docs|helm|alerts|dashboards)\b', script.read_text()):
+                named.setdefault(script.parent.name, set()).add("docs/" if top == "docs" else "helm/")
+        self.assertIn("docs/", named["runbooks"])
+        for step in steps.STEPS:
+            words = " ".join(re.findall(r"conformance/run ([^&]*)", step.command)).split()
+            for top in {top for word in words for top in named.get(word, ())}:
+                self.assertTrue(step.reads(top), f"{step.name} ignores {top}")
 
     def test_ignored_paths_exist(self):
         for beginning in {beginning for step in steps.STEPS for beginning in step.ignores}:
