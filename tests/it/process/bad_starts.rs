@@ -12,6 +12,7 @@ use super::{oncelog, serve};
 
 /// The time limit for a failing startup. It allows for a debug build on a busy machine.
 const SOON: Duration = Duration::from_secs(5);
+const UNOPTIMIZED: &str = "this build is unoptimized";
 
 /// Builds a broker command with these settings and free ports.
 fn start(dir: &Path, settings: &[&str]) -> Command {
@@ -29,7 +30,8 @@ fn fails(command: &mut Command, code: i32, words: &[&str]) {
     let Said { code: ended, stdout, stderr, took } = run(command);
     assert_eq!((ended, stdout.as_str()), (Some(code), ""), "{words:?}: {stderr}");
     assert!(took < SOON, "{words:?}: {took:?}");
-    let lines: Vec<_> = stderr.lines().filter(|line| !line.contains(" INFO ")).collect();
+    let is_routine = |line: &str| line.contains(" INFO ") || line.contains(UNOPTIMIZED);
+    let lines: Vec<_> = stderr.lines().filter(|line| !is_routine(line)).collect();
     assert_eq!(lines.len(), 1, "{words:?}: one sentence: {stderr}");
     assert!(lines[0].starts_with("oncelog: "), "{stderr}");
     for word in words {
@@ -40,7 +42,7 @@ fn fails(command: &mut Command, code: i32, words: &[&str]) {
 #[test]
 fn only_an_unoptimized_build_says_that_it_is() {
     let log = super::serve(&[]).log();
-    assert_eq!(log.contains("this build is unoptimized"), cfg!(debug_assertions), "{log}");
+    assert_eq!(log.contains(UNOPTIMIZED), cfg!(debug_assertions), "{log}");
 }
 
 #[test]
