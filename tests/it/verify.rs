@@ -9,9 +9,9 @@ use std::process::Command;
 use std::time::SystemTime;
 
 use crate::broker::TestBroker;
-use crate::process::child::{Said, Server, run};
+use crate::process::child::{Said, Server, quiet, run};
 use crate::process::copies::copy_dir;
-use crate::process::{oncelog, serve};
+use crate::process::{PROGRAM, oncelog, serve};
 use crate::raw::batch::Batch;
 
 /// Starts a broker with plain records and committed, aborted and open transactions. Also returns its data directory.
@@ -210,6 +210,9 @@ fn a_permission_error_is_not_reported_as_damage() {
     let rows = [data.clone(), data.join("meta.db"), data.join(".lock"), data.join("topic-0"), segment.unwrap()];
     // Root can read every file, so the command must run as another user.
     let is_root = rustix::process::geteuid().is_root();
+    // That user may not be allowed into the folder of the build.
+    let program = server.dir().join("oncelog");
+    std::fs::hard_link(PROGRAM, &program).or_else(|_| std::fs::copy(PROGRAM, &program).map(drop)).unwrap();
     if is_root {
         let files = [server.dir().to_path_buf(), data.clone()].into_iter().chain(state(&data).into_keys());
         files.for_each(|path| std::os::unix::fs::chown(path, Some(NOBODY), Some(NOBODY)).unwrap());
@@ -218,7 +221,7 @@ fn a_permission_error_is_not_reported_as_damage() {
         let before = std::fs::metadata(&path).unwrap().permissions();
         std::fs::set_permissions(&path, Permissions::from_mode(0o000)).unwrap();
         for more in [&[][..], &["--json"]] {
-            let mut command = oncelog(server.dir());
+            let mut command = quiet(&program, server.dir());
             command.arg("verify").arg(&data).args(more);
             if is_root {
                 command.uid(NOBODY).gid(NOBODY);
