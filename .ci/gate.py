@@ -145,11 +145,18 @@ class Gate:
         self.ready: list[Step] = []
 
     def run(self) -> None:
+        # The steps have sessions of their own, and must not outlive the lock. An exception from the handler could
+        # come between the start of a step and its entry in `running`.
+        received: list[int] = []
+        for ending in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+            signal.signal(ending, lambda number, _: received.append(number))
         try:
             while self.waiting or self.running:
                 self.find_ready()
                 self.start_ready()
                 time.sleep(0.2)
+                if received:
+                    sys.exit(130 if received[0] == signal.SIGINT else 1)
                 self.collect_ended()
         finally:
             for run in self.running:
@@ -228,9 +235,6 @@ def main(arguments: list[str]) -> int:
     # Every run resumes, so --resume changes nothing.
     words = [word for word in arguments if word not in ("--again", "--resume")] or ["landing"]
     chosen = choose(words)
-    # The steps have sessions of their own, and must not outlive the lock.
-    for ending in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(ending, lambda *_: sys.exit(1))
     # Cargo tells sources apart only by their times, so two trees must not share a target folder.
     os.environ.pop("CARGO_TARGET_DIR", None)
     # With its commit in it, the same program would get another hash.
