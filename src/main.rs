@@ -117,7 +117,7 @@ fn run() -> Result<(), Failure> {
         Command::Backup(args) => back_up(&args, &flags),
         Command::Restore(args) => {
             let data_dir = data_dir(args.data_dir.as_deref(), &flags)?;
-            print(backup::restore(&args, &data_dir, &verify::damage_in))
+            print(backup::restore(&args, &data_dir, &verify::read_all))
         }
         Command::MarkRestored(args) => print(backup::mark_restored(&data_dir(args.dir.as_deref(), &flags)?)),
         Command::Import(args) => print(args.run(&load(&flags)?.config)),
@@ -179,7 +179,7 @@ fn back_up(args: &backup::Backup, flags: &Flags) -> Result<(), Failure> {
         (Err(error), None) => return Err(error.into()),
     };
     let (port, operator) = admin(args.admin.as_ref(), &args.credentials, flags)?;
-    print(backup::backup(args, &backup::AdminAccess { port, operator }, data_dir.as_deref(), &verify::damage_in))
+    print(backup::backup(args, &backup::AdminAccess { port, operator }, data_dir.as_deref(), &verify::read_all))
 }
 
 /// Returns the admin port, from the argument or else the configuration, and the operator's name.

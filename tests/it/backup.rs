@@ -87,7 +87,7 @@ fn a_backup_is_all_of_one_moment_and_can_be_worked_with() {
     let place = TempDir::new().unwrap();
     let [backup, first, second] = ["backup", "first", "second"].map(|name| place.path().join(name));
     let said = well(&["backup", text(&backup), "--admin", &broker.admin().to_string()]);
-    assert!(said.contains("1 partitions"), "{said}");
+    assert!(said.contains("2 partitions, "), "{said}");
     // These later changes must not appear in the backup.
     client.end_txn_surely(b.0, b.1, false);
     transaction(&mut client, a, 6, Some(true));
@@ -241,6 +241,47 @@ fn a_restore_overwrites_nothing_and_refuses_modified_files() {
     well(&["restore", text(&backup), text(unused.path())]);
     fs::File::create(&log).unwrap().write_all(&bytes[1..]).unwrap();
     refused(&["restore", text(&backup), text(&data)], "was changed since");
+}
+
+#[test]
+fn backup_restore_and_verify_give_the_same_figures() {
+    // Each row has a topic's partitions, and how many of them get records.
+    for (partitions, used, expected) in
+        [(1, 0, "1 partition, 0 records, "), (5, 2, "5 partitions, 6 records, "), (3, 3, "3 partitions, 9 records, ")]
+    {
+        let broker = TestBroker::start();
+        let mut client = broker.connect();
+        assert_eq!(client.create_topic("t", partitions), 0);
+        (0..used).for_each(|part| assert_eq!(client.produce("t", part, None, &Batch::plain(3)).code, 0));
+        let place = TempDir::new().unwrap();
+        let [backup, data] = ["backup", "data"].map(|name| place.path().join(name));
+        let saved = well(&["backup", text(&backup), "--admin", &broker.admin().to_string()]);
+        let verified = well(&["verify", text(&backup)]);
+        let figures = verified.lines().last().unwrap().strip_suffix(": all sound").unwrap();
+        assert!(figures.starts_with(expected), "{figures}");
+        for said in [saved, well(&["restore", text(&backup), text(&data)])] {
+            assert!(said.contains(&format!(": {figures} as of ")), "{said} has not {figures}");
+        }
+    }
+}
+
+#[test]
+fn a_replacement_that_finds_no_data_says_so() {
+    let broker = TestBroker::start();
+    let place = TempDir::new().unwrap();
+    let [backup, absent, empty, certified, plain] =
+        ["backup", "absent", "empty", "certified", "plain"].map(|name| place.path().join(name));
+    well(&["backup", text(&backup), "--admin", &broker.admin().to_string()]);
+    fs::create_dir(&empty).unwrap();
+    fs::create_dir_all(certified.join("certs")).unwrap();
+    for dir in [absent, empty, certified] {
+        let warning = format!("no broker's data in {}, so nothing was replaced", dir.display());
+        for is_first in [true, false] {
+            let Said { code, stderr, .. } = said(&["restore", text(&backup), text(&dir), "--replace"]);
+            assert_eq!((code, stderr.contains(&warning)), (Some(0), is_first), "{stderr}");
+        }
+    }
+    assert_eq!(said(&["restore", text(&backup), text(&plain)]).stderr, "");
 }
 
 #[test]

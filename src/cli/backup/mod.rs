@@ -33,6 +33,7 @@ use oncelog_store::meta::accept_backup;
 use oncelog_store::names::{InBackup, META, META_WAL, PROVEN_END_SUFFIX, root_file};
 use oncelog_store::os_disk::OsDisk;
 
+use crate::cli::verify::Verified;
 use crate::cli::{Credentials, size, values};
 pub(crate) use lease::AdminAccess;
 use lease::Lease;
@@ -61,8 +62,8 @@ pub(crate) struct Backup {
     pub credentials: Credentials,
 }
 
-/// Reads all of a backup as `oncelog verify` does, and describes each damaged place.
-pub(crate) type FindDamage<'a> = &'a dyn Fn(&Path) -> Result<Vec<String>, String>;
+/// Reads all of a backup as `oncelog verify` does.
+pub(crate) type ReadAll<'a> = &'a dyn Fn(&Path) -> Result<Verified, String>;
 
 /// Copies the data directory of the broker at `admin`, verifies the copy and returns a summary to print. `data_dir` is
 /// tried if the broker's own path does not lead to its directory here. A failure leaves no backup.
@@ -70,7 +71,7 @@ pub(crate) fn backup(
     Backup { target, even_damaged, .. }: &Backup,
     admin: &AdminAccess,
     data_dir: Option<&Path>,
-    find_damage: FindDamage<'_>,
+    read_all: ReadAll<'_>,
 ) -> Result<String, String> {
     let clock = Clock::system();
     let interrupted = interruptible()?;
@@ -100,7 +101,8 @@ pub(crate) fn backup(
     apply_truncations(&held, &backup_dir.disk, &mut manifest)?;
     manifest.files.append(&mut record_ends(&begun, &held, &backup_dir.disk)?);
     // The broker is not held up by this, and the copy is what a restore will depend on.
-    let damage = find_damage(backup_dir.root())?.join("\n");
+    let Verified { damage, totals } = read_all(backup_dir.root())?;
+    let damage = damage.join("\n");
     if interrupted.load(Ordering::Relaxed) {
         return Err("interrupted".to_owned());
     }
@@ -116,13 +118,11 @@ pub(crate) fn backup(
     }
     let shared = manifest.files.iter().filter(|file| file.crc32c.is_none()).map(|file| file.bytes).sum();
     Ok(format!(
-        "{}: {} partitions and {} as of {}, {} of it shared with the broker's own files; made in {:.1} s, in which the broker \
+        "{}: {totals} as of {}, {} of it shared with the broker's own files; made in {:.1} s, in which the broker \
          paused for {:.1} ms\n",
         target.display(),
-        manifest.partitions,
-        size::whole(manifest.bytes()),
         manifest.timestamp(),
-        size::whole(shared),
+        size::decimal(shared),
         clock.exact().saturating_sub(began).as_secs_f64(),
         begun.pause_ms,
     ))
@@ -131,7 +131,7 @@ pub(crate) fn backup(
 /// Makes a backup of the files that `export` writes, and verifies it. Returns their size too. A failure leaves no backup.
 pub(in crate::cli) fn create(
     target: &Path,
-    find_damage: FindDamage<'_>,
+    read_all: ReadAll<'_>,
     export: impl FnOnce(&dyn Disk) -> Result<Exported, String>,
 ) -> Result<(Exported, u64), String> {
     let backup_dir = BackupDir::create(target)?;
@@ -143,7 +143,7 @@ pub(in crate::cli) fn create(
     for path in &exported.paths {
         manifest.files.push(copy::describe(&backup_dir.disk, Path::new(path))?.ok_or(format!("{path} is gone"))?);
     }
-    let damage = find_damage(backup_dir.root())?.join("\n");
+    let damage = read_all(backup_dir.root())?.damage.join("\n");
     if !damage.is_empty() {
         return Err(format!("the cluster's files are damaged, so no backup was made:\n{damage}"));
     }

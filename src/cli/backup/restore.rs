@@ -17,7 +17,10 @@ use super::copy::{CancelCheck, copy, create_as_private, sync};
 use super::destination::{clear, refuse_backup};
 use super::manifest::{BackupFile, Manifest, difference, length_mismatch};
 use super::mark::{declared, effect_on_clients, mark};
-use super::{FindDamage, META, META_WAL, interruptible, print_progress, size};
+use super::{META, META_WAL, ReadAll, Verified, interruptible, print_progress};
+
+/// The settings of the packaged service. No command reads them unless it is told to.
+const PACKAGE_CONFIG: &str = "/etc/oncelog/oncelog.toml";
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
@@ -49,7 +52,7 @@ pub(super) enum OldData {
 }
 
 /// Copies the backup to `data_dir` and returns a summary to print.
-pub(crate) fn restore(args: &Restore, data_dir: &Path, find_damage: FindDamage<'_>) -> Result<String, String> {
+pub(crate) fn restore(args: &Restore, data_dir: &Path, read_all: ReadAll<'_>) -> Result<String, String> {
     let backup = args.backup.as_path();
     let old = if args.replace { OldData::Replace } else { OldData::Keep };
     let completeness = declared(args.is_final);
@@ -63,7 +66,8 @@ pub(crate) fn restore(args: &Restore, data_dir: &Path, find_damage: FindDamage<'
     };
     check(&from, &manifest, old, &stop)?;
     // A checksum in the manifest only proves that a file is as it was copied, and it may have been damaged by then.
-    let damage = find_damage(backup)?.join("\n");
+    let Verified { damage, totals } = read_all(backup)?;
+    let damage = damage.join("\n");
     stop()?;
     if !damage.is_empty() {
         tolerate(&damage, old, completeness)?;
@@ -78,6 +82,7 @@ pub(crate) fn restore(args: &Restore, data_dir: &Path, find_damage: FindDamage<'
             failed(error)
         }
     })?;
+    let has_old_data = [META, RESTORE_UNFINISHED].iter().any(|name| data_dir.join(name).exists());
     clear(&to, data_dir, backup, &manifest, old)?;
     let owner = to.owner(Path::new("")).map_err(failed)?;
     set_owner(&to, Path::new(LOCK), owner).map_err(failed)?;
@@ -97,14 +102,29 @@ pub(crate) fn restore(args: &Restore, data_dir: &Path, find_damage: FindDamage<'
     }
     sync(&to, &manifest.files)?;
     to.remove(Path::new(RESTORE_UNFINISHED)).and_then(|()| to.sync_dir(Path::new(""))).map_err(failed)?;
+    if old == OldData::Replace && !has_old_data {
+        print_progress(&nothing_replaced(data_dir, Path::new(PACKAGE_CONFIG)));
+    }
     Ok(format!(
-        "{label}: {} partitions and {} as of {}, of the broker with cluster id {}\nStart the broker on it. {}\n",
-        manifest.partitions,
-        size::whole(manifest.bytes()),
+        "{label}: {totals} as of {}, of the broker with cluster id {}\nStart the broker on it. {}\n",
         manifest.timestamp(),
         manifest.cluster_id,
         effect_on_clients(completeness),
     ))
+}
+
+/// The default `data_dir` is relative, so a command that is typed in the wrong place makes a new directory there.
+pub(super) fn nothing_replaced(data_dir: &Path, package_config: &Path) -> String {
+    let data_dir = std::path::absolute(data_dir).unwrap_or_else(|_| data_dir.to_path_buf());
+    let advice = if package_config.exists() {
+        format!("run the command again with --config {}, which has the service's settings", package_config.display())
+    } else {
+        "run the command again with that directory after the backup's".to_owned()
+    };
+    format!(
+        "--replace has found no broker's data in {}, so nothing was replaced. If your broker keeps its data elsewhere, {advice}",
+        data_dir.display()
+    )
 }
 
 /// A damaged backup may only be restored into an empty directory, for a repair.

@@ -126,7 +126,7 @@ fn check_source(disk: &OsDisk, root: &Path) -> Result<Source, String> {
             "{label} needs a recovery: start a single node on it and stop it with SIGTERM, or adopt a backup"
         ));
     }
-    damaged(verify::damage_in(root)?, "run `oncelog repair` first")?;
+    damaged(verify::read_all(root)?.damage, "run `oncelog repair` first")?;
     Ok(if is_backup {
         Source::Backup
     } else if restored::is_marked(disk).map_err(|error| error.to_string())? {
@@ -150,7 +150,7 @@ fn partition_files(disk: &OsDisk, root: &Path) -> io::Result<Vec<String>> {
 impl Export {
     pub(super) fn run(&self, config: &Config) -> Result<String, String> {
         let (exported, bytes) = with_cache(config, |setup, progress| {
-            backup::create(&self.target, &verify::damage_in, |to| {
+            backup::create(&self.target, &verify::read_all, |to| {
                 let exported = export(setup, self.at, to, progress).map_err(|error| error.to_string())?;
                 progress(Progress::Stage("verifying the files"));
                 Ok(exported)

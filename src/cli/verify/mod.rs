@@ -104,11 +104,19 @@ pub(crate) fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<()
     report.verdict(&label.to_string()).map_err(VerifyError::Failed)
 }
 
-/// Describes each damaged place of a backup, without comparing it with `backup.json`.
-pub(crate) fn damage_in(root: &Path) -> Result<Vec<String>, String> {
+/// What reading all of a backup has shown.
+pub(crate) struct Verified {
+    /// Describes each damaged place.
+    pub(crate) damage: Vec<String>,
+    /// The partitions, records and bytes, as `oncelog verify` prints them.
+    pub(crate) totals: String,
+}
+
+/// Reads all of a backup, without comparing it with `backup.json`.
+pub(crate) fn read_all(root: &Path) -> Result<Verified, String> {
     let mut report = Report::default();
     check_access(root).and_then(|()| examine(root, &mut report)).map_err(|error| error.to_string())?;
-    Ok(report.damage())
+    Ok(Verified { damage: report.damage(), totals: report.totals() })
 }
 
 /// Fails unless `root` is a data directory or a backup that the user may read.

@@ -112,7 +112,7 @@ impl Report {
         self.damaged == 0
     }
 
-    fn totals(&self) -> String {
+    pub(super) fn totals(&self) -> String {
         let plural = |count: u64| if count == 1 { "" } else { "s" };
         let partitions = u64::try_from(self.partitions).unwrap_or(u64::MAX);
         format!(
