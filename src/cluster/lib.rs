@@ -29,8 +29,10 @@ mod state;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+pub use cache::scrub::CacheScrub;
 pub use cache::view::{Freshness, VIEW_SETTINGS, View};
 pub use cache::warming::Warmer;
+pub use checkpoints::census::Census;
 pub use checkpoints::checkpoint::{Checkpoint, Finished};
 pub use checkpoints::garbage::{Collected, Collection};
 pub use journal::bulk::Pack;

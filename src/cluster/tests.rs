@@ -160,7 +160,7 @@ fn long_runs_of_pieces_and_parts_of_pages_become_pages() {
             };
             spans.put(start..start + 10, place);
         }
-        let runs = due_runs(&[file(0, b"", spans)], &|_| is_sealed, &sizes);
+        let runs = due_runs(&[file(0, b"", spans)], &|_| is_sealed, &oncelog_engine::SortedSet::new(), &sizes);
         assert_eq!(format!("{:?}", runs.iter().map(|run| &run.range).collect::<Vec<_>>()), expected, "{layout}");
     }
 }

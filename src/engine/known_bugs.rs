@@ -171,6 +171,14 @@ pub enum Bug {
     HaltedDuringRepair,
     /// A broker whose database was replaced compares its frames with the journal of the new cluster.
     ResyncWithAnotherCluster,
+    /// An object that the bucket keeps refusing counts as an outage of the whole bucket.
+    UnreadableTakenForOutage,
+    /// An object that the bucket keeps refusing counts as missing.
+    UnreadableTakenForMissing,
+    /// A download that has failed is repeated by every read.
+    FailedDownloadRepeated,
+    /// A checkpoint does not upload what the cache has of a faulty object.
+    CachedBytesNotSaved,
     /// A rescue has entries that the database has not confirmed.
     UnconfirmedEntriesRescued,
     /// A rescue goes on without an object whose upload has failed.

@@ -48,6 +48,7 @@ pub(super) struct Cluster {
     waiting_downloads: IntGauge,
     page_bytes: IntGauge,
     lost_pieces: IntCounter,
+    unreadable_objects: IntGauge,
     bucket_requests: Counters<(BucketOperation, CallResult)>,
     uploaded: IntCounter,
     downloaded: IntCounter,
@@ -66,6 +67,7 @@ pub struct ClusterGauges {
     pub waiting_downloads: u64,
     pub page_bytes: u64,
     pub lost_pieces: u64,
+    pub unreadable_objects: usize,
     pub resent_frames: u64,
     pub checkpoint_wall_ms: Option<i64>,
     pub sign_wall_ms: Option<i64>,
@@ -123,6 +125,7 @@ impl Cluster {
             waiting_downloads: gauge("waiting_downloads", "Downloads that wait their turn")?,
             page_bytes: gauge("page_bytes", "Memory that locates old records")?,
             lost_pieces: counter("lost_pieces", "Downloads that found their object missing or wrong")?,
+            unreadable_objects: gauge("unreadable_objects", "Objects that the bucket keeps refusing to this broker, while it gives out others")?,
             bucket_requests: registrar.pairs("cluster_bucket_requests_total", "Calls to the bucket", ["operation", "result"])?,
             uploaded: counter("uploaded_bytes", "Bytes uploaded to the bucket")?,
             downloaded: counter("downloaded_bytes", "Bytes downloaded from the bucket")?,
@@ -202,6 +205,7 @@ impl Metrics {
         cluster.page_bytes.set(count(gauges.page_bytes));
         raise(&cluster.cache_misses, gauges.cache_misses);
         raise(&cluster.lost_pieces, gauges.lost_pieces);
+        cluster.unreadable_objects.set(count(gauges.unreadable_objects as u64));
         raise(&cluster.resent_frames, gauges.resent_frames);
     }
 

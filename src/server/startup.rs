@@ -268,7 +268,8 @@ fn start_owners(
     let router = Arc::new(Router::new(partitions, router_parts).with_rounds(rounds));
     let coordinator = Coordinator::new(state, store, settings, events).with_faults(faults.clone());
     let mut threads = Threads::spawn(coordinator, config, &clock, &router)?;
-    threads.spawn_sleepers(config, &clock, disk)?;
+    let mirror = leadership.as_ref().map(|leadership| Arc::clone(leadership.writer.mirror()));
+    threads.spawn_sleepers(config, &clock, disk, mirror)?;
     threads.spawn_space_monitor(space, &clock)?;
     let cluster_id = boot.cluster_id;
     let incarnation = boot.starts.current();

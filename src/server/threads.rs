@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 
 use oncelog_clock::Clock;
+use oncelog_cluster::Mirror;
 use oncelog_config::Config;
 use oncelog_runtime::background::compaction::cleaner::Cleaner;
 use oncelog_runtime::background::damage_watcher::DamageWatcher;
@@ -104,6 +105,7 @@ impl Threads {
         config: &Config,
         clock: &Clock,
         disk: Arc<dyn Disk>,
+        mirror: Option<Arc<Mirror>>,
     ) -> Result<(), StartError> {
         let sleeper = || {
             let (sender, messages) = channel();
@@ -117,7 +119,7 @@ impl Threads {
         let cleaner = Cleaner::new(config, Arc::clone(&self.router), waits);
         self.sleepers.push((sender, thread("cleaner", move || cleaner.run(began_mono_ms))?));
         let (sender, waits) = sleeper();
-        let scrubber = Scrubber::new(config.storage.clone(), disk, Arc::clone(&self.router), waits);
+        let scrubber = Scrubber::new(config.storage.clone(), disk, mirror, Arc::clone(&self.router), waits);
         self.sleepers.push((sender, thread("scrubber", move || scrubber.run())?));
         let (sender, waits) = sleeper();
         let watcher = DamageWatcher::new(Arc::clone(&self.router), waits, sender.clone());

@@ -145,6 +145,8 @@ pub struct Unavailable {
 pub enum Outage {
     /// The server has said that it is overloaded or starting.
     Busy,
+    /// The server has failed at this request. It may fail at all of them, or only at one object.
+    Failed,
     /// No server has answered. It may be restarting, or the address may be wrong.
     Unreachable,
     /// Somebody must correct a setting, a key or a right.

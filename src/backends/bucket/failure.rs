@@ -139,6 +139,7 @@ impl Failure {
             Self::UnknownHost | Self::Unreachable(_) | Self::Closed | Self::Silent | Self::CutShort => {
                 Outage::Unreachable
             }
+            Self::Refused(refusal) if refusal.status == 500 || refusal.code == "InternalError" => Outage::Failed,
             Self::Refused(refusal) if refusal.may_pass() => Outage::Busy,
             Self::Tls(_) | Self::NotS3 | Self::Refused(_) => Outage::Lasting,
         }
@@ -200,8 +201,7 @@ impl fmt::Display for Refusal {
 impl Refusal {
     /// Status 501 means that the server lacks the operation.
     fn may_pass(&self) -> bool {
-        matches!(self.status, 408 | 429 | 500 | 502..)
-            || ["InternalError", "RequestTimeout", "SlowDown"].contains(&self.code.as_str())
+        matches!(self.status, 408 | 429 | 502..) || ["RequestTimeout", "SlowDown"].contains(&self.code.as_str())
     }
 
     /// Returns `None` unless the code tells the cause.
@@ -251,7 +251,21 @@ fn of_tls(error: &rustls::Error) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use super::Failure;
+    use super::{Failure, Outage, Refusal};
+
+    #[test]
+    fn only_a_failure_or_a_denial_can_be_that_of_one_object() {
+        for (status, code, outage) in [
+            (500, "", Outage::Failed),
+            (200, "InternalError", Outage::Failed),
+            (403, "InvalidObjectState", Outage::Lasting),
+            (503, "SlowDown", Outage::Busy),
+            (502, "", Outage::Busy),
+        ] {
+            let refusal = Refusal { status, code: code.to_owned(), message: String::new(), region: None };
+            assert_eq!(Failure::Refused(refusal).outage(), outage, "{status} {code}");
+        }
+    }
 
     #[test]
     fn a_listing_that_is_cut_short_is_an_error() {

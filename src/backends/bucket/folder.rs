@@ -16,6 +16,8 @@ use oncelog_cluster::backend::{Listed, Objects, Outage, Unavailable};
 
 use super::check_name;
 
+/// What a bad sector gives. The standard library has no kind for it.
+const EIO: i32 = 5;
 const MOVED: &str = "a directory was moved or removed during the listing";
 
 /// The folder itself is never created: if it is missing, its volume probably is too.
@@ -33,7 +35,13 @@ fn if_present<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 fn outage_of(error: &io::Error) -> Outage {
     use ErrorKind::{PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
     let is_lasting = [PermissionDenied, ReadOnlyFilesystem, StorageFull, QuotaExceeded].contains(&error.kind());
-    if is_lasting { Outage::Lasting } else { Outage::Unreachable }
+    if is_lasting {
+        Outage::Lasting
+    } else if error.raw_os_error() == Some(EIO) {
+        Outage::Failed
+    } else {
+        Outage::Unreachable
+    }
 }
 
 /// Unfinished objects and the file system's own entries are none.

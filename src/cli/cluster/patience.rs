@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use oncelog_cluster::backend::{
     Bounds, Halt, Identity, Listed, Member, Objects, Outage, Position, Roster, Row, SharedJournal, Unavailable,
 };
-use oncelog_cluster::{FIRST_RETRY_MS, Setup, Timing};
+use oncelog_cluster::{Bucket, FIRST_RETRY_MS, Setup, Timing};
 
 #[cfg(test)]
 mod tests;
@@ -103,11 +103,11 @@ impl Waiter {
     fn note_failure(&self, error: Unavailable, began_mono_ms: i64) -> Result<(), Unavailable> {
         let mono_ms = self.timing.now().mono_ms;
         let mut contact = self.contact.lock();
-        contact.has_answered |= error.outage == Outage::Busy;
+        contact.has_answered |= matches!(error.outage, Outage::Busy | Outage::Failed);
         let patience_ms = match error.outage {
             Outage::Lasting => return Err(error),
             Outage::Unreachable if !contact.has_answered => FIRST_PATIENCE_MS,
-            Outage::Unreachable | Outage::Busy => PATIENCE_MS,
+            Outage::Unreachable | Outage::Busy | Outage::Failed => PATIENCE_MS,
         };
         let waited_ms = mono_ms - began_mono_ms;
         if waited_ms >= patience_ms {
@@ -131,8 +131,12 @@ impl Objects for Patient<Arc<dyn Objects>> {
         self.waiter.repeat(|| self.inner.put(name, bytes.clone()))
     }
 
+    /// A data object may fail for good. [`Bucket`] then reads a manifest, which waits if the whole bucket fails.
     fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>, Unavailable> {
-        self.waiter.repeat(|| self.inner.get(name, range.clone()))
+        self.waiter.repeat(|| match self.inner.get(name, range.clone()) {
+            Err(error) if error.outage == Outage::Failed && Bucket::is_data(name) => Ok(Err(error)),
+            answer => answer.map(Ok),
+        })?
     }
 
     fn list(&self, folder: &str) -> Result<Vec<Listed>, Unavailable> {

@@ -179,6 +179,8 @@ fn stored(bucket: &Bucket, usage: BucketUsage, problems: &mut Vec<String>) -> Re
     let checkpoints_unix_ms = checkpoints.iter().map(|checkpoint| checkpoint.wall_ms).collect();
     let sign_unix_ms = noted(bucket.last_sign(), problems).flatten().map(|sign| sign.wall_ms);
     let rescue_unix_ms = noted(bucket.rescued_wall_ms(), problems).flatten();
+    let unreadable = noted(bucket.still_unreadable(), problems);
+    problems.extend(unreadable.into_iter().flatten());
     Ok(Stored {
         checkpoints_unix_ms,
         before_deletions_unix_ms,

@@ -2,10 +2,14 @@
 //!
 //! A read waits its turn for as long as the bucket answers. A bucket that is away or silent must not hold the threads that
 //! cached reads and commits need. Reads then fail at once with [`Unavailable`], and their callers try again later.
+//!
+//! A download whose own object is faulty is `Damaged`, and for a moment so is every read that needs it.
 
+mod failed;
 mod queue;
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -17,11 +21,12 @@ use oncelog_store::StoreError;
 
 use crate::cache::chunks::Chunk;
 use crate::checkpoints::pages::PageCache;
-use crate::journal::format::{Piece, PiecePage};
+use crate::journal::format::{ObjectName, Piece, PiecePage};
 use crate::services::backend::Unavailable;
 use crate::state::file::Uncached;
 use crate::state::mirror::Mirror;
 use crate::state::spans::Spans;
+use failed::Failed;
 pub(crate) use queue::Priority;
 use queue::Queue;
 
@@ -63,6 +68,8 @@ pub(crate) struct Downloads {
     done: Condvar,
     /// No other lock is taken while this one is held.
     pub(crate) pages: Mutex<PageCache>,
+    /// The same holds for this one.
+    failed: Mutex<Failed>,
 }
 
 #[derive(Default)]
@@ -143,7 +150,8 @@ pub(crate) fn as_io(error: &StoreError) -> io::Error {
 
 impl Mirror {
     /// Starts downloads that somebody is about to wait for.
-    pub(crate) fn request(&self, wanted: Vec<Wanted>, priority: Priority) {
+    pub(crate) fn request(&self, mut wanted: Vec<Wanted>, priority: Priority) {
+        wanted.retain(|wanted| self.recent_failure(wanted).is_none());
         if !self.setup.has_download_threads || wanted.is_empty() {
             return;
         }
@@ -158,7 +166,8 @@ impl Mirror {
     }
 
     /// Starts downloads that a reader may need later, as far as the cache has room for them.
-    pub(crate) fn request_ahead(&self, wanted: Vec<Wanted>) {
+    pub(crate) fn request_ahead(&self, mut wanted: Vec<Wanted>) {
+        wanted.retain(|wanted| self.recent_failure(wanted).is_none());
         if !self.setup.has_download_threads || wanted.is_empty() {
             return;
         }
@@ -192,28 +201,61 @@ impl Mirror {
         }
     }
 
+    fn recent_failure(&self, wanted: &Wanted) -> Option<StoreError> {
+        let mono_ms = self.now().mono_ms;
+        self.downloads.failed.lock().recent(&wanted.piece(), mono_ms).map(StoreError::Damaged)
+    }
+
     fn obtain(&self, wanted: Wanted, priority: Priority) -> Result<Loaded, StoreError> {
+        if let Some(error) = self.recent_failure(&wanted) {
+            return Err(error);
+        }
         self.counters.misses.fetch_add(1, Ordering::Relaxed);
         if self.setup.has_download_threads { self.downloads.wait_for(wanted, priority) } else { self.fetch(&wanted) }
     }
 
     /// An object is lost only if the right bucket lacks it. Otherwise its log would stay damaged when that bucket is back.
-    fn read_right_bucket<T>(&self, read: impl Fn() -> Result<T, StoreError>) -> Result<T, StoreError> {
+    pub(crate) fn read_right_bucket<T>(
+        &self,
+        object: &ObjectName,
+        range: Range<u64>,
+        read: impl Fn() -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
         let outcome = match read() {
-            Err(StoreError::Damaged(_)) => self.check_bucket_for_read().map_err(StoreError::from).and_then(|()| read()),
+            Err(StoreError::Damaged(damage)) if !damage.is_failed_read() => {
+                self.check_bucket_for_read()?;
+                read()
+            }
             outcome => outcome,
         };
-        self.counters.lost_pieces.fetch_add(matches!(outcome, Err(StoreError::Damaged(_))).into(), Ordering::Relaxed);
+        if let Err(StoreError::Damaged(damage)) = &outcome
+            && !damage.is_failed_read()
+        {
+            self.counters.lost_pieces.fetch_add(1, Ordering::Relaxed);
+            self.bucket.faulty.note(&self.bucket.data_name(object), range, damage);
+        }
         outcome
     }
 
     fn fetch(&self, wanted: &Wanted) -> Result<Loaded, StoreError> {
-        match wanted {
-            Wanted::Piece(uncached) => {
-                self.install(uncached, &self.read_right_bucket(|| self.bucket.piece(&uncached.piece))?)
-            }
-            Wanted::Page(page) => Ok(self.keep_page(page, self.read_right_bucket(|| self.bucket.page_pieces(page))?)),
+        if let Some(error) = self.recent_failure(wanted) {
+            return Err(error);
         }
+        let piece = wanted.piece();
+        let range = piece.range_in_object();
+        let outcome = match wanted {
+            Wanted::Piece(uncached) => self
+                .read_right_bucket(&piece.object, range, || self.bucket.piece(&piece))
+                .and_then(|bytes| self.install(uncached, &bytes)),
+            Wanted::Page(page) => self
+                .read_right_bucket(&piece.object, range, || self.bucket.page_pieces(page))
+                .map(|pieces| self.keep_page(page, pieces)),
+        };
+        if let Err(StoreError::Damaged(damage)) = &outcome {
+            let mono_ms = self.now().mono_ms;
+            self.downloads.failed.lock().note(&piece, damage, mono_ms);
+        }
+        outcome
     }
 
     fn install(&self, uncached: &Uncached, bytes: &[u8]) -> Result<Loaded, StoreError> {

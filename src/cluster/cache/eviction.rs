@@ -16,7 +16,10 @@ const SLACK_DIVISOR: u64 = 10;
 /// The growing ends of all logs may keep this share of the limit, although the bucket has them.
 const TAILS_DIVISOR: u64 = 8;
 
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 struct Candidate {
+    /// Its object is faulty, so it goes last of all until a checkpoint has uploaded it again.
+    may_be_last_copy: bool,
     /// Opening a log reads its indexes, its snapshots and its end, so those go last, up to half of the cache.
     is_needed_to_open: bool,
     last_used: u64,
@@ -29,6 +32,7 @@ impl Candidate {
     fn of(replicated: &Arc<ReplicatedFile>, span: &Span<Local>, is_needed_to_open: bool) -> Option<Self> {
         let Local::Chunk(chunk) = &span.value else { return None };
         Some(Self {
+            may_be_last_copy: false,
             is_needed_to_open: is_needed_to_open || chunk.is_needed_to_open.load(Ordering::Relaxed),
             last_used: chunk.last_used(),
             replicated: Arc::clone(replicated),
@@ -68,7 +72,8 @@ impl Mirror {
             needed_bytes += length(&candidate.range);
             candidate.is_needed_to_open = needed_bytes <= self.setup.limits.cache_bytes / 2;
         }
-        candidates.sort_by_key(|candidate| (candidate.is_needed_to_open, candidate.last_used));
+        candidates
+            .sort_by_key(|candidate| (candidate.may_be_last_copy, candidate.is_needed_to_open, candidate.last_used));
         for Candidate { replicated, range, local, .. } in candidates {
             if self.cache.bytes() <= bytes {
                 break;
@@ -83,6 +88,7 @@ impl Mirror {
     }
 
     fn candidates(&self) -> Vec<Candidate> {
+        let faulty = self.bucket.faulty.new_data();
         let state = self.state.lock();
         let mut candidates = Vec::new();
         for files in state.directory.dirs().values() {
@@ -95,6 +101,12 @@ impl Mirror {
                     spans.filter_map(|span| Candidate::of(replicated, span, !name.contains(".log") || is_end(span))),
                 );
             }
+        }
+        drop(state);
+        for candidate in candidates.iter_mut().filter(|_| !faulty.is_empty()) {
+            let content = candidate.replicated.content.lock();
+            candidate.may_be_last_copy =
+                content.pieces.overlapping(&candidate.range).iter().any(|span| span.value.may_need(&faulty));
         }
         candidates
     }

@@ -4,5 +4,6 @@ pub(crate) mod chunks;
 pub(crate) mod downloads;
 pub(crate) mod eviction;
 pub(crate) mod reading;
+pub(crate) mod scrub;
 pub(crate) mod view;
 pub(crate) mod warming;

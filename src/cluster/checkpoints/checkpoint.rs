@@ -3,6 +3,7 @@
 //! 1. **Cut.** Under the lock of the state, mark the queue, list the files, and hold the chunks that no piece covers.
 //!    Once the cut is confirmed, bring the replica to that point and copy its changes within the cache.
 //! 2. **Upload** the held bytes, also those of files that were removed meanwhile, and send a `Stored` entry for each piece.
+//!    The pieces of sparse and of faulty objects are uploaded again, from the cache if it has them.
 //! 3. **Page** the long lists of pieces, and send a `Paged` entry for each page. Upload the changes of `meta.db`.
 //! 4. **Confirm** those entries, and only then upload the manifest with its new layer. Every broker past them names the same
 //!    objects, whether it has started from this manifest or not. Garbage collection relies on that.
@@ -49,20 +50,29 @@ pub(crate) struct LastCheckpoint {
     meta_layers: Layers,
 }
 
+impl LastCheckpoint {
+    fn pages(&self) -> Vec<Page> {
+        [self.layers.pages(), self.meta_layers.pages()].concat()
+    }
+
+    fn forget_layers(&mut self) {
+        self.layers = Layers::default();
+        self.meta_layers = Layers::default();
+    }
+}
+
 /// Has the next checkpoint upload everything if a page of the last one's layers is lost, because all later ones would
 /// share it. Without `reads_them`, it only asks whether their objects exist.
 pub(crate) fn check_layers(writer: &Writer, reads_them: bool) -> Result<(), StoreError> {
     let bucket = &writer.mirror.bucket;
-    let pages = |last: &LastCheckpoint| [last.layers.pages(), last.meta_layers.pages()].concat();
-    let pages = writer.last_checkpoint.lock().as_ref().map(pages).unwrap_or_default();
+    let pages = writer.last_checkpoint.lock().as_ref().map(LastCheckpoint::pages).unwrap_or_default();
     for piece in pages.iter().flat_map(Page::pieces) {
         let object = bucket.data_name(&piece.object);
         let is_whole =
             if reads_them { bucket.close_pieces(&[piece])?.iter().all(Result::is_ok) } else { bucket.has(&object)? };
         if !is_whole && let Some(last) = &mut *writer.last_checkpoint.lock() {
-            tracing::warn!(object, "an object is missing or wrong, so the next checkpoint uploads its contents again");
-            last.layers = Layers::default();
-            last.meta_layers = Layers::default();
+            tracing::warn!(object, "an object is faulty, so the next checkpoint uploads its contents again");
+            last.forget_layers();
             break;
         }
     }
@@ -94,6 +104,10 @@ impl Checkpoint {
                 newest.map_or(Ok(Vec::new()), |newest| read_history(&mirror.bucket, newest, &manifests))?;
             *last = Some(LastCheckpoint { checkpoints, ..LastCheckpoint::default() });
         }
+        let faulty = mirror.bucket.faulty.take_due(mirror.now().mono_ms);
+        if let Some(last) = last.as_mut().filter(|last| last.pages().iter().any(|page| page.is_in_any(&faulty))) {
+            last.forget_layers();
+        }
         let cut_before = if is_in(Bug::ManifestBeforeStored) { writer.last_cut() } else { Position::default() };
         let mut floor = ObjectName::default();
         let mut wall_ms = 0;
@@ -106,7 +120,7 @@ impl Checkpoint {
         let meta_layers = last.as_ref().map_or(&no_layers, |last| &last.meta_layers);
         let measured = &mut writer.sparse_objects.lock();
         let mut cut =
-            Cut::take(mirror, Some(Leading { at_cut, confirm: &|| writer.confirm(), meta_layers, measured }))?;
+            Cut::take(mirror, Some(Leading { at_cut, confirm: &|| writer.confirm(), meta_layers, measured, faulty }))?;
         if let Some(last) = &*last {
             cut.manifest.checkpoints.clone_from(&last.checkpoints);
         }
@@ -170,8 +184,8 @@ impl Checkpoint {
 
     /// Uploads the next pages of pieces, and returns whether any were left.
     fn page_pieces(&mut self, writer: &Writer) -> Result<bool, StoreError> {
-        let Cut { manifest, sealed, .. } = &mut self.cut;
-        let find = || due_runs(&manifest.files, &|file| sealed.contains(&file.number), writer.mirror.sizes());
+        let Cut { manifest, sealed, faulty, .. } = &mut self.cut;
+        let find = || due_runs(&manifest.files, &|file| sealed.contains(&file.number), faulty, writer.mirror.sizes());
         let runs = self.runs.get_or_insert_with(find);
         if runs.is_empty() {
             return Ok(false);
@@ -229,6 +243,7 @@ impl Checkpoint {
         };
         *writer.last_checkpoint.lock() = self.layer.take().zip(self.cut.meta_layer.take()).map(last);
         writer.confirm()?;
+        mirror.bucket.faulty.end_checkpoint(mirror.now().mono_ms);
         Ok(Finished { at, checkpoints, live_bytes: manifest.live_bytes() })
     }
 

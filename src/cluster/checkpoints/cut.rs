@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_store::StoreError;
 use oncelog_store::disk::File;
@@ -22,7 +23,7 @@ use crate::services::bucket::{Bucket, PAGES_AT_ONCE};
 use crate::state::directory::Sealing;
 use crate::state::file::read_held;
 use crate::state::mirror::{Mirror, State};
-use crate::state::spans::{Span, Spans, length};
+use crate::state::spans::{Span, Spans, intersection, length};
 
 /// A range of a file that becomes a piece.
 pub(crate) struct Part {
@@ -34,7 +35,7 @@ pub(crate) struct Part {
 
 pub(crate) enum Origin {
     Held(Spans<Local>),
-    /// An object that is mostly unused.
+    /// An object that is mostly unused, or faulty.
     Piece(Piece),
 }
 
@@ -48,6 +49,48 @@ impl Part {
             }
             Some(_) | None => self,
         }
+    }
+}
+
+/// A range of a file that leaves its object.
+struct Moved {
+    file: usize,
+    range: Range<u64>,
+    /// `None` if the page that lists it cannot be read.
+    piece: Option<Piece>,
+}
+
+impl Moved {
+    fn into_parts(self, mirror: &Mirror, manifest: &Manifest, faulty: &SortedSet<ObjectName>) -> Vec<Part> {
+        let Self { file, range, piece } = self;
+        let part = |range, from| Part { file: Some(file), range, from };
+        let state = mirror.state.lock();
+        if let Some(piece) = piece.filter(|piece| !faulty.contains(&piece.object)) {
+            return vec![part(range, Origin::Piece(piece)).held_if_cached(&state, manifest)];
+        }
+        // The cache may have the last copy, so every byte of it counts.
+        let mut parts = Vec::new();
+        let mut held = Spans::default();
+        if let Some(replicated) = manifest.files.get(file).and_then(|listed| state.directory.file(listed.number))
+            && !is_in(Bug::CachedBytesNotSaved)
+        {
+            let content = replicated.content.lock();
+            let intact = intersection(&range, &(0..content.intact));
+            let mut uncached = Spans::default();
+            content.local.gaps(&intact).into_iter().for_each(|gap| uncached.put(gap, ()));
+            for cached in uncached.gaps(&intact) {
+                let step = mirror.sizes().object_bytes;
+                for start in cached.clone().step_by(as_usize(step)) {
+                    let range = start..cached.end.min(start + step);
+                    parts.push(part(range.clone(), Origin::Held(content.local.part(&range))));
+                }
+                held.put(cached, ());
+            }
+        }
+        if let Some(piece) = piece {
+            parts.extend(held.gaps(&range).into_iter().map(|range| part(range, Origin::Piece(piece))));
+        }
+        parts
     }
 }
 
@@ -65,6 +108,8 @@ pub(crate) struct Cut {
     /// The changes of `meta.db`, unless the objects have all of it.
     pub(crate) meta_layer: Option<NewLayer>,
     pub(crate) sealed: SortedSet<FileNumber>,
+    /// The faulty objects that it does without, as far as it can.
+    pub(crate) faulty: SortedSet<ObjectName>,
 }
 
 /// What a cut needs of a leader.
@@ -75,6 +120,7 @@ pub(crate) struct Leading<'a> {
     pub(crate) meta_layers: &'a Layers,
     /// See [`sparse_objects`]. The cut removes those that it repacks.
     pub(crate) measured: &'a mut SortedMap<ObjectName, Usage>,
+    pub(crate) faulty: SortedSet<ObjectName>,
 }
 
 impl Cut {
@@ -94,7 +140,8 @@ impl Cut {
         replica.apply(&commits)?;
         replica.shrink_if_sparse()?;
         replica.verify()?;
-        let mut cut = Self { sealed, ..Self::default() };
+        let faulty = leading.as_ref().map(|leading| leading.faulty.clone()).unwrap_or_default();
+        let mut cut = Self { sealed, faulty, ..Self::default() };
         match leading.as_ref().filter(|_| manifest.format >= PAGED) {
             Some(leading) => {
                 let meta = MetaFile::open(mirror).map_err(unreadable)?;
@@ -115,16 +162,22 @@ impl Cut {
         remove_replaced(&mut manifest, &parts);
         let unmeasured = &mut SortedMap::new();
         let measured = leading.map_or(unmeasured, |leading| leading.measured);
-        let sparse = sparse_objects(&manifest.files, measured, mirror.sizes());
-        let moved = match pieces_in(&sparse, &manifest, &mirror.bucket) {
+        let bucket = &mirror.bucket;
+        let mut emptied = sparse_objects(&manifest.files, measured, mirror.sizes());
+        emptied.retain(|name| !bucket.faulty.contains(&bucket.data_name(name)));
+        emptied.extend(cut.faulty.iter().copied());
+        let moved = match pieces_in(&emptied, &cut.faulty, &manifest, bucket) {
             // Repacking can wait for a later checkpoint, but the journal cannot wait for repacking.
-            Err(StoreError::Busy(_)) => Vec::new(),
+            Err(StoreError::Busy(_)) => {
+                bucket.faulty.put_off();
+                Vec::new()
+            }
             moved => {
-                measured.retain(|name, _| !sparse.contains(name));
+                measured.retain(|name, _| !emptied.contains(name));
                 moved?
             }
         };
-        parts.extend(moved.into_iter().map(|part| part.held_if_cached(&mirror.state.lock(), &manifest)));
+        parts.extend(moved.into_iter().flat_map(|moved| moved.into_parts(mirror, &manifest, &cut.faulty)));
         cut.objects.extend(into_objects(parts, |part| length(&part.range), mirror.sizes()).into_iter().rev());
         Ok(Self { manifest, ..cut })
     }
@@ -260,47 +313,64 @@ fn remove_replaced(manifest: &mut Manifest, new: &[Part]) {
     }
 }
 
-/// Returns the parts that empty these objects, in the order in which they lie there.
-fn pieces_in(objects: &SortedSet<ObjectName>, manifest: &Manifest, bucket: &Bucket) -> Result<Vec<Part>, StoreError> {
-    let mut found: Vec<(usize, Span<Piece>)> = Vec::new();
-    let mut keep = |file, span: Span<Piece>| {
-        if objects.contains(&span.value.object) {
-            found.push((file, span));
+/// Returns the ranges that empty these objects, in the order in which they lie there. Some of them are `faulty`.
+fn pieces_in(
+    objects: &SortedSet<ObjectName>,
+    faulty: &SortedSet<ObjectName>,
+    manifest: &Manifest,
+    bucket: &Bucket,
+) -> Result<Vec<Moved>, StoreError> {
+    let mut found = Vec::new();
+    let mut keep = |file, Span { range, value }: Span<Piece>| {
+        if objects.contains(&value.object) {
+            found.push(Moved { file, range, piece: Some(value) });
         }
     };
+    let mut unlisted = Vec::new();
     let mut pages = Vec::new();
     for (file, listed) in manifest.files.iter().enumerate().filter(|_| !objects.is_empty()) {
         listed.loose_pieces().for_each(|span| keep(file, span));
-        let may_name = listed.piece_pages().filter(|span| objects.range(span.value.objects.clone()).next().is_some());
+        let may_name = listed.piece_pages().filter(|span| span.value.may_need(objects));
         pages.extend(may_name.map(|span| (file, span)));
     }
     for pages in pages.chunks(PAGES_AT_ONCE) {
         let spans: Vec<_> = pages.iter().map(|(_, span)| span.clone()).collect();
-        for ((file, _), pieces) in pages.iter().zip(bucket.read_pages(&spans)) {
+        for ((file, span), pieces) in pages.iter().zip(bucket.read_pages(&spans)) {
             match pieces {
+                Err(StoreError::Damaged(_)) if span.value.may_need(faulty) => {
+                    unlisted.push(Moved { file: *file, range: span.range.clone(), piece: None });
+                }
                 Err(StoreError::Damaged(_)) => {}
                 pieces => pieces?.into_iter().for_each(|span| keep(*file, span)),
             }
         }
     }
-    found.sort_by_key(|(_, span)| (span.value.object, span.value.offset));
-    let part = |(file, Span { range, value })| Part { file: Some(file), range, from: Origin::Piece(value) };
-    Ok(found.into_iter().map(part).collect())
+    found.sort_by_key(|moved| moved.piece.map(|piece| (piece.object, piece.offset)));
+    found.append(&mut unlisted);
+    Ok(found)
 }
 
-/// Downloads the pieces that the parts move, and no more of their objects than lies closely between them.
-fn download_moved(bucket: &Bucket, parts: &[Part]) -> Result<Vec<Result<Bytes, StoreError>>, StoreError> {
+/// Downloads the pieces that the parts move, and no more of their objects than lies closely between them. One
+/// in a faulty object may give `None`.
+fn download_moved(bucket: &Bucket, parts: &[Part]) -> Result<Vec<Option<Bytes>>, StoreError> {
     let moved = |part: &Part| if let Origin::Piece(piece) = part.from { Some(piece) } else { None };
     let pieces: Vec<Piece> = parts.iter().filter_map(moved).collect();
     let requests: Vec<&[Piece]> = pieces.chunk_by(are_close).collect();
+    let download = |pieces: &&[Piece]| -> Result<Vec<Option<Bytes>>, StoreError> {
+        if pieces.first().is_some_and(|first| bucket.faulty.is_hopeless(&bucket.data_name(&first.object))) {
+            return Ok(vec![None; pieces.len()]);
+        }
+        Ok(bucket.close_pieces(pieces)?.into_iter().map(Result::ok).collect())
+    };
     let mut all = Vec::new();
-    for read in bucket.in_parallel(&requests, |pieces| bucket.close_pieces(pieces)) {
+    for read in bucket.in_parallel(&requests, download) {
         all.extend(read?);
     }
     Ok(all)
 }
 
-/// Uploads one object, and returns its pieces with their files. A piece that is lost stays where the manifest has it.
+/// Uploads one object, and returns its pieces with their files. A piece that is lost or unreadable stays where
+/// the manifest has it.
 pub(crate) fn upload(
     mirror: &Mirror,
     name: ObjectName,
@@ -313,7 +383,7 @@ pub(crate) fn upload(
         match &part.from {
             Origin::Held(held) => read_held(held, &part.range, &mut bytes).map_err(unreadable)?,
             Origin::Piece(piece) => {
-                let Some(Ok(own)) = moved.next() else { continue };
+                let Some(Some(own)) = moved.next() else { continue };
                 bytes.extend_from_slice(
                     &own.slice(as_usize(part.range.start - piece.at)..as_usize(part.range.end - piece.at)),
                 );

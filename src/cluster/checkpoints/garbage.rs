@@ -278,9 +278,14 @@ fn read_next_pages(
 }
 
 fn replace_if_lost(bucket: &Bucket, name: &ObjectName, copy: &ObjectName) -> Result<(), StoreError> {
-    if !bucket.has(&bucket.data_name(name))?
-        && let Some(bytes) = bucket.object(copy)?
-    {
+    if bucket.has(&bucket.data_name(name))? {
+        return Ok(());
+    }
+    let bytes = match bucket.object(copy) {
+        Err(_) if bucket.faulty.contains(&bucket.data_name(copy)) => None,
+        bytes => bytes?,
+    };
+    if let Some(bytes) = bytes {
         bucket.put_data(name, bytes)?;
         tracing::warn!(
             object = bucket.data_name(name),

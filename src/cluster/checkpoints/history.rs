@@ -66,6 +66,7 @@ pub(crate) fn read_history(
     manifests: &[Position],
 ) -> Result<Vec<Retained>, StoreError> {
     let before = manifests.iter().rfind(|at| at.number < last.at.number);
+    let mut unreadable = None;
     for at in [last.at].iter().chain(before) {
         match bucket.manifest(*at) {
             Ok(manifest) if *at == last.at => return Ok(manifest.checkpoints),
@@ -80,9 +81,11 @@ pub(crate) fn read_history(
                     .chain([Retained { is_root, ..last }])
                     .collect());
             }
+            Err(StoreError::Damaged(damage)) if damage.is_failed_read() => unreadable = Some(damage),
             Err(error @ StoreError::Damaged(_)) => tracing::warn!(%error, "the list of checkpoints may lose some"),
             Err(error) => return Err(error),
         }
     }
-    Ok(vec![last])
+    // Garbage collection would delete the history, which is not lost.
+    unreadable.map_or(Ok(vec![last]), |damage| Err(StoreError::Busy(damage.why)))
 }

@@ -1,5 +1,6 @@
 //! Copies the state to the bucket, chooses the copies to retain, and deletes the objects that none of them needs.
 
+pub(crate) mod census;
 pub(crate) mod checkpoint;
 pub(crate) mod cut;
 pub(crate) mod garbage;

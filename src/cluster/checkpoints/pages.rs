@@ -38,7 +38,27 @@ pub(crate) fn upload_pages(contents: Vec<Vec<u8>>, put: PutObject<'_>) -> Result
     Ok(pieces.into_iter().map(|piece| Page { piece, copy }).collect())
 }
 
+impl Page {
+    pub(crate) fn is_in_any(&self, objects: &SortedSet<ObjectName>) -> bool {
+        objects.contains(&self.piece.object) || objects.contains(&self.copy)
+    }
+}
+
+impl Place {
+    /// Whether reading it may need one of these objects. Only reading a page tells which objects it names.
+    pub(crate) fn may_need(&self, objects: &SortedSet<ObjectName>) -> bool {
+        match self {
+            Self::Piece(piece) => objects.contains(&piece.object),
+            Self::Page(page) => page.may_need(objects),
+        }
+    }
+}
+
 impl PiecePage {
+    pub(crate) fn may_need(&self, objects: &SortedSet<ObjectName>) -> bool {
+        self.page.is_in_any(objects) || objects.range(self.objects.clone()).next().is_some()
+    }
+
     pub(crate) fn decode_pieces(&self, bytes: &[u8]) -> Option<Spans<Piece>> {
         let from = &mut Reader::versioned(bytes, PAGED)?;
         let pieces = decode_spans(from, self.covered.start, Piece::decode)?;
@@ -54,11 +74,16 @@ pub(crate) struct Run {
     pub(crate) range: Range<u64>,
 }
 
-/// Returns the long runs of pieces, small pages and parts of pages, and the runs with a page in a sparse object.
-pub(crate) fn due_runs(files: &[ListedFile], is_sealed: &dyn Fn(&ListedFile) -> bool, sizes: &Sizes) -> Vec<Run> {
-    let sparse = sparse_page_objects(files, sizes);
-    let is_moved =
-        |span: &Span<Place>| matches!(&span.value, Place::Page(it) if sparse.contains(&it.page.piece.object));
+/// Returns the long runs of pieces, small pages and parts of pages, and the runs with a page in a sparse or a `faulty` object.
+pub(crate) fn due_runs(
+    files: &[ListedFile],
+    is_sealed: &dyn Fn(&ListedFile) -> bool,
+    faulty: &SortedSet<ObjectName>,
+    sizes: &Sizes,
+) -> Vec<Run> {
+    let mut emptied = sparse_page_objects(files, sizes);
+    emptied.extend(faulty.iter().copied());
+    let is_moved = |span: &Span<Place>| matches!(&span.value, Place::Page(it) if it.page.is_in_any(&emptied));
     let is_whole = |span: &Span<Place>, least_bytes: u64| matches!(&span.value, Place::Page(it) if it.covered == span.range && u64::from(it.page.piece.length) >= least_bytes);
     let mut runs = Vec::new();
     for (file, listed) in files.iter().enumerate() {
@@ -112,7 +137,7 @@ pub(crate) fn upload_next_runs(
         let spans: Vec<Span<Place>> = files.get(*file).iter().flat_map(|it| it.pieces.within(range)).collect();
         read_pages += spans.iter().filter(|span| matches!(span.value, Place::Page(_))).count();
         let pieces = match bucket.pieces_of(&spans) {
-            // A page that is lost stays where the manifest has it.
+            // A page that is lost or unreadable stays where the manifest has it.
             Err(StoreError::Damaged(_)) => continue,
             pieces => pieces?,
         };

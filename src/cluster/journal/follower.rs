@@ -92,7 +92,7 @@ impl Follower {
     /// `NeedsRestore`, the cache is still usable for another attempt.
     pub fn join(setup: &Setup) -> Result<Self, JoinError> {
         let mut journal = (setup.connect)();
-        let bucket = find_cluster(setup, &mut *journal)?;
+        let bucket = find_cluster(setup, &mut *journal)?.passing_unreadable();
         // The manifest is chosen first. A checkpoint that ends after the database was asked would look like a loss.
         let positions = bucket.manifests()?;
         let newest = positions.last().copied();
@@ -121,10 +121,13 @@ impl Follower {
         let (start, is_vacant, mirror) = match bucket.newest_whole(&positions, load) {
             Ok(Some(Some(loaded))) => loaded,
             Ok(None) => (Position::default(), true, Mirror::load(setup.clone(), bucket, None)?),
+            Ok(Some(None)) | Err(StoreError::Damaged(_)) if bucket.faulty.count_unreadable() > 0 => {
+                return Err(StoreError::Busy(bucket.faulty.sentences().join("; ")).into());
+            }
             Ok(Some(None)) | Err(StoreError::Damaged(_)) => return Err(damaged()),
             Err(error) => return Err(error.into()),
         };
-        if start != at {
+        if start != at && mirror.counts().unreadable_objects == 0 {
             mirror.counters.lost_pieces.fetch_add(1, Ordering::Relaxed);
             tracing::warn!(
                 damaged = at.number,

@@ -227,7 +227,11 @@ impl Uploader<'_> {
                 }
             }
         }
-        let mut runs = if manifest.format >= PAGED { due_runs(&manifest.files, &|_| true, sizes) } else { Vec::new() };
+        let mut runs = if manifest.format >= PAGED {
+            due_runs(&manifest.files, &|_| true, &SortedSet::new(), sizes)
+        } else {
+            Vec::new()
+        };
         while !runs.is_empty() {
             upload_next_runs(&mut manifest.files, &mut runs, self.bucket, &|bytes| self.put(bytes))?;
         }

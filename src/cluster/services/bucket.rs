@@ -2,6 +2,8 @@
 //! frames before a deletion, and `ID/signs/…` the leaders' signs of life. None of these ever changes.
 
 mod data;
+pub(crate) mod faulty;
+mod unreadable;
 mod usage;
 
 use std::sync::Arc;
@@ -11,6 +13,8 @@ use bytes::Bytes;
 use oncelog_store::StoreError;
 
 pub(crate) use data::PAGES_AT_ONCE;
+use faulty::{FaultyObjects, WHOLE};
+use unreadable::IfUnreadable;
 pub use usage::BucketUsage;
 
 use crate::checkpoints::manifest::Manifest;
@@ -23,7 +27,8 @@ use crate::{Setup, Sizes};
 const CHECKPOINTS: &str = "checkpoints";
 const RESCUES: &str = "rescues";
 
-/// `data` has its methods for pieces and pages, and `usage` compares a manifest with the objects.
+/// `data` has its methods for pieces and pages, `unreadable` tells one failing object from an outage, and `usage` compares a
+/// manifest with the objects.
 #[derive(Clone)]
 pub struct Bucket {
     objects: Arc<dyn Objects>,
@@ -33,6 +38,8 @@ pub struct Bucket {
     pub(crate) sizes: Sizes,
     /// How many requests one call may make side by side.
     threads: usize,
+    pub(crate) faulty: Arc<FaultyObjects>,
+    if_unreadable: IfUnreadable,
 }
 
 fn position_text(at: &Position) -> String {
@@ -42,7 +49,15 @@ fn position_text(at: &Position) -> String {
 impl Bucket {
     pub fn new(objects: Arc<dyn Objects>, id: &str) -> Self {
         let threads = oncelog_store::Sizes::REAL.threads;
-        Self { objects, id: id.to_owned(), known_format: FORMAT, sizes: Sizes::REAL, threads }
+        Self {
+            objects,
+            id: id.to_owned(),
+            known_format: FORMAT,
+            sizes: Sizes::REAL,
+            threads,
+            faulty: Arc::default(),
+            if_unreadable: IfUnreadable::Busy,
+        }
     }
 
     pub(crate) fn of(setup: &Setup, id: &str) -> Self {
@@ -61,6 +76,16 @@ impl Bucket {
         format!("{}/data/{name}", self.id)
     }
 
+    /// The reverse of [`data_name`](Self::data_name).
+    fn data_in(name: &str) -> Option<ObjectName> {
+        ObjectName::parse(name.split_once("/data/")?.1)
+    }
+
+    /// Whether this is the whole name of an object with pieces or pages.
+    pub fn is_data(name: &str) -> bool {
+        Self::data_in(name).is_some()
+    }
+
     pub(crate) fn checkpoint_name(&self, at: &Position) -> String {
         self.manifest_name(CHECKPOINTS, at)
     }
@@ -73,9 +98,11 @@ impl Bucket {
         format!("{}/draft", self.id)
     }
 
-    /// Takes the whole name of an object, and downloads nothing.
-    pub(crate) fn has(&self, name: &str) -> Result<bool, Unavailable> {
-        Ok(self.objects.get(name, Some(0..0))?.is_some())
+    /// Downloads all of an object that has no pieces.
+    fn whole(&self, name: &str) -> Result<Option<Bytes>, StoreError> {
+        let found = self.get(name, None).map_err(|unread| self.error_of(unread))?;
+        self.faulty.note_sound(name, &WHOLE);
+        Ok(found)
     }
 
     /// Whether the checkpoints are those of an adoption that is not final. This holds whatever database is used.
@@ -150,7 +177,8 @@ impl Bucket {
     pub fn last_sign(&self) -> Result<Option<Sign>, StoreError> {
         let mut replaced = None;
         while let Some(name) = self.signs()?.pop().filter(|name| Some(*name) != replaced) {
-            match self.objects.get(&self.sign_name(&name), None)?.map(|bytes| Sign::decode(&bytes, name)) {
+            let read = self.whole(&self.sign_name(&name)).transpose();
+            match read.map(|bytes| Sign::decode(&bytes?, name)) {
                 Some(Err(StoreError::Damaged(_))) => break,
                 Some(decoded) => return decoded.map(Some),
                 None => replaced = Some(name),
@@ -214,7 +242,7 @@ impl Bucket {
     /// A missing manifest is `Busy`, because garbage collection may have deleted it since it was listed.
     fn manifest_in(&self, folder: &str, at: Position) -> Result<Manifest, StoreError> {
         let name = self.manifest_name(folder, &at);
-        let bytes = self.objects.get(&name, None)?;
+        let bytes = self.whole(&name)?;
         Manifest::decode(
             &bytes.ok_or_else(|| StoreError::Busy(format!("object {name} is missing from the bucket")))?,
             at,

@@ -12,8 +12,8 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 
 use crate::journal::format::Frame;
 use crate::services::backend::{
-    Bounds, Halt, Identity, Listed, MEMBER_MS, Member, Objects, Position, READ_BYTES, Roster, Row, SharedJournal,
-    Unavailable,
+    Bounds, Halt, Identity, Listed, MEMBER_MS, Member, Objects, Outage, Position, READ_BYTES, Roster, Row,
+    SharedJournal, Unavailable,
 };
 
 /// What happens to one call of the database.
@@ -357,6 +357,9 @@ struct Stored {
     objects: SortedMap<String, Bytes>,
     faults: VecDeque<BucketFault>,
     is_away: bool,
+    unreadable: SortedMap<String, Outage>,
+    /// How often each object was asked for that is missing or unreadable.
+    failed_gets: SortedMap<String, usize>,
     before_put: Option<BeforePut>,
 }
 
@@ -373,6 +376,19 @@ impl MemObjects {
     /// While the bucket is away, every call fails.
     pub fn set_away(&self, is_away: bool) {
         self.0.lock().is_away = is_away;
+    }
+
+    /// Makes every read of one object fail in this way, or with `None` succeed again.
+    pub fn set_unreadable(&self, name: &str, outage: Option<Outage>) {
+        let unreadable = &mut self.0.lock().unreadable;
+        match outage {
+            Some(outage) => unreadable.insert(name.to_owned(), outage),
+            None => unreadable.remove(name),
+        };
+    }
+
+    pub fn failed_gets(&self, name: &str) -> usize {
+        self.0.lock().failed_gets.get(name).copied().unwrap_or(0)
     }
 
     pub fn before_put(&self, hook: Option<BeforePut>) {
@@ -413,7 +429,13 @@ impl Objects for MemObjects {
     }
 
     fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>, Unavailable> {
-        let Some(bytes) = self.call(|objects| objects.get(name).cloned())? else { return Ok(None) };
+        let found = self.call(|objects| objects.get(name).cloned())?;
+        let mut stored = self.0.lock();
+        let outage = stored.unreadable.get(name).copied().filter(|_| found.is_some());
+        let Some(bytes) = found.filter(|_| outage.is_none()) else {
+            *stored.failed_gets.entry(name.to_owned()).or_default() += 1;
+            return outage.map_or(Ok(None), |outage| Err(Unavailable { why: "the bucket refuses".to_owned(), outage }));
+        };
         let within = |at: u64| usize::try_from(at).map_or(bytes.len(), |at| at.min(bytes.len()));
         Ok(Some(range.map_or_else(|| bytes.clone(), |range| bytes.slice(within(range.start)..within(range.end)))))
     }

@@ -82,6 +82,10 @@ impl Directory {
         self.files.get(&file)
     }
 
+    pub(crate) fn files(&self) -> impl Iterator<Item = &Arc<ReplicatedFile>> {
+        self.files.values()
+    }
+
     pub(crate) fn find(&self, path: &str) -> io::Result<&Arc<ReplicatedFile>> {
         let (dir, name) = path.split_once('/').ok_or(ErrorKind::IsADirectory)?;
         Ok(self.dirs.get(dir).and_then(|dir| dir.get(name)).ok_or(ErrorKind::NotFound)?)

@@ -24,6 +24,7 @@ use crate::checkpoints::tails::Deletion;
 use crate::journal::format::{Entry, Retained, check_format};
 use crate::journal::writer::Queue;
 use crate::members::Contact;
+use crate::services::backend::Unavailable;
 use crate::services::bucket::Bucket;
 use crate::services::witness::Witness;
 use crate::state::directory::Directory;
@@ -92,6 +93,7 @@ pub struct Counts {
     pub page_bytes: u64,
     /// Downloads that found their object missing or wrong.
     pub lost_pieces: u64,
+    pub unreadable_objects: usize,
     /// Confirmed frames that the database had lost, and that were appended again.
     pub resent_frames: u64,
     pub last_checkpoint: Option<Retained>,
@@ -186,6 +188,10 @@ impl Mirror {
                 None => {}
             }
         }
+        // A broker also follows the entry of the checkpoint from which it has started.
+        if matches!(entry, Entry::Checkpoints(list) if list.last().map(|it| it.at) != self.last_checkpoint_at()) {
+            self.bucket.faulty.clear();
+        }
         self.counters.reshapes.fetch_add(reshapes(entry).into(), Ordering::Relaxed);
         self.state.lock().apply(entry).map_err(broken)
     }
@@ -263,6 +269,26 @@ impl Mirror {
         Ok(())
     }
 
+    /// Names the objects that are missing, wrong or unreadable, in a few sentences.
+    pub fn faulty_objects(&self) -> Vec<String> {
+        self.bucket.faulty.sentences()
+    }
+
+    /// Whether one of them waits for a checkpoint.
+    pub fn has_new_faulty_objects(&self) -> bool {
+        self.bucket.faulty.has_new()
+    }
+
+    /// Lists the unreadable objects in the bucket, unless they are `listed` already. See [`Bucket::still_unreadable`].
+    pub fn list_unreadable(&self, listed: &mut Vec<String>) -> Result<(), Unavailable> {
+        let objects = self.bucket.faulty.first_unreadable();
+        if objects.iter().any(|(name, _)| !listed.contains(name)) {
+            self.witnessed(&|| self.bucket.put_unreadable_list(&objects))?;
+            *listed = objects.into_iter().map(|(name, _)| name).collect();
+        }
+        Ok(())
+    }
+
     /// Whether the cache is full of bytes that the bucket lacks.
     pub fn is_cache_full(&self) -> bool {
         self.counters.kept_bytes.load(Ordering::Relaxed) > 0
@@ -323,6 +349,7 @@ impl Mirror {
             waiting_downloads: self.downloads.waiting(),
             page_bytes: self.downloads.page_bytes(),
             lost_pieces,
+            unreadable_objects: self.bucket.faulty.count_unreadable(),
             resent_frames,
             last_checkpoint,
             sign_wall_ms: time(&self.counters.sign_wall_ms),

@@ -1,11 +1,13 @@
 //! The scrub's thread. It reads all segments from the device at a limited rate, and reports damage as a failed read does.
 //!
 //! A partition that is not open is read from its files. It is opened only if it needs recovery or seems damaged.
+//! In a cluster, each pass begins with the bucket's copy of the cached bytes, because its own downloads evict those.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use oncelog_clock::Clock;
+use oncelog_cluster::{CacheScrub, Mirror};
 use oncelog_config::Storage;
 use oncelog_engine::{Offset, PartitionId};
 use oncelog_store::StoreError;
@@ -39,6 +41,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 pub struct Scrubber {
     settings: Storage,
     disk: Arc<dyn Disk>,
+    /// `None` on a single node.
+    mirror: Option<Arc<Mirror>>,
     router: Arc<Router>,
     clock: Clock,
     sleeper: Sleeper,
@@ -49,13 +53,20 @@ pub struct Scrubber {
 }
 
 impl Scrubber {
-    pub fn new(settings: Storage, disk: Arc<dyn Disk>, router: Arc<Router>, sleeper: Sleeper) -> Self {
+    pub fn new(
+        settings: Storage,
+        disk: Arc<dyn Disk>,
+        mirror: Option<Arc<Mirror>>,
+        router: Arc<Router>,
+        sleeper: Sleeper,
+    ) -> Self {
         let clock = sleeper.clock();
         let position = ScrubPosition::default();
         let now = clock.now();
         Self {
             settings,
             disk,
+            mirror,
             router,
             stored_mono_ms: now.mono_ms,
             started_wall_ms: now.wall_ms,
@@ -116,7 +127,31 @@ impl Scrubber {
         self.store();
     }
 
+    fn scrub_cached(&self) -> Result<(), Stopped> {
+        let Some(mut scrub) = self.mirror.clone().map(CacheScrub::new) else { return Ok(()) };
+        let mut failures = 0;
+        loop {
+            let pause = match scrub.step() {
+                Ok(None) => return Ok(()),
+                Ok(Some(bytes)) => {
+                    failures = 0;
+                    pause_after(bytes, self.settings.scrub_bytes_per_second)
+                }
+                Err(error) if failures >= ATTEMPTS => {
+                    tracing::warn!(%error, "the scrub skips the objects of cached records until its next pass");
+                    return Ok(());
+                }
+                Err(_) => {
+                    failures += 1;
+                    RETRY_PAUSE
+                }
+            };
+            self.sleeper.pause(Some(pause))?;
+        }
+    }
+
     fn finish_pass(&mut self) -> Result<(), Stopped> {
+        self.scrub_cached()?;
         let (first, offset) = self.position.next.unwrap_or((PartitionId(0), 0));
         let parts: Vec<_> = self.router.partitions.all().into_iter().map(|(part, _)| part).collect();
         for part in parts.into_iter().filter(|part| *part >= first) {

@@ -1,9 +1,10 @@
 //! Takes a leader's checkpoints when they are due. After each it trims the journal, and now and then it collects garbage.
+//! Once a day, a collection goes on to look for missing objects.
 
 use std::sync::Arc;
 
 use oncelog_cluster::backend::Position;
-use oncelog_cluster::{Checkpoint, Collection, Finished};
+use oncelog_cluster::{Census, Checkpoint, Collection, Finished};
 use oncelog_engine::Now;
 use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
@@ -15,12 +16,13 @@ use super::{Leadership, Upkeep};
 /// share of the journal's limit, or after [`MAX_INTERVAL_BYTES`].
 const INTERVAL_DIVISOR: u64 = 6;
 const MAX_INTERVAL_BYTES: u64 = 1 << 30;
-/// The interval while the journal is above half of its limit, or the cache is full.
+/// The interval while the journal is above half of its limit, the cache is full, or an object was found faulty.
 const URGENT_MS: i64 = 5_000;
 /// This many checkpoints without a change have emptied all tables of the journal. The next are taken hourly.
 const IDLE_CHECKPOINTS: u32 = 3;
 const IDLE_MS: i64 = 3_600_000;
 const COLLECT_MS: i64 = 600_000;
+const CENSUS_MS: i64 = 86_400_000;
 /// A collection runs this many steps between two looks at what else is due.
 const COLLECTION_STEPS: usize = 8;
 /// The bucket is checked once in each interval, and at least this often, also while no checkpoint is due.
@@ -53,6 +55,10 @@ pub struct Checkpointer {
     uncollected: Option<Finished>,
     collecting: Option<Collection>,
     collect_mono_ms: i64,
+    /// It runs after the collection with which it has begun.
+    census: Option<Census>,
+    census_mono_ms: i64,
+    listed_unreadable: Vec<String>,
     check_mono_ms: i64,
     save_mono_ms: i64,
 }
@@ -74,6 +80,9 @@ impl Checkpointer {
             uncollected: None,
             collecting: None,
             collect_mono_ms: now.mono_ms,
+            census: None,
+            census_mono_ms: now.mono_ms,
+            listed_unreadable: Vec::new(),
             check_mono_ms: now.mono_ms,
             save_mono_ms: now.mono_ms,
         }
@@ -130,6 +139,9 @@ impl Checkpointer {
         }
         self.save_deletions(now)?;
         let writer = &self.leadership.writer;
+        if let Err(why) = writer.mirror().list_unreadable(&mut self.listed_unreadable) {
+            tracing::debug!(%why, "the unreadable objects are listed later");
+        }
         if let Some(running) = &mut self.running {
             let Some(finished) = running.step(writer)? else { return Ok(0) };
             tracing::debug!(position = finished.at.number, bytes = finished.live_bytes, "checkpoint taken");
@@ -137,7 +149,8 @@ impl Checkpointer {
             self.metrics.set_bucket_live_bytes(finished.live_bytes);
             self.running = None;
             self.untrimmed = Some(finished.at);
-            self.uncollected = (now.mono_ms >= self.collect_mono_ms && self.collecting.is_none()).then_some(finished);
+            let is_collecting = self.collecting.is_some() || self.census.is_some();
+            self.uncollected = (now.mono_ms >= self.collect_mono_ms && !is_collecting).then_some(finished);
             return Ok(0);
         }
         let is_trimmed = self.trim();
@@ -177,8 +190,12 @@ impl Checkpointer {
         if let Some(finished) = self.uncollected.take() {
             self.collect_mono_ms = now.mono_ms + COLLECT_MS.min(self.schedule.history_ms / 10);
             self.collecting = Collection::begin(writer, &finished).inspect_err(warn).into_iter().next();
+            if now.mono_ms >= self.census_mono_ms {
+                self.census_mono_ms = now.mono_ms + CENSUS_MS;
+                self.census = Some(Census::begin(writer.mirror()));
+            }
         }
-        let Some(collection) = &mut self.collecting else { return POLL_MS };
+        let Some(collection) = &mut self.collecting else { return self.count_objects() };
         match (0..COLLECTION_STEPS).find_map(|_| collection.step(writer).transpose()) {
             None => return 0,
             Some(Ok(collected)) => self.metrics.set_bucket_stored_bytes(collected.stored_bytes),
@@ -194,6 +211,21 @@ impl Checkpointer {
         }
         self.collect_mono_ms = self.collect_mono_ms.min(now.mono_ms + self.schedule.history_ms / 10);
         self.collecting = None;
+        self.count_objects()
+    }
+
+    /// Runs a few steps of the census if one is under way, and returns the pause before the next.
+    fn count_objects(&mut self) -> u64 {
+        let Some(census) = &mut self.census else { return POLL_MS };
+        let mirror = self.leadership.writer.mirror();
+        match (0..COLLECTION_STEPS).map(|_| census.step(mirror)).find(|stepped| !matches!(stepped, Ok(false))) {
+            None => return 0,
+            Some(Ok(_)) => {}
+            // The next checkpoint reports a bucket that is away.
+            Some(Err(StoreError::Busy(_))) => return RETRY_MS,
+            Some(Err(error)) => tracing::warn!(%error, "the search for missing objects has ended early"),
+        }
+        self.census = None;
         POLL_MS
     }
 
@@ -205,6 +237,7 @@ impl Checkpointer {
             _ if writer.journal_bytes() > journal_bytes / 2 || writer.mirror().is_cache_full() => {
                 interval_ms.min(URGENT_MS)
             }
+            _ if writer.mirror().has_new_faulty_objects() => interval_ms.min(URGENT_MS),
             true => interval_ms.max(IDLE_MS.min(history_ms / 4)),
             false => interval_ms,
         };

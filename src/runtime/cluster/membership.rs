@@ -97,6 +97,7 @@ pub struct Membership {
     cold: Mutex<Option<String>>,
     was_warm: OnceLock<()>,
     problems: Mutex<Vec<String>>,
+    faulty_objects: Mutex<Vec<String>>,
     bucket_outage: BucketOutage,
     /// Whether the bucket is being tested for a leader that lacks it.
     is_probed: AtomicBool,
@@ -126,6 +127,7 @@ impl Membership {
             cold: Mutex::new(Some("the cache is being warmed".to_owned())),
             was_warm: OnceLock::new(),
             problems: Mutex::default(),
+            faulty_objects: Mutex::default(),
             bucket_outage: BucketOutage::default(),
             is_probed: AtomicBool::new(false),
             unreached: Mutex::new(None),
@@ -151,7 +153,13 @@ impl Membership {
 
     /// What this broker finds wrong with the database and the bucket, one sentence each. None makes it unready.
     pub fn problems(&self) -> Vec<String> {
-        self.problems.lock().clone()
+        let mut problems = self.problems.lock().clone();
+        problems.extend_from_slice(&self.faulty_objects.lock());
+        problems
+    }
+
+    pub(super) fn set_faulty_objects(&self, sentences: Vec<String>) {
+        *self.faulty_objects.lock() = sentences;
     }
 
     pub fn set_problems(&self, problems: Vec<String>) {

@@ -139,11 +139,13 @@ fn report(mirror: &Mirror, roster: Option<&Roster>, membership: &Membership, met
         waiting_downloads: counts.waiting_downloads,
         page_bytes: counts.page_bytes,
         lost_pieces: counts.lost_pieces,
+        unreadable_objects: counts.unreadable_objects,
         resent_frames: counts.resent_frames,
         checkpoint_wall_ms: counts.last_checkpoint.map(|checkpoint| checkpoint.wall_ms),
         sign_wall_ms: counts.sign_wall_ms,
         rescue_wall_ms: counts.rescue_wall_ms,
     });
+    membership.set_faulty_objects(mirror.faulty_objects());
     if let Some(roster) = roster {
         membership.set_members(roster);
         metrics.set_differences(membership.view().differences.len());

@@ -1601,13 +1601,15 @@ tests:
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogClusterHalted.md
 
-  - name: "OncelogClusterObjectLost: a: found before the first scrape, and until it restarts; b: none"
+  - name: "OncelogClusterObjectLost: a: found before the first scrape, and until it restarts; b: unreadable for a while"
     interval: 1m
     input_series:
       - series: 'oncelog_cluster_lost_pieces_total{job="oncelog",instance="a"}'
         values: '1x90 0x5'
       - series: 'oncelog_cluster_lost_pieces_total{job="oncelog",instance="b"}'
         values: '0x95'
+      - series: 'oncelog_cluster_unreadable_objects{job="oncelog",instance="b"}'
+        values: '0x93 1'
     alert_rule_test:
       - alertname: OncelogClusterObjectLost
         eval_time: 90m
@@ -1617,15 +1619,29 @@ tests:
               job: oncelog
               instance: a
             exp_annotations:
-              summary: An object in the bucket is missing or wrong
+              summary: An object in the bucket is missing, wrong or unreadable
               description: >-
-                a needed records from the bucket, and found their object missing or changed. Consumers cannot
-                read past them.
+                a has found an object missing or changed, or the bucket keeps refusing one. Consumers cannot
+                read past its records, unless the leader's cache had them.
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogClusterObjectLost.md
       - alertname: OncelogClusterObjectLost
         eval_time: 92m
         exp_alerts: []
+      - alertname: OncelogClusterObjectLost
+        eval_time: 94m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: oncelog
+              instance: b
+            exp_annotations:
+              summary: An object in the bucket is missing, wrong or unreadable
+              description: >-
+                b has found an object missing or changed, or the bucket keeps refusing one. Consumers cannot
+                read past its records, unless the leader's cache had them.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterObjectLost.md
 
   - name: "OncelogClusterCheckpointMissing: a: until the bucket is back; b: for one scrape"
     interval: 1m

@@ -661,14 +661,14 @@ groups:
 
       # The loss outlasts the read that found it, so the alert stays until the broker restarts.
       - alert: OncelogClusterObjectLost
-        expr: oncelog_cluster_lost_pieces_total > 0
+        expr: oncelog_cluster_lost_pieces_total > 0 or oncelog_cluster_unreadable_objects > 0
         labels:
           severity: critical
         annotations:
-          summary: An object in the bucket is missing or wrong
+          summary: An object in the bucket is missing, wrong or unreadable
           description: >-
-            {{ $labels.instance }} needed records from the bucket, and found their object missing or changed.
-            Consumers cannot read past them.
+            {{ $labels.instance }} has found an object missing or changed, or the bucket keeps refusing one.
+            Consumers cannot read past its records, unless the leader's cache had them.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterObjectLost.md
 

@@ -9,6 +9,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::{StoreError, parallel};
 
 use super::Bucket;
+use super::unreadable::Unread;
 use crate::cache::chunks::as_usize;
 use crate::journal::format::{ObjectName, Page, Piece, PiecePage, Place};
 use crate::services::backend::Unavailable;
@@ -16,6 +17,8 @@ use crate::state::spans::{Span, Spans};
 
 /// This many pages are in memory while they are read side by side.
 pub(crate) const PAGES_AT_ONCE: usize = 32;
+
+const MISSING: &str = "is missing from the bucket";
 
 /// Consecutive objects of a listing.
 pub(crate) struct Window {
@@ -46,17 +49,14 @@ impl Bucket {
     }
 
     pub(crate) fn object(&self, name: &ObjectName) -> Result<Option<Bytes>, Unavailable> {
-        self.objects.get(&self.data_name(name), None)
+        Ok(self.get(&self.data_name(name), None)?)
     }
 
     /// Downloads and verifies a piece. An object that is missing or wrong is `Damaged`.
     pub(crate) fn piece(&self, piece: &Piece) -> Result<Bytes, StoreError> {
         let range = piece.range_in_object();
-        self.piece_in(
-            piece,
-            self.objects.get(&self.data_name(&piece.object), Some(range.clone()))?.as_ref(),
-            range.start,
-        )
+        let bytes = self.get(&self.data_name(&piece.object), Some(range.clone()));
+        self.piece_in(piece, bytes.map_err(|unread| self.error_of(unread))?.as_ref(), range.start)
     }
 
     /// Downloads pieces of one object with one request. They must be in the order of their offsets.
@@ -64,28 +64,51 @@ impl Bucket {
         let Some(first) = pieces.first() else { return Ok(Vec::new()) };
         let start = u64::from(first.offset);
         let end = pieces.iter().map(|piece| piece.range_in_object().end).fold(start, u64::max);
-        let bytes = self.objects.get(&self.data_name(&first.object), Some(start..end))?;
+        let bytes = match self.get(&self.data_name(&first.object), Some(start..end)) {
+            Ok(bytes) => bytes,
+            Err(Unread::BucketAway(error)) => return Err(error),
+            Err(unread @ Unread::Object(_)) => return Ok(vec![Err(self.error_of(unread)); pieces.len()]),
+        };
         Ok(pieces.iter().map(|piece| self.piece_in(piece, bytes.as_ref(), start)).collect())
     }
 
     /// Verifies a piece within `bytes`, which are its object from `offset` on.
     pub(crate) fn piece_in(&self, piece: &Piece, bytes: Option<&Bytes>, offset: u64) -> Result<Bytes, StoreError> {
-        let damaged = |why| StoreError::damaged(format!("object {} {why}", self.data_name(&piece.object)));
-        let bytes = bytes.ok_or_else(|| damaged("is missing from the bucket"))?;
+        let name = self.data_name(&piece.object);
+        let damaged = |why| {
+            self.faulty.note_failure(&name);
+            StoreError::damaged(format!("object {name} {why}"))
+        };
+        let bytes = bytes.ok_or_else(|| damaged(MISSING))?;
         let Range { start, end } = piece.range_in_object();
         let own = bytes.get(as_usize(start - offset)..as_usize(end - offset));
         let own = own.filter(|own| crc32c::crc32c(own) == piece.crc);
-        own.map(|own| bytes.slice_ref(own)).ok_or_else(|| damaged("in the bucket does not match its checksum"))
+        let own = own.ok_or_else(|| damaged("in the bucket does not match its checksum"))?;
+        self.faulty.note_sound(&name, &(start..end));
+        Ok(bytes.slice_ref(own))
     }
 
-    /// A page is `Damaged` only if its copy is too.
+    /// Fails with `Damaged` if the object is missing.
+    pub(crate) fn check_exists(&self, name: &ObjectName) -> Result<(), StoreError> {
+        let name = self.data_name(name);
+        if self.has(&name)? { Ok(()) } else { Err(StoreError::damaged(format!("object {name} {MISSING}"))) }
+    }
+
+    /// A page fails only if its copy does too. It is unreadable, and not lost, if either of them is.
     pub(crate) fn page(&self, page: &Page) -> Result<Bytes, StoreError> {
-        let [first, copy] = page.pieces();
-        match self.piece(&first) {
-            Err(error @ StoreError::Damaged(_)) if !is_in(Bug::CopyOfPageIgnored) => {
-                self.piece(&copy).inspect(|_| tracing::warn!(%error, "the copy of a page is used"))
+        let mut pieces = page.pieces();
+        pieces.sort_by_key(|piece| self.faulty.contains(&self.data_name(&piece.object)));
+        let [first, second] = pieces;
+        let passing = self.clone().passing_unreadable();
+        let damage = match passing.piece(&first) {
+            Err(StoreError::Damaged(damage)) if !is_in(Bug::CopyOfPageIgnored) => damage,
+            read => return read,
+        };
+        match passing.piece(&second) {
+            Err(StoreError::Damaged(other)) => {
+                Err(self.error_of(Unread::Object(if damage.is_failed_read() { damage } else { other })))
             }
-            read => read,
+            read => read.inspect(|_| tracing::warn!(error = damage.why, "the copy of a page is used")),
         }
     }
 

@@ -697,8 +697,9 @@ BACK_ENDS = [
     ),
     stat(
         "Lost objects",
-        "Downloads in the range shown that found their object missing or wrong.",
-        "sum(increase(oncelog_cluster_lost_pieces_total{@}[$__range]))",
+        "Downloads in the range shown that found their object missing or wrong, and the objects that are unreadable now.",
+        "sum(increase(oncelog_cluster_lost_pieces_total{@}[$__range]))"
+        " + (max(oncelog_cluster_unreadable_objects{@}) or vector(0))",
         at=steps((1, RED)),
         spark=False,
         width=5,

@@ -1,0 +1,74 @@
+//! Reads from the bucket what the cache has too. No other read would notice that the cache has become the last copy.
+
+use std::sync::Arc;
+
+use oncelog_store::StoreError;
+
+use crate::cache::downloads::Priority;
+use crate::journal::format::{FileNumber, Piece, Place};
+use crate::state::mirror::Mirror;
+use crate::state::spans::Span;
+
+/// One pass over the cached pieces of all files.
+pub struct CacheScrub {
+    mirror: Arc<Mirror>,
+    /// The files that are not finished, and how far the last of them is.
+    files: Vec<FileNumber>,
+    pos: u64,
+}
+
+impl CacheScrub {
+    pub fn new(mirror: Arc<Mirror>) -> Self {
+        let files = mirror.state.lock().directory.files().map(|file| file.number).collect();
+        Self { mirror, files, pos: 0 }
+    }
+
+    /// Verifies one piece, and notes its object if that is faulty. Returns the piece's size, or `None` at the end of the
+    /// pass. After `Busy` it can be repeated.
+    pub fn step(&mut self) -> Result<Option<u64>, StoreError> {
+        let Some(Span { range, value }) = self.next_cached() else { return Ok(None) };
+        let Span { range, value: piece } = match value {
+            Place::Piece(piece) => Span { range, value: piece },
+            Place::Page(page) => match self.mirror.load_page(&page, Priority::Sequential) {
+                Ok(pieces) => {
+                    pieces.within(&range).next().ok_or_else(|| StoreError::broken_invariant(&"a page has a gap"))?
+                }
+                Err(StoreError::Damaged(_)) => {
+                    self.pos = range.end;
+                    return Ok(Some(0));
+                }
+                Err(error) => return Err(error),
+            },
+        };
+        self.verify(&piece)?;
+        self.pos = range.end;
+        Ok(Some(piece.length.into()))
+    }
+
+    /// Returns the rest of the next place, from its first cached byte on.
+    fn next_cached(&mut self) -> Option<Span<Place>> {
+        loop {
+            let replicated = self.mirror.state.lock().directory.file(*self.files.last()?).cloned();
+            if let Some(replicated) = replicated {
+                let content = replicated.content.lock();
+                let mut cached = content.local.within(&(self.pos..u64::MAX));
+                if let Some(first) = cached.find_map(|span| content.pieces.within(&span.range).next()) {
+                    return content.pieces.within(&(first.range.start..u64::MAX)).next();
+                }
+            }
+            self.files.pop();
+            self.pos = 0;
+        }
+    }
+
+    fn verify(&self, piece: &Piece) -> Result<(), StoreError> {
+        let bucket = &self.mirror.bucket;
+        if bucket.faulty.contains(&bucket.data_name(&piece.object)) {
+            return Ok(());
+        }
+        match self.mirror.read_right_bucket(&piece.object, piece.range_in_object(), || bucket.piece(piece)) {
+            Ok(_) | Err(StoreError::Damaged(_)) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+}
