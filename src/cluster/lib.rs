@@ -12,6 +12,7 @@
 //! | `state` | A broker's copy of the files and rows, which changes only by applying entries |
 //! | `cache` | The bytes on the local disk, and the view on which a follower opens a log |
 //! | `checkpoints` | Moving bytes to the bucket, keeping earlier states, and deleting what is no longer needed |
+//! | `gaps` | Giving up the records whose objects are gone |
 //! | `members` | What brokers tell each other, and where they disagree |
 //! | `restore` | Starting over from the bucket, what a leader leaves there for that, and moving a single node's files in and out |
 //!
@@ -19,6 +20,7 @@
 
 mod cache;
 mod checkpoints;
+mod gaps;
 mod journal;
 pub mod members;
 mod restore;
@@ -35,6 +37,7 @@ pub use cache::warming::Warmer;
 pub use checkpoints::census::Census;
 pub use checkpoints::checkpoint::{Checkpoint, Finished};
 pub use checkpoints::garbage::{Collected, Collection};
+pub use gaps::LogRepair;
 pub use journal::bulk::Pack;
 pub use journal::chain::REPAIR_MS;
 pub use journal::disk::ClusterDisk;

@@ -179,6 +179,8 @@ pub enum Bug {
     FailedDownloadRepeated,
     /// A checkpoint does not upload what the cache has of a faulty object.
     CachedBytesNotSaved,
+    /// A restore takes the lost end of a log for a torn write, so nothing reports it.
+    LostEndTakenForTorn,
     /// A rescue has entries that the database has not confirmed.
     UnconfirmedEntriesRescued,
     /// A rescue goes on without an object whose upload has failed.

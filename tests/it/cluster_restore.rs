@@ -24,8 +24,14 @@ use crate::cluster::{
 use crate::raw::batch::Batch;
 
 const HOUR_MS: i64 = 3_600_000;
-const PLAIN: RestoreRequest =
-    RestoreRequest { at_wall_ms: None, force: false, is_final: false, lease_ms: 0, checkpoint_interval_ms: 0 };
+const PLAIN: RestoreRequest = RestoreRequest {
+    at_wall_ms: None,
+    force: false,
+    is_final: false,
+    lease_ms: 0,
+    checkpoint_interval_ms: 0,
+    chosen: &[],
+};
 const FORCED: RestoreRequest = RestoreRequest { force: true, ..PLAIN };
 const FINAL: RestoreRequest = RestoreRequest { is_final: true, ..FORCED };
 

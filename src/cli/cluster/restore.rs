@@ -10,12 +10,13 @@ use oncelog_cluster::{
     Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into,
 };
 use oncelog_config::{Cluster, Config};
+use oncelog_engine::Offset;
 use oncelog_server::open_bucket;
 
 use super::patience::waiting_target;
 use super::{timestamp, with_cache};
 use crate::cli::doctor::DoctorError;
-use crate::cli::{size, values};
+use crate::cli::{repair, size, values};
 
 /// The partitions that are named when an earlier time is chosen.
 const NAMED_LOSSES: usize = 20;
@@ -38,6 +39,15 @@ pub(crate) struct Restore {
     /// Declare that nothing is lost, as after `cluster leave` of an earlier release, so that nobody is fenced
     #[arg(long = "final")]
     pub is_final: bool,
+    /// Count this transaction as committed, if its marker is lost and nothing tells its outcome; may be repeated
+    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = repair::transaction, requires = "force")]
+    pub commit: Vec<(String, Offset)>,
+    /// Count such a transaction as aborted; may be repeated
+    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = repair::transaction, requires = "force")]
+    pub abort: Vec<(String, Offset)>,
+    /// Count such a transaction as not ended, so that it ends as the coordinator has it; may be repeated
+    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = repair::transaction, requires = "force")]
+    pub open: Vec<(String, Offset)>,
 }
 
 fn request(config: &Config, force: bool) -> RestoreRequest {
@@ -60,7 +70,10 @@ pub(super) fn run_leave(config: &Config, force: bool) -> Result<String, String> 
 
 impl Restore {
     pub(super) fn run(&self, config: &Config, out: &mut dyn Write) -> Result<(), DoctorError> {
-        let request = RestoreRequest { at_wall_ms: self.at, is_final: self.is_final, ..request(config, self.force) };
+        // The process ends with this command.
+        let chosen = repair::chosen(&self.commit, &self.abort, &self.open).leak();
+        let request =
+            RestoreRequest { at_wall_ms: self.at, is_final: self.is_final, chosen, ..request(config, self.force) };
         let target = self.into.as_deref().map(|url| open_target(&config.cluster, url));
         let target = target.transpose().map_err(DoctorError::Problem)?;
         let done = with_cache(config, |setup, progress| {
@@ -142,6 +155,10 @@ impl Restore {
         if restored.missing_objects > 0 {
             let count = restored.missing_objects;
             lines.push(format!("The bucket lacks {count} of its objects, whose records cannot be read."));
+        }
+        lines.extend(restored.repairs.iter().flat_map(|log| log.lines.iter().cloned()));
+        for log in restored.repairs.iter().filter(|log| !log.is_complete) {
+            lines.push(format!("{} stays damaged: see the lines above, and run the restore again.", log.dir));
         }
         lines.extend(later_records(&restored.losses));
         lines

@@ -16,13 +16,14 @@ use clap::Args;
 use oncelog_store::error::Damage;
 
 use oncelog_clock::Clock;
-use oncelog_engine::Offset;
 use oncelog_engine::coordinator::rows::Rows;
+use oncelog_engine::{Offset, Outcome};
 use oncelog_store::StoreError;
 use oncelog_store::dir_lock::{self, DirLock};
 use oncelog_store::disk::Disk;
 use oncelog_store::journal;
 use oncelog_store::log::free_journal_names;
+use oncelog_store::log::repair::Chosen;
 use oncelog_store::meta::{CoordinatorStore, InspectedMeta, Meta, WalFile};
 use oncelog_store::names::META;
 use oncelog_store::os_disk::OsDisk;
@@ -60,7 +61,20 @@ pub(crate) struct Repair {
     pub dry_run: bool,
 }
 
-fn transaction(text: &str) -> Result<(String, Offset), String> {
+/// Joins the flags `--commit`, `--abort` and `--open`.
+pub(in crate::cli) fn chosen(
+    commit: &[(String, Offset)],
+    abort: &[(String, Offset)],
+    open: &[(String, Offset)],
+) -> Vec<Chosen> {
+    let mut chosen = Vec::new();
+    for (named, outcome) in [(commit, Some(Outcome::Commit)), (abort, Some(Outcome::Abort)), (open, None)] {
+        chosen.extend(named.iter().map(|(dir, offset)| Chosen { dir: dir.into(), offset: *offset, outcome }));
+    }
+    chosen
+}
+
+pub(in crate::cli) fn transaction(text: &str) -> Result<(String, Offset), String> {
     let parsed = text.rsplit_once(':').and_then(|(dir, offset)| Some((dir.to_owned(), offset.parse().ok()?)));
     parsed
         .ok_or_else(|| "expected a partition and an offset as the plan prints them, such as payments-0:120".to_owned())

@@ -7,16 +7,16 @@ use std::sync::Arc;
 use oncelog_clock::Clock;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::log::epochs::is_nearly;
-use oncelog_engine::{Offset, Outcome, PartitionId, SortedMap, SortedSet};
+use oncelog_engine::{Offset, PartitionId, SortedMap, SortedSet};
 use oncelog_store::StoreError;
 use oncelog_store::disk::{Disk, read_file};
 use oncelog_store::journal::needed_lengths;
-use oncelog_store::log::repair::{self, Decided, LogPlan, LogState, Losses};
+use oncelog_store::log::repair::{self, LogPlan, LogState, Losses};
 use oncelog_store::log::{DirOwner, Finding, FindingKind, dir_owner, stored_dir};
 use oncelog_store::meta::InspectedMeta;
 use oncelog_store::names::REPAIR_UNFINISHED;
 
-use super::Repair;
+use super::{Repair, chosen};
 use crate::cli::verify::{Checker, StoredPartition};
 
 pub(super) struct Plan<'a> {
@@ -58,6 +58,7 @@ impl<'a> Plan<'a> {
         short.iter().try_for_each(|(dir, lengths)| repair::make_room(view, dir, lengths))?;
         let checker = Checker::new(view, found)?;
         let mut plan = Self { found, backup, losses, short, logs: Vec::new(), interrupted, other: Vec::new() };
+        let chosen = chosen(&flags.commit, &flags.abort, &flags.open);
         let mut progress = checker.progress(clock);
         for part in &checker.parts {
             let damage = only_damage(checker.check(part, &mut progress)?.findings);
@@ -65,7 +66,7 @@ impl<'a> Plan<'a> {
             let is_begun = plan.interrupted.contains(&part.dir) || plan.short.contains_key(&part.dir);
             match part.row {
                 Some(row) if is_begun || !damage.is_empty() => {
-                    let state = state_of(&checker, part, row, flags);
+                    let state = LogState::of(&found.rows, (part.id, row), &part.dir, checker.facts(part, row), &chosen);
                     let log = plan.log(view, part, row, state, damage)?;
                     plan.logs.push(log);
                 }
@@ -131,27 +132,6 @@ impl<'a> Plan<'a> {
 fn only_damage(mut findings: Vec<Finding>) -> Vec<Finding> {
     findings.retain(|finding| finding.kind == FindingKind::Damage);
     findings
-}
-
-fn state_of<'a>(checker: &Checker<'a>, part: &StoredPartition<'_>, row: &PartitionRow, flags: &Repair) -> LogState<'a> {
-    let rows = &checker.found.rows;
-    let decided = rows.pending_markers.iter().filter_map(|(_, pending)| {
-        let sealed_end = pending.parts.get(&part.id)?.sealed_end;
-        Some(Decided { producer_id: pending.marker.id, sealed_end, outcome: pending.outcome })
-    });
-    let ongoing = rows.txns.iter().filter(|(_, txn)| txn.ongoing().is_some_and(|it| it.parts.contains(&part.id)));
-    let named = [(&flags.commit, Some(Outcome::Commit)), (&flags.abort, Some(Outcome::Abort)), (&flags.open, None)];
-    let chosen = named.into_iter().flat_map(|(named, outcome)| {
-        named.iter().filter(|(dir, _)| Path::new(dir) == part.dir).map(move |(_, offset)| (*offset, outcome))
-    });
-    LogState {
-        topic: row.topic,
-        facts: checker.facts(part, row),
-        is_transactional: row.transactional,
-        decided: decided.collect(),
-        ongoing: ongoing.map(|(_, txn)| txn.producer.id).collect(),
-        chosen: chosen.collect(),
-    }
 }
 
 /// Finds the logs that the journal cannot be replayed into, because their files are missing or end too early.

@@ -1,103 +1,23 @@
 //! What `oncelog repair` prints.
 
-use std::ops::Range;
 use std::path::Path;
 
-use oncelog_engine::{Offset, Outcome};
-use oncelog_store::log::repair::{Incomplete, Mend, MendKind};
+use oncelog_store::log::repair::Wording;
 
 use super::Repair;
-use super::plan::{DamagedLog, Plan};
+use super::plan::Plan;
 
 /// Describes the damage and what will be done about it.
 pub(super) fn plan(plan: &Plan<'_>) -> String {
     let mut lines: Vec<String> = plan.other.iter().map(|finding| format!("damaged: {finding}")).collect();
     for log in &plan.logs {
-        let dir = log.dir.display();
         lines.extend(log.damage.iter().map(|finding| format!("damaged: {finding}")));
-        if let Some(why) = &log.plan.obstacle {
-            lines.push(format!("cannot be repaired: {dir}: {why}"));
-            continue;
-        }
-        lines.extend(log.plan.mends.iter().map(|mend| mend_line(plan, log, mend)));
-        if log.plan.is_complete(plan.losses) {
-            lines.extend(log.plan.markers.iter().map(|(offset, id, outcome)| {
-                let kind = if *outcome == Outcome::Commit { "commit" } else { "abort" };
-                format!("marker: {dir}: the {kind} marker of {} is written at offset {offset}", writer(plan, *id))
-            }));
-            lines.push(format!(
-                "rebuild: {dir}: the indexes, snapshots and checkpoint files that do not fit its batches"
-            ));
-        }
-        lines.extend(log.plan.incomplete.iter().map(|incomplete| incomplete_line(plan, log, incomplete)));
-        lines.extend(log.plan.unnamed.iter().map(|offsets| {
-            format!(
-                "incomplete: {dir}: committed transactions that cannot be named may have lost records at {}; their \
-                 records in other partitions and their consumer offsets stay",
-                offsets_text(offsets)
-            )
-        }));
-        lines.extend(log.plan.unknown.iter().map(|(id, offset)| {
-            format!(
-                "unknown: {dir}: nothing tells how the transaction of {} at offset {offset} ended: find out from its other \
-                 partitions or its application, and add --commit {dir}:{offset}, or the same with --abort or --open",
-                writer(plan, *id)
-            )
-        }));
+        let backup = (plan.backup.is_some() && log.backup_dir.is_none()).then_some("the backup has no such log");
+        let if_open = "abort it with `oncelog txn abort`";
+        let wording = Wording { rows: &plan.found.rows, losses: plan.losses, without_backup: backup, if_open };
+        lines.extend(log.plan.lines(&log.dir, &wording));
     }
     lines.iter().map(|line| format!("{line}\n")).collect()
-}
-
-fn mend_line(plan: &Plan<'_>, log: &DamagedLog<'_>, Mend { place: (path, byte), offsets, kind }: &Mend) -> String {
-    let place = format!("{} at byte {byte}", path.display());
-    let named = offsets_text(offsets);
-    match kind {
-        MendKind::InPlace if offsets.is_empty() => format!("put right: {place}: no offsets are missing"),
-        MendKind::InPlace => format!("put right: {place}: {named}, from what is left of the batch"),
-        MendKind::FromBackup if log.plan.is_complete(plan.losses) => {
-            format!("put back: {place}: {named}, from the backup")
-        }
-        MendKind::FromBackup => format!("can be put back: {place}: {named}, from the backup"),
-        MendKind::Lost(why) => {
-            let lacks = (plan.backup.is_some() && log.backup_dir.is_none()).then_some("the backup has no such log");
-            format!("lost: {place}: {named}{}", why.or(lacks).map(|why| format!("; {why}")).unwrap_or_default())
-        }
-        MendKind::Truncated => {
-            format!(
-                "lost: {place}: everything from offset {} on, which is not known to have been flushed",
-                offsets.start
-            )
-        }
-    }
-}
-
-fn offsets_text(offsets: &Range<Offset>) -> String {
-    match offsets.end.saturating_sub(1) {
-        _ if offsets.end == Offset::MAX => format!("offsets from {} on", offsets.start),
-        last if last == offsets.start => format!("offset {last}"),
-        last => format!("offsets {} to {last}", offsets.start),
-    }
-}
-
-fn incomplete_line(plan: &Plan<'_>, log: &DamagedLog<'_>, incomplete: &Incomplete) -> String {
-    let Incomplete { producer_id, offset, outcome, is_certain } = *incomplete;
-    let dir = log.dir.display();
-    let writer = writer(plan, producer_id);
-    let lost = if is_certain { "has lost records" } else { "may have lost records" };
-    match outcome {
-        Some(_) => format!("incomplete: {dir}: the committed transaction of {writer} at offset {offset} {lost}"),
-        None => format!(
-            "incomplete: {dir}: the open transaction of {writer} at offset {offset} {lost}; abort it with `oncelog txn abort`"
-        ),
-    }
-}
-
-fn writer(plan: &Plan<'_>, producer_id: i64) -> String {
-    let mut txns = plan.found.rows.txns.iter();
-    match txns.find(|(_, txn)| [txn.producer.id, txn.previous_producer_id].contains(&producer_id)) {
-        Some((id, _)) => format!("{:?}", id.as_str()),
-        None => format!("producer id {producer_id}"),
-    }
 }
 
 /// Returns the last line. It is an error if damage remains.

@@ -29,8 +29,10 @@ pub use copy::restore_into;
 pub use losses::Loss;
 
 use oncelog_store::StoreError;
+use oncelog_store::log::repair::Chosen;
 
 use crate::checkpoints::manifest::Manifest;
+use crate::gaps::{self, LogRepair};
 use crate::journal::follower::first_row;
 use crate::journal::format::{ObjectName, Retained};
 use crate::restore::signs::Pace;
@@ -58,6 +60,8 @@ pub struct RestoreRequest {
     /// How long the journal must stand still.
     pub lease_ms: u64,
     pub checkpoint_interval_ms: i64,
+    /// For the repair of logs that have lost markers.
+    pub chosen: &'static [Chosen],
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,6 +85,8 @@ pub struct Restored {
     pub given_up: Vec<String>,
     pub live_bytes: u64,
     pub missing_objects: usize,
+    /// The logs that have lost bytes, if the restore is forced.
+    pub repairs: Vec<LogRepair>,
     pub fenced: Fenced,
 }
 
@@ -166,6 +172,11 @@ pub fn restore(
             return refused(missing_advice(outcome.missing_objects));
         }
     }
+    if request.force {
+        let (repaired, repairs) = gaps::give_up(setup, &bucket, manifest, number - 2, request.chosen, progress)?;
+        manifest = repaired;
+        outcome.note_repairs(repairs);
+    }
     if outcome.fenced == Fenced::Everybody {
         manifest.mark_restored();
     }
@@ -183,10 +194,14 @@ pub fn preview(
     progress: &dyn Fn(Progress<'_>),
 ) -> Result<Preview, StoreError> {
     let mut objections = Objections::Collect(Vec::new());
-    let plan = match target {
+    let mut plan = match target {
         Some(target) => copy::plan(setup, request, target, &mut objections, progress)?.0,
         None => plan(setup, request, &mut objections, progress)?,
     };
+    if request.force && target.is_none() {
+        let repairs = gaps::foresee(plan.mirror(setup)?, request.chosen, progress)?;
+        plan.outcome.note_repairs(repairs);
+    }
     Ok(Preview { outcome: plan.outcome, objections: objections.into_collected() })
 }
 
@@ -222,6 +237,15 @@ pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(Progress<
     database.halt(&Halt::Left)?;
     survey.bucket.note_leaving(checkpoint_journal(follower, progress)?)?;
     Ok(outcome.cluster_id)
+}
+
+impl Restored {
+    fn note_repairs(&mut self, repairs: Vec<LogRepair>) {
+        if !repairs.is_empty() {
+            self.fenced = Fenced::Everybody;
+        }
+        self.repairs = repairs;
+    }
 }
 
 impl RestoreRequest {

@@ -1,6 +1,8 @@
 //! Decides what a restore would start from, what that loses, and whether it fences. Nothing here writes to the database or
 //! the bucket.
 
+use std::sync::Arc;
+
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
@@ -14,6 +16,7 @@ use crate::checkpoints::tails::{Moment, empty_cache};
 use crate::journal::follower::{Follower, STALE_BUCKET};
 use crate::services::backend::{Halt, Position};
 use crate::services::bucket::BucketUsage;
+use crate::state::mirror::Mirror;
 use crate::{Progress, Setup};
 
 const FORKED: &str = "another leader has gone on without it";
@@ -101,6 +104,25 @@ impl Plan {
     /// The state to restore, except for what a journal or a tail adds to it.
     pub(super) fn manifest(&self) -> &Manifest {
         manifest_of(&self.survey, &self.latest, self.takes_latest)
+    }
+
+    /// Loads the state to restore for a dry run. That may use up the journal's follower.
+    pub(super) fn mirror(&mut self, setup: &Setup) -> Result<Arc<Mirror>, StoreError> {
+        match &self.latest {
+            Latest::Journal(follower) if self.takes_latest => return Ok(Arc::clone(follower.mirror())),
+            Latest::Journal(_) => self.latest = Latest::Checkpoint,
+            Latest::Rescue(_) | Latest::Checkpoint => {}
+        }
+        empty_cache(setup)?;
+        let bucket = self.survey.bucket.clone().passing_unreadable();
+        let manifest = self.manifest().clone();
+        let mirror = if self.takes_moment() {
+            self.survey.choice.moment.load(setup, &bucket, manifest)?
+        } else {
+            Mirror::load(setup.clone(), bucket, Some(manifest))?
+        };
+        mirror.state.lock().checkpoints.clear();
+        Ok(Arc::new(mirror))
     }
 }
 
@@ -221,6 +243,7 @@ impl Planner<'_> {
             given_up: std::mem::take(&mut self.given_up),
             live_bytes: usage.live_bytes,
             missing_objects: usage.missing,
+            repairs: Vec::new(),
             fenced: Fenced::Everybody,
         };
         match self.known_loss(&outcome) {

@@ -121,6 +121,15 @@ impl Directory {
         }
     }
 
+    /// Takes back what a command has done to the names in a directory.
+    pub(crate) fn put_back(&mut self, dir: &str, before: &Dir) {
+        let Some(now) = self.dirs.get_mut(dir) else { return };
+        for replicated in std::mem::replace(now, before.clone()).values() {
+            self.files.remove(&replicated.number);
+        }
+        self.files.extend(before.values().map(|replicated| (replicated.number, Arc::clone(replicated))));
+    }
+
     fn check_empty(&self, dir: &str) -> io::Result<()> {
         if self.dirs.get(dir).is_none_or(Dir::is_empty) { Ok(()) } else { Err(ErrorKind::DirectoryNotEmpty.into()) }
     }

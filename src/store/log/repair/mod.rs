@@ -12,6 +12,7 @@ mod files;
 mod fill;
 mod outcomes;
 mod pieces;
+mod report;
 mod rewrite;
 mod source;
 mod survey;
@@ -21,13 +22,16 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use oncelog_engine::coordinator::recover::LoadedRows;
+use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::log::segments::{FileKind, file_name};
-use oncelog_engine::{Offset, Outcome, SortedMap, SortedSet, TopicId};
+use oncelog_engine::{Offset, Outcome, PartitionId, SortedMap, SortedSet, TopicId};
 
 use super::segment::{LogDir, path_text};
 use super::{LogFacts, RecoveryPoint};
 use crate::StoreError;
 use crate::disk::Disk;
+pub use report::Wording;
 use rewrite::Edits;
 
 /// What the broker tells an operator about a damaged partition.
@@ -35,7 +39,8 @@ pub fn repair_advice(is_cluster: bool) -> &'static str {
     match is_cluster {
         false => "to mend a damaged partition, stop the broker and run `oncelog repair`",
         true => {
-            "to mend a damaged partition, put its missing or changed objects back into the bucket and restart the broker"
+            "to mend a damaged partition, put its missing or changed objects back into the bucket and restart the broker, \
+             or give them up with `oncelog cluster restore --force`"
         }
     }
 }
@@ -53,6 +58,41 @@ pub struct LogState<'a> {
     /// The outcomes that the operator has named for transactions that nothing else tells of, by their first offset.
     /// `None` says that the transaction did not end among the lost offsets.
     pub chosen: SortedMap<Offset, Option<Outcome>>,
+}
+
+/// The operator's word on a transaction that nothing else tells of.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Chosen {
+    /// The directory of its log, and its first offset there.
+    pub dir: PathBuf,
+    pub offset: Offset,
+    /// `None` says that it has not ended.
+    pub outcome: Option<Outcome>,
+}
+
+impl<'a> LogState<'a> {
+    /// Collects what the rows and the operator say about the log of `part` in `dir`.
+    pub fn of(
+        rows: &LoadedRows,
+        (part, row): (PartitionId, &PartitionRow),
+        dir: &Path,
+        facts: LogFacts<'a>,
+        chosen: &[Chosen],
+    ) -> Self {
+        let decided = rows.pending_markers.iter().filter_map(|(_, pending)| {
+            let sealed_end = pending.parts.get(&part)?.sealed_end;
+            Some(Decided { producer_id: pending.marker.id, sealed_end, outcome: pending.outcome })
+        });
+        let ongoing = rows.txns.iter().filter(|(_, txn)| txn.ongoing().is_some_and(|it| it.parts.contains(&part)));
+        Self {
+            topic: row.topic,
+            facts,
+            is_transactional: row.transactional,
+            decided: decided.collect(),
+            ongoing: ongoing.map(|(_, txn)| txn.producer.id).collect(),
+            chosen: chosen.iter().filter(|it| it.dir == dir).map(|it| (it.offset, it.outcome)).collect(),
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy)]

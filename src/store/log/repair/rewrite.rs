@@ -65,7 +65,8 @@ fn rewrite(location: &LogDir, base: Offset, edits: &[&Edit], backup: Option<&Log
         Err(error) if error.kind() == io::ErrorKind::NotFound => 0,
         size => size.map_err(|error| StoreError::from_read(&path_text(&path), &error))?,
     };
-    for edit in edits.iter().filter(|edit| !edit.bytes.is_empty()) {
+    // A cluster's earlier checkpoints have the removed bytes, and no operator could delete such a file.
+    for edit in edits.iter().filter(|edit| !edit.bytes.is_empty() && !location.disk.is_replicated()) {
         keep(location, base, &edit.bytes)?;
     }
     let mut output = Output::create(location, &path)?;

@@ -1,0 +1,228 @@
+//! Gives up the records whose objects are gone for good, as `oncelog repair --give-up` does on a single node.
+//!
+//! A forced restore runs the single node's repair on the state that it is about to write, where lost bytes read as zeros.
+//! Only the restore's root makes that count, so an interruption changes nothing.
+
+mod disk;
+
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use oncelog_engine::catalog::Catalog;
+use oncelog_engine::coordinator::recover::LoadedRows;
+use oncelog_engine::coordinator::rows::{PartitionRow, RowKey, RowValue, Rows};
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::log::Incarnations;
+use oncelog_engine::log::epochs::is_nearly;
+use oncelog_engine::log::segments::partition_dir;
+use oncelog_engine::{Offset, PartitionId, SortedSet};
+use oncelog_store::disk::Disk;
+use oncelog_store::log::repair::{self, Chosen, Incomplete, LogPlan, LogState, Losses, MendKind, Wording};
+use oncelog_store::log::{DirOwner, LogFacts, Tail, dir_owner};
+use oncelog_store::meta::encode_commit;
+use oncelog_store::names::DAMAGE_DIR;
+use oncelog_store::{StoreError, damage_notes};
+
+use crate::cache::view::is_segment;
+use crate::checkpoints::census::Census;
+use crate::checkpoints::cut::{unreadable, upload_state};
+use crate::checkpoints::manifest::Manifest;
+use crate::checkpoints::tails::empty_cache;
+use crate::journal::format::{Entry, ObjectName};
+use crate::services::bucket::Bucket;
+use crate::state::directory::Dir;
+use crate::state::mirror::Mirror;
+use crate::{Progress, Setup};
+use disk::RepairDisk;
+
+/// What becomes of a log that has lost bytes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LogRepair {
+    pub dir: String,
+    /// Otherwise the log stays as it is, and damaged.
+    pub is_complete: bool,
+    /// The offsets that become gaps.
+    pub lost: Vec<Range<Offset>>,
+    /// See [`LogPlan`].
+    pub incomplete: Vec<Incomplete>,
+    pub unnamed: Vec<Range<Offset>>,
+    pub unknown: Vec<(i64, Offset)>,
+    /// What `oncelog repair` would print.
+    pub lines: Vec<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    DryRun,
+    Repair,
+}
+
+/// Repairs the logs of `manifest`, and returns the manifest of the result. What changes is uploaded under names with this
+/// `claim`. No other mirror may be using the cache.
+pub(crate) fn give_up(
+    setup: &Setup,
+    bucket: &Bucket,
+    manifest: Manifest,
+    claim: i64,
+    chosen: &[Chosen],
+    progress: &dyn Fn(Progress<'_>),
+) -> Result<(Manifest, Vec<LogRepair>), StoreError> {
+    let files: Vec<_> = manifest.files.iter().map(|file| Arc::clone(&file.pieces)).collect();
+    let missing = Census::of(&files).unlisted(bucket)?;
+    if missing.is_empty() && !manifest.dirs.iter().any(|dir| dir == DAMAGE_DIR) {
+        return Ok((manifest, Vec::new()));
+    }
+    empty_cache(setup)?;
+    let mirror = Mirror::load(setup.clone(), bucket.clone().passing_unreadable(), Some(manifest.clone()))?;
+    // The list of that time may name checkpoints that are gone.
+    mirror.state.lock().checkpoints.clear();
+    let disk = RepairDisk::new(Arc::new(mirror), ObjectName { claim, counter: 0, writer: setup.writer });
+    let repairs = repair_logs(&disk, &missing, chosen, Mode::Repair, progress)?;
+    if !repairs.iter().any(|log| log.is_complete) {
+        return Ok((manifest, repairs));
+    }
+    Ok((upload_state(disk.mirror(), disk.next_name())?, repairs))
+}
+
+/// Says what [`give_up`] would do with this state, and writes only to the cache.
+pub(crate) fn foresee(
+    mirror: Arc<Mirror>,
+    chosen: &[Chosen],
+    progress: &dyn Fn(Progress<'_>),
+) -> Result<Vec<LogRepair>, StoreError> {
+    let missing = Census::begin(&mirror).unlisted(&mirror.bucket)?;
+    repair_logs(&RepairDisk::new(mirror, ObjectName::default()), &missing, chosen, Mode::DryRun, progress)
+}
+
+/// A log, with what is needed to repair it.
+struct Log<'a> {
+    disk: &'a RepairDisk,
+    rows: &'a LoadedRows,
+    part: PartitionId,
+    row: &'a PartitionRow,
+    dir: String,
+    /// As they are before the repair.
+    files: Dir,
+    starts: Incarnations,
+    chosen: &'a [Chosen],
+}
+
+fn repair_logs(
+    disk: &RepairDisk,
+    missing: &SortedSet<ObjectName>,
+    chosen: &[Chosen],
+    mode: Mode,
+    progress: &dyn Fn(Progress<'_>),
+) -> Result<Vec<LogRepair>, StoreError> {
+    let mirror = disk.mirror();
+    // No listing shows a wrong object, but the brokers have noted where their reads fail.
+    let noted = match damage_notes::read(disk) {
+        Err(StoreError::Damaged(_)) => damage_notes::DamageNotes::new(),
+        notes => notes?,
+    };
+    if missing.is_empty() && noted.is_empty() {
+        return Ok(Vec::new());
+    }
+    let rows = mirror.rows()?;
+    let (logs, starts) = mirror.logs()?;
+    let catalog = Catalog::of(logs.topics);
+    let mut repairs = Vec::new();
+    for (part, row) in &rows.parts {
+        let Some(topic) = catalog.topic_by_id(row.topic) else { continue };
+        let dir = partition_dir(topic.name.as_str(), row.index);
+        let files = mirror.state.lock().directory.dirs().get(&dir).cloned().unwrap_or_default();
+        let starts = starts.at(topic.leader_epoch(starts.current()));
+        let log = Log { disk, rows: &rows, part: *part, row, dir, files, starts, chosen };
+        let repair = match log.repair(missing, noted.contains_key(part), mode, progress) {
+            // One log must not stop the restore of all others.
+            Err(StoreError::Damaged(damage)) => {
+                mirror.cache.check()?;
+                mirror.state.lock().directory.put_back(&log.dir, &log.files);
+                Some(log.report(LogPlan::refused(damage.why)))
+            }
+            repair => repair?,
+        };
+        repairs.extend(repair);
+    }
+    Ok(repairs)
+}
+
+impl Log<'_> {
+    /// Returns `None` if it has lost nothing.
+    fn repair(
+        &self,
+        missing: &SortedSet<ObjectName>,
+        is_noted: bool,
+        mode: Mode,
+        progress: &dyn Fn(Progress<'_>),
+    ) -> Result<Option<LogRepair>, StoreError> {
+        for replicated in self.files.values() {
+            self.disk.note_missing(replicated, missing)?;
+        }
+        if !is_noted && self.lost_paths().is_empty() {
+            return Ok(None);
+        }
+        let dir = Path::new(&self.dir);
+        // The next leader removes the files of a deleted topic.
+        if matches!(dir_owner(self.disk, dir)?, DirOwner::Topic(topic) if !is_nearly(topic, self.row.topic)) {
+            return Ok(None);
+        }
+        progress(Progress::Stage(&format!("reading a damaged partition: {}", self.dir)));
+        // The plan reads all segments, but not all indexes.
+        for (_, replicated) in self.files.iter().filter(|(name, _)| !is_segment(name)) {
+            self.disk.read_through(replicated)?;
+        }
+        // No crash changes a byte of a replicated file, so zeros at a log's end were records.
+        let tail = if is_in(Bug::LostEndTakenForTorn) { Tail::MayBeTorn } else { Tail::AsWritten };
+        let facts = LogFacts { tail, ..LogFacts::after_crash(self.row, &self.starts) };
+        let state = LogState::of(self.rows, (self.part, self.row), dir, facts, self.chosen);
+        let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
+        let plan = repair::plan(&disk, dir, &state, None)?;
+        let damaged = self.lost_paths();
+        if damaged.is_empty() {
+            return Ok(None);
+        }
+        if mode == Mode::Repair && plan.is_complete(Losses::Accept) {
+            let point = plan.apply(&disk, dir, &state, None, &damaged)?;
+            self.finish(PartitionRow { point, ..*self.row })?;
+        }
+        Ok(Some(self.report(plan)))
+    }
+
+    fn lost_paths(&self) -> Vec<PathBuf> {
+        let lost = self.files.iter().filter(|(_, replicated)| self.disk.has_lost(replicated));
+        lost.map(|(name, _)| Path::new(&self.dir).join(name)).collect()
+    }
+
+    /// A repair leaves alone what the next start removes anyway, such as a torn end.
+    fn finish(&self, row: PartitionRow) -> Result<(), StoreError> {
+        let mirror = self.disk.mirror();
+        let left = mirror.state.lock().directory.dirs().get(&self.dir).cloned().unwrap_or_default();
+        for replicated in left.values() {
+            self.disk.write_zeros(replicated)?;
+        }
+        if row.point == self.row.point {
+            return Ok(());
+        }
+        let mut rows = Rows::default();
+        rows.put(RowKey::Part(self.part), Some(RowValue::Part(row)));
+        let commit = Entry::Rows(encode_commit(1, &rows)?);
+        mirror.state.lock().apply(&commit).map_err(unreadable)
+    }
+
+    fn report(&self, plan: LogPlan) -> LogRepair {
+        let if_open = "the restore aborts it, unless its commit was decided";
+        let wording = Wording { rows: self.rows, losses: Losses::Accept, without_backup: None, if_open };
+        let lost = plan.mends.iter().filter(|mend| matches!(mend.kind, MendKind::Lost(_)));
+        LogRepair {
+            dir: self.dir.clone(),
+            is_complete: plan.is_complete(Losses::Accept),
+            lost: lost.map(|mend| mend.offsets.clone()).collect(),
+            lines: plan.lines(Path::new(&self.dir), &wording),
+            incomplete: plan.incomplete,
+            unnamed: plan.unnamed,
+            unknown: plan.unknown,
+        }
+    }
+}
