@@ -104,6 +104,15 @@ pub const OF_CLUSTER_FILES: [(Bug, &str); 20] = [
 /// The bugs that the loss of one object shows.
 pub const OF_CLUSTER_AGEING: [(Bug, &str); 1] = [(Bug::CopyOfPageIgnored, "copy-of-page-ignored")];
 
+/// The bugs with which a faulty object costs more than its own records.
+pub const OF_CLUSTER_OBJECTS: [(Bug, &str); 5] = [
+    (Bug::UnreadableTakenForOutage, "unreadable-taken-for-outage"),
+    (Bug::UnreadableTakenForMissing, "unreadable-taken-for-missing"),
+    (Bug::FailedDownloadRepeated, "failed-download-repeated"),
+    (Bug::CachedBytesNotSaved, "cached-bytes-not-saved"),
+    (Bug::LostEndTakenForTorn, "lost-end-taken-for-torn"),
+];
+
 /// The bugs that random seeds in cluster mode must find.
 pub const OF_CLUSTER_RUNS: [(Bug, &str); 2] =
     [(Bug::ReplyBeforeConfirm, "reply-before-confirm"), (Bug::MarkerSentBeforeDecision, "marker-sent-before-decision")];

@@ -4,7 +4,8 @@
 //! [`Cluster::step`] between their own steps. `files.rs` tests the replicated disk alone, `answers.rs` a deposed leader,
 //! `losses.rs` a database that loses confirmed groups, `schedule.rs` when claims and checkpoints are due, and `members.rs`
 //! leases, warming and formats. `strictness.rs` tests mixed settings, and `making_way.rs` a leader that lacks the bucket or
-//! sends a large entry. `ageing.rs` lets data grow old, and loses objects. Beside a harness, `reading.rs` runs consumers on followers, and appends go to the bucket.
+//! sends a large entry. `ageing.rs` lets data grow old, and loses pages, and
+//! `objects.rs` loses records. Beside a harness, `reading.rs` runs consumers on followers, and appends go to the bucket.
 
 pub mod ageing;
 pub mod answers;
@@ -16,6 +17,7 @@ pub mod losses;
 mod making_way;
 pub mod members;
 mod moving;
+pub mod objects;
 mod process;
 pub mod reading;
 pub mod schedule;

@@ -1,6 +1,6 @@
 //! Names every simulation that takes a seed, so that a seed which has found a bug can be kept and played again.
 
-use crate::cluster::{ageing, buckets, deletions, files, members, schedule, signs};
+use crate::cluster::{ageing, buckets, deletions, files, members, objects, schedule, signs};
 use crate::run::{Mode, Run};
 use crate::{compaction, damage, replays, scheduler};
 
@@ -22,6 +22,7 @@ const ALL: &[(&str, Play)] = &[
     ("cluster-deletions", |seed| _ = deletions::run(seed)),
     ("cluster-files", |seed| _ = files::run(seed)),
     ("cluster-members", |seed| _ = members::run(seed)),
+    ("cluster-objects", |seed| objects::run(seed, &mut objects::Totals::default())),
     ("cluster-rescues", |seed| _ = files::run_with_rescues(seed)),
     ("cluster-schedule", |seed| _ = schedule::run(seed)),
     ("cluster-signs", signs::run),

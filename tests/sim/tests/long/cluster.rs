@@ -3,9 +3,12 @@
 use oncelog_engine::known_bugs::Bug;
 use oncelog_sim::bugs::{
     OF_CLUSTER_AGEING, OF_CLUSTER_ANSWERS, OF_CLUSTER_BUCKETS, OF_CLUSTER_CAPACITY, OF_CLUSTER_DELETIONS,
-    OF_CLUSTER_FILES, OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS, OF_CLUSTER_RESCUES, OF_CLUSTER_RUNS, OF_CLUSTER_SIGNS,
+    OF_CLUSTER_FILES, OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS, OF_CLUSTER_OBJECTS, OF_CLUSTER_RESCUES, OF_CLUSTER_RUNS,
+    OF_CLUSTER_SIGNS,
 };
-use oncelog_sim::cluster::{ageing, answers, buckets, deletions, files, losses, members, reading, schedule, signs};
+use oncelog_sim::cluster::{
+    ageing, answers, buckets, deletions, files, losses, members, objects, reading, schedule, signs,
+};
 use oncelog_sim::dice::first_seed;
 use oncelog_sim::run::Mode;
 use oncelog_sim::seeds::{run_in, violation_of};
@@ -89,6 +92,15 @@ fn old_data_leaves_no_garbage_and_survives_the_loss_of_a_page() {
 }
 
 #[test]
+fn a_faulty_object_costs_only_its_own_records() {
+    let mut totals = objects::Totals::default();
+    if play_seeds("cluster-objects", 30, |seed| objects::run(seed, &mut totals)) {
+        let objects::Totals { uploaded_again, damaged_starts, torn_commits, chosen_outcomes } = totals;
+        assert!(uploaded_again > 0 && damaged_starts > 0 && torn_commits > 0 && chosen_outcomes > 0, "{totals:?}");
+    }
+}
+
+#[test]
 fn claims_and_checkpoints_come_in_time() {
     let mut take_overs = 0;
     let is_enough = play_seeds("cluster-schedule", 10, |seed| take_overs += schedule::run(seed));
@@ -106,7 +118,7 @@ fn members_keep_their_leases_their_caches_and_their_format() {
 fn every_known_bug_of_the_cluster_is_seen() {
     type Play = fn(u64, Option<Bug>) -> Option<String>;
     type Bugs = &'static [(Bug, &'static str)];
-    let plays: [(Bugs, Play, u64); 11] = [
+    let plays: [(Bugs, Play, u64); 12] = [
         (
             &OF_CLUSTER_CAPACITY,
             |seed, bug| {
@@ -118,6 +130,11 @@ fn every_known_bug_of_the_cluster_is_seen() {
         (&OF_CLUSTER_FILES, |seed, bug| violation_of(seed, bug, || _ = files::run(seed)), SEEN_WITHIN),
         (&OF_CLUSTER_RESCUES, |seed, bug| violation_of(seed, bug, || _ = files::run_with_rescues(seed)), 100),
         (&OF_CLUSTER_AGEING, |seed, bug| violation_of(seed, bug, || _ = ageing::run(seed)), 10),
+        (
+            &OF_CLUSTER_OBJECTS,
+            |seed, bug| violation_of(seed, bug, || objects::run(seed, &mut objects::Totals::default())),
+            50,
+        ),
         (&OF_CLUSTER_SIGNS, |seed, bug| violation_of(seed, bug, || signs::run(seed)), 1),
         (&OF_CLUSTER_RUNS, |seed, bug| run_in(Mode::Cluster, seed, bug, false).violation, SEEN_WITHIN),
         (&OF_CLUSTER_ANSWERS, |seed, bug| violation_of(seed, bug, answers::run), 1),
