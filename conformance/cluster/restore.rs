@@ -141,7 +141,7 @@ pub(super) fn old(cluster: &mut Cluster<'_>) {
     cluster.nodes[0].destroy();
     replace_database(cluster, &copy);
     cluster.nodes[0].process.spawn();
-    cluster.nodes[0].await_unready("the database lacks the bucket's newest checkpoint");
+    cluster.nodes[0].await_unready("the database is behind the bucket");
     cluster.nodes[0].await_unready(ADVICE);
     assert_stays_down(cluster);
     cluster.nodes[1].output(FORCE, 0);

@@ -102,6 +102,12 @@ at_rest:
     panel: Rescue age
     reason: it shows a failure that the load does not cause
   - dashboard: broker
+    panel: Database behind
+    reason: it shows a failure that the load does not cause
+  - dashboard: broker
+    panel: Waiting rescue
+    reason: it shows a failure that the load does not cause
+  - dashboard: broker
     panel: Partitions read from followers
     reason: the load reads from the leader
   - dashboard: broker

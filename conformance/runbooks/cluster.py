@@ -178,6 +178,21 @@ def halted(stage: Stage) -> None:
     cure(stage, cluster, logged, before_ms)
 
 
+def database_behind(stage: Stage) -> None:
+    """The leader saves a rescue and is killed, and the database comes back from a backup."""
+    cluster = Cluster(stage, ["cluster.checkpoint_interval_ms=10000"])
+    cluster.database.back_up(cluster.database, "backup")
+    cluster.write(1)
+    cluster.database.crash()
+    until("a rescue", lambda: cluster.metric("cluster_rescue_timestamp_seconds"), 60)
+    cluster.service.restart(kill=True)
+    cluster.database.go_back_to("backup")
+    stage.begins()
+    stage.fires()
+    stage.follow()
+    stage.clears()
+
+
 def object_lost(stage: Stage) -> None:
     """Somebody deletes the object with a topic's records, and a consumer asks a new broker for them."""
     cluster = Cluster(stage, [OFTEN])
@@ -473,6 +488,7 @@ def stop_node(pid_file: pathlib.Path) -> None:
 SCENES = {
     "OncelogClusterNoLeader": no_leader,
     "OncelogClusterHalted": halted,
+    "OncelogClusterDatabaseBehind": database_behind,
     "OncelogClusterObjectLost": object_lost,
     "OncelogClusterCheckpointMissing": checkpoint_missing,
     "OncelogClusterGroupsResent": groups_resent,

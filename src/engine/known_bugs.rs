@@ -189,6 +189,10 @@ pub enum Bug {
     StaleRescueRestored,
     /// Garbage collection deletes a rescue that is newer than its checkpoint.
     LatestRescueCollected,
+    /// Garbage collection deletes a rescue that a checkpoint has passed, although the cluster lacks its frames.
+    ForsakenRescueCollected,
+    /// A broker does not compare the journal with the signs and the rescues in the bucket.
+    DatabaseTakenOnTrust,
     /// A restore looks for no living leader if its database has the newest checkpoint.
     CopyOfDatabaseTrusted,
     /// A newer release raises the format as soon as it leads.

@@ -29,6 +29,8 @@ pub(super) struct Cluster {
     bulk_fallbacks: IntCounter,
     refused_tunnels: IntCounter,
     halted: IntGauge,
+    database_behind: IntGauge,
+    waiting_rescue: IntGauge,
     standby_missing: IntGauge,
     wants_standby: bool,
     service_problems: Gauges<ServiceProblem>,
@@ -102,6 +104,8 @@ impl Cluster {
             bulk_fallbacks: counter("bulk_fallbacks", "Times that large appends went back to the database, because the bucket was slow or away")?,
             refused_tunnels: counter("refused_tunnels", "Connections to cluster.bind that did not come from a member")?,
             halted: gauge("halted", "1 while the cluster is halted and needs a restore")?,
+            database_behind: gauge("database_behind", "1 while the bucket shows acknowledged commits that the database lacks")?,
+            waiting_rescue: gauge("waiting_rescue_frame", "The last frame of a rescue that the database lacks and that no restore has followed; 0 if none")?,
             standby_missing: gauge("standby_missing", "1 while the database should have a synchronous standby and has none")?,
             wants_standby: settings.database_replication == DatabaseReplication::Standby,
             service_problems: registrar.gauges(
@@ -189,6 +193,12 @@ impl Metrics {
         if let Some(cluster) = &self.cluster {
             cluster.halted.set(is_halted.into());
         }
+    }
+
+    pub fn set_database_behind(&self, is_behind: bool, rescued_frame: Option<i64>) {
+        let Some(cluster) = &self.cluster else { return };
+        cluster.database_behind.set(is_behind.into());
+        cluster.waiting_rescue.set(rescued_frame.unwrap_or(0));
     }
 
     pub fn set_cluster(&self, gauges: &ClusterGauges) {

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, channel};
 
 use oncelog_clock::Clock;
-use oncelog_cluster::{Follower, JoinError, Mirror, Setup};
+use oncelog_cluster::{Behind, Follower, JoinError, Mirror, Setup};
 use oncelog_config::Config;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::cluster::{BucketProbe, Contact, Membership, Warming, metered_journal, metered_objects};
@@ -86,9 +86,12 @@ impl Member {
         let contact = Some(self.contact.clone());
         let setup = Setup { timing, contact, has_download_threads: true, ..setup };
         while !self.is_leaving.load(Ordering::Relaxed) {
-            let (why, is_halted) = match Follower::join(&setup) {
+            let joined = Follower::join(&setup);
+            let behind = if let Err(JoinError::Behind(behind, _)) = &joined { Some(*behind) } else { None };
+            metrics.set_database_behind(behind.is_some(), behind.and_then(Behind::rescue));
+            let (why, is_halted) = match joined {
                 Ok(follower) => return Ok(free_node_id(follower, &setup, predecessor)),
-                Err(JoinError::NeedsRestore(why)) => (why, true),
+                Err(JoinError::NeedsRestore(why) | JoinError::Behind(_, why)) => (why, true),
                 Err(JoinError::Store(StoreError::Busy(why))) => (why, false),
                 Err(JoinError::Store(error)) => return Err(error.into()),
             };

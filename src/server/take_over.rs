@@ -1,11 +1,13 @@
 //! How a follower becomes the leader. [`take_over`] runs these steps in order:
 //!
-//! 1. **Join.** Empty the cache, and load the newest checkpoint from the bucket (`Follower::join`).
+//! 1. **Join.** Empty the cache, check that the database is not behind the bucket, and load the newest checkpoint
+//!    (`Follower::join`).
 //! 2. **Follow.** Apply the journal from there. Meanwhile the ports serve Fetch and pass all else to the leader
 //!    (`member_ports.rs`).
 //! 3. **Claim.** After a lease of silence or a resignation, append a claim directly after the last frame that was read.
 //!    `Candidate::step` decides when, and `Follower::claim` appends. The journal takes only one successor of a frame, which
-//!    fences the old leader and every rival. A loser goes on following.
+//!    fences the old leader and every rival. A loser goes on following. The check of step 1 is repeated first, or later
+//!    if the bucket is slow.
 //! 4. **Keep the lead.** Start the heartbeat at once, so that a long recovery does not look like silence.
 //! 5. **Open the rows,** and send the commit that begins this leader's incarnation.
 //! 6. **Recover** as a single node does after a power cut, because every prefix of the journal is such a state.
@@ -23,9 +25,9 @@ use super::threads::on_thread;
 use super::threads::thread;
 use super::{StartError, Wrap, service_watch};
 use oncelog_cluster::{ClusterDisk, ClusterRows, Writer};
-use oncelog_cluster::{Follower, Limits};
+use oncelog_cluster::{Follower, Limits, Mirror, Traces};
 use oncelog_config::Config;
-use oncelog_runtime::cluster::{Candidacy, Candidate, Opened, Opening, transfers};
+use oncelog_runtime::cluster::{Candidacy, Candidate, Opened, Opening, read_traces, transfers};
 use oncelog_runtime::owners::partition::{UnverifiedTotal, recovery_point_bytes_within};
 use oncelog_runtime::scheduler::router::OnBroken;
 use oncelog_store::StoreError;
@@ -35,8 +37,12 @@ use oncelog_store::space::Space;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Sender, channel};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+
+/// How long a claim waits for the bucket.
+const BUCKET_PATIENCE: Duration = Duration::from_secs(1);
 
 /// Returns `None` if the broker was asked to leave before it came to lead.
 pub(super) async fn take_over(
@@ -126,11 +132,25 @@ fn start_openers(threads: usize, to_finish: &Sender<Opened>) -> Result<Sender<Op
     Ok(to_open)
 }
 
+/// A thread that is too late ends with its requests, whose time is bounded.
+fn read_traces_in_time(mirror: &Arc<Mirror>) -> Option<Traces> {
+    let (answer, answered) = channel();
+    let mirror = Arc::clone(mirror);
+    match thread("traces", move || drop(answer.send(read_traces(&mirror)))) {
+        Ok(_) => answered.recv_timeout(BUCKET_PATIENCE).unwrap_or(None),
+        Err(error) => {
+            tracing::warn!(%error, "the bucket is compared with the database later");
+            None
+        }
+    }
+}
+
 /// Returns when this broker's claim is confirmed.
 fn follow_until_claimed(member: &Member, follower: Follower) -> Result<Arc<Writer>, NoLead> {
     let Member { config, metrics, membership, is_leaving, .. } = member;
     let timing = membership.timing();
     let mut candidate = Candidate::new(follower, Arc::clone(membership), Arc::clone(config), Arc::clone(metrics));
+    candidate.read_traces_with(Box::new(read_traces_in_time));
     let (to_finish, opened) = channel();
     let to_open = start_openers(1, &to_finish)?;
     let to_open_cold = start_openers(transfers(config).download_threads / 2, &to_finish)?;

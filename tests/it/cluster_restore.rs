@@ -204,8 +204,14 @@ fn a_rescue_is_used_only_if_nothing_later_is_known() {
 
     let earlier_journal = MemBackEnds { journal: backup.fork(), objects: rescued.objects.fork() };
     assert_refused(command(&earlier_journal, |setup| leave(&setup, FORCED, &|_| {})), "lacks a part");
+    // The rescue and the signs reach this bucket only after another leader has gone on.
     let other_leader = fork(&earlier_journal);
-    assert_eq!(transactions_in(&mut broker, &other_leader), 3, "a starting broker does not look at a rescue");
+    let is_late = |name: &String| name.contains("/rescues/") || name.contains("/signs/");
+    other_leader.objects.with(|objects| objects.retain(|name, _| !is_late(name)));
+    assert_eq!(transactions_in(&mut broker, &other_leader), 3);
+    for (name, bytes) in rescued.objects.with(|objects| objects.clone()).iter().filter(|(name, _)| is_late(name)) {
+        other_leader.objects.put(name, bytes.clone()).unwrap();
+    }
     let damaged = fork(&rescued);
     damaged.objects.with(|objects| {
         let name = objects.keys().find(|name| name.contains("/rescues/")).unwrap().clone();
@@ -467,16 +473,14 @@ fn a_broker_does_not_join_on_an_old_primary_that_answers_alone() {
         long_lease(config);
         config.cluster.checkpoint_interval_ms = HOUR_MS;
     });
-    let mut old_primary = broker.back_ends.journal.fork();
-    let mut new_primary = broker.back_ends.journal.clone();
+    let old_primary = broker.back_ends.journal.fork();
+    let new_primary = broker.back_ends.journal.clone();
     assert_eq!(client.create_topic("later", 1), 0);
     let old_end = old_primary.positions().last().unwrap().number;
     eventually("a later sign", || {
         bucket(&broker.back_ends).last_sign().unwrap().filter(|sign| sign.at.number > old_end)
     });
 
-    old_primary.other_servers = 1;
-    new_primary.other_servers = 1;
     let join = |journal| {
         let dir = TempDir::new().unwrap();
         let back_ends = MemBackEnds { journal, objects: broker.back_ends.objects.clone() };
@@ -484,7 +488,7 @@ fn a_broker_does_not_join_on_an_old_primary_that_answers_alone() {
     };
     let refused = join(old_primary);
     assert!(
-        matches!(&refused, Err(oncelog_cluster::JoinError::NeedsRestore(why)) if why.contains("has confirmed frame")),
+        matches!(&refused, Err(oncelog_cluster::JoinError::Behind(_, why)) if why.contains("the new primary")),
         "{refused:?}"
     );
     join(new_primary).unwrap();

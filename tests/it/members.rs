@@ -4,6 +4,7 @@ mod capacity;
 mod failures;
 mod replicas;
 mod settings;
+mod trust;
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};

@@ -79,7 +79,7 @@ impl Connector {
         }
     }
 
-    pub(super) fn has_several_hosts(&self) -> bool {
+    fn has_several_hosts(&self) -> bool {
         self.database.source.last().hosts.len() > 1
     }
 

@@ -47,8 +47,8 @@ fn body(row: &tokio_postgres::Row, column: usize) -> Result<Bytes, Failure> {
 }
 
 impl SharedJournal for Journal {
-    fn has_several_servers(&self) -> bool {
-        self.0.has_several_hosts()
+    fn look_for_primary(&mut self) {
+        self.0.compare_hosts();
     }
 
     fn identity(&mut self) -> Result<Option<Identity>, Unavailable> {

@@ -1,12 +1,14 @@
 //! The doctor's checks of the database and the bucket.
 
+use oncelog_cluster::Bucket;
 use oncelog_cluster::backend::{Identity, Objects, Unavailable};
 use oncelog_cluster::findings::{Finding, ServerFacts, try_requests};
 use oncelog_cluster::members::Description;
 use oncelog_cluster::members::differences::{differences, unfit_members};
 use oncelog_config::{Cluster, DatabaseReplication};
-use oncelog_server::{open_bucket, open_database};
+use oncelog_server::{BackEnds, open_bucket, open_database};
 
+use super::agreement::{Disagreement, disagreements};
 use crate::cli::doctor::Report;
 
 const EMPTY_DATABASE: &str = "check cluster.database and cluster.bucket, because the cluster in this bucket may be running \
@@ -26,7 +28,12 @@ pub(in crate::cli) fn check(settings: &Cluster, report: &mut Report<'_>) {
         return;
     };
     match identity {
-        Some(identity) if folders.contains(&identity.id) => report.ok("it holds the database's cluster"),
+        Some(identity) if folders.contains(&identity.id) => {
+            report.ok("it holds the database's cluster");
+            if let Err(why) = check_agreement(settings, &identity, report) {
+                report.fail("it cannot be compared with the database", why);
+            }
+        }
         None if folders.is_empty() => {
             report.ok("it is empty like the database, so the first broker creates the cluster")
         }
@@ -36,6 +43,23 @@ pub(in crate::cli) fn check(settings: &Cluster, report: &mut Report<'_>) {
             "the bucket does not hold the cluster of this database: check cluster.bucket and its prefix".to_owned(),
         ),
     }
+}
+
+fn check_agreement(settings: &Cluster, identity: &Identity, report: &mut Report<'_>) -> Result<(), String> {
+    let BackEnds { connect, objects } = BackEnds::of(settings)?;
+    let bucket = Bucket::new(objects, &identity.id);
+    let found = disagreements(&bucket, &mut *connect()).map_err(|error| error.to_string())?;
+    if identity.halted.is_none() && found.iter().all(|it| matches!(it, Disagreement::KeptRescue(_))) {
+        report.ok("neither it nor the database is behind the other");
+    }
+    for disagreement in found {
+        match disagreement {
+            Disagreement::DatabaseBehind(why) => report.fail("the database is behind it", why),
+            Disagreement::BucketBehind(why) => report.fail("it is behind the database", why),
+            Disagreement::KeptRescue(why) => report.note(why),
+        }
+    }
+    Ok(())
 }
 
 fn check_database(settings: &Cluster, report: &mut Report<'_>) -> Result<Option<Identity>, String> {

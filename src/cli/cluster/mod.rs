@@ -1,6 +1,7 @@
 //! `oncelog cluster`: except for those in `lead`, these commands talk to the database and the bucket themselves, so they
 //! work while no broker does.
 
+mod agreement;
 mod checks;
 pub(crate) mod lead;
 mod moving;

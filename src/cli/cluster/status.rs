@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use oncelog_cluster::backend::{Halt, Position, SharedJournal, Unavailable};
+use oncelog_cluster::backend::{Halt, SharedJournal, Unavailable};
 use oncelog_cluster::findings::Finding;
 use oncelog_cluster::members::differences::{differences, unfit_members};
 use oncelog_cluster::members::{Contact, Description};
@@ -10,12 +10,10 @@ use oncelog_cluster::{Bucket, BucketUsage};
 use oncelog_config::{Config, DatabaseReplication};
 use oncelog_server::{BackEnds, open_database};
 
+use super::agreement::{Disagreement, disagreements};
 use super::timestamp;
 use crate::cli::size;
 use crate::cli::table::{json, table};
-
-const LACKS_CHECKPOINT: &str = "the bucket lacks the last checkpoint: check that its volume is mounted, and that cluster.bucket \
-                                does not lead to an older copy";
 
 #[derive(Serialize)]
 struct Status {
@@ -35,8 +33,6 @@ struct Database {
     has_synchronous_standby: bool,
     first_group: i64,
     last_group: i64,
-    #[serde(skip)]
-    last: Position,
     journal_bytes: u64,
     members: Vec<Member>,
     #[serde(skip)]
@@ -116,14 +112,21 @@ struct Stored {
 pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
     let back_ends = BackEnds::of(&config.cluster)?;
     let mut problems = Vec::new();
-    let database = database(&mut *(back_ends.connect)());
+    let mut notes = Vec::new();
+    let mut journal = (back_ends.connect)();
+    let database = database(&mut *journal);
     let (cluster_id, mut database) = noted(database, &mut problems).unzip();
     let folders = noted(back_ends.objects.folders(), &mut problems);
     let cluster_id = cluster_id.or_else(|| folders.as_ref()?.first().cloned());
     let own = cluster_id.as_ref().filter(|_| folders.is_some()).map(|id| Bucket::new(back_ends.objects, id));
     let usage = own.as_ref().and_then(|own| noted(own.usage(), &mut problems));
-    if usage.as_ref().zip(database.as_ref()).is_some_and(|(usage, database)| usage.lacks_checkpoint_of(database.last)) {
-        problems.push(LACKS_CHECKPOINT.to_owned());
+    if let (Some(own), Some(_)) = (&own, &database) {
+        for found in noted(disagreements(own, &mut *journal), &mut problems).unwrap_or_default() {
+            match found {
+                Disagreement::DatabaseBehind(why) | Disagreement::BucketBehind(why) => problems.push(why),
+                Disagreement::KeptRescue(why) => notes.push(why),
+            }
+        }
     }
     let bucket = own.zip(usage).and_then(|(own, usage)| noted(stored(&own, usage, &mut problems), &mut problems));
     if database.is_none() && bucket.is_none() {
@@ -135,7 +138,6 @@ pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
         problems
             .extend(halted.as_ref().map(Halt::advice).or_else(|| (!has_leader).then(|| "no broker leads".to_owned())));
     }
-    let mut notes = Vec::new();
     if let Some(database) = &mut database
         && let Some(facts) = noted(open_database(&config.cluster)?.inspect(), &mut problems)
     {
@@ -167,7 +169,6 @@ fn database(journal: &mut dyn SharedJournal) -> Result<(String, Database), Unava
         has_synchronous_standby: roster.has_synchronous_standby,
         first_group: bounds.first.number,
         last_group: bounds.last.number,
-        last: bounds.last,
         journal_bytes: bounds.bytes,
     };
     Ok((identity.id, database))

@@ -26,8 +26,9 @@ use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::pages::{Run, due_runs, upload_next_runs};
 use crate::checkpoints::tails::reaches;
 use crate::journal::format::{Entry, FileNumber, ObjectName, PAGED, Page, Piece, Retained};
+use crate::journal::traces::Traces;
 use crate::journal::writer::Writer;
-use crate::services::backend::{Halt, Position, Unavailable};
+use crate::services::backend::{Position, Unavailable};
 use crate::state::mirror::{Mirror, State};
 
 /// A checkpoint under way. A leader runs one at a time.
@@ -95,7 +96,8 @@ impl Checkpoint {
     pub fn begin(writer: &Writer) -> Result<Self, StoreError> {
         let mirror = &writer.mirror;
         let manifests = mirror.bucket.manifests()?;
-        check_newest_manifest(writer, &manifests)?;
+        // Going on would delete the objects of a history that this journal does not lead to.
+        writer.halt_if_behind(&Traces::of_checkpoint(manifests.last().copied()))?;
         check_last_checkpoint(mirror, &manifests)?;
         let mut last = writer.last_checkpoint.lock();
         if last.is_none() && mirror.format() >= PAGED {
@@ -272,25 +274,6 @@ fn layer_of(writer: &Writer, manifest: &Manifest) -> io::Result<NewLayer> {
 fn put_object(writer: &Writer, bytes: &Bytes) -> Result<ObjectName, Unavailable> {
     let name = writer.open_name().name;
     writer.mirror.upload(&name, bytes).map(|()| name)
-}
-
-/// A manifest that this journal does not lead to means that the database went back, or that a copy of it uses this bucket.
-/// Going on would delete the other history's objects.
-fn check_newest_manifest(writer: &Writer, manifests: &[Position]) -> Result<(), StoreError> {
-    let Some(&newest) = manifests.last() else { return Ok(()) };
-    let belongs = || -> Result<bool, Unavailable> {
-        let mut control = writer.control.lock();
-        Ok(control.contains(newest)? || newest.number < control.bounds()?.first.number)
-    };
-    // A fail-over may have lost frames that no append has missed yet. A confirm appends them again.
-    if belongs()? || !is_in(Bug::HaltedBeforeRepair) && writer.confirm().and_then(|()| Ok(belongs()?))? {
-        return Ok(());
-    }
-    let reason = format!("the bucket's checkpoint {} does not belong to this database's journal", newest.number);
-    let halt = Halt::Loss(reason);
-    writer.control.lock().halt(&halt)?;
-    writer.end(&halt.advice());
-    writer.check()
 }
 
 /// A checkpoint builds on the objects of the last one, and is worthless in a bucket that lacks them.

@@ -3,7 +3,8 @@
 //! An object is garbage if it is below the oldest checkpoint's floor, and neither that checkpoint nor a root names it. No
 //! retained or later state can name it then, so even a deposed leader may finish a collection.
 //!
-//! A rescue beyond the newest checkpoint is such a later state, and the others are garbage. So are all signs but the last.
+//! A rescue beyond the newest checkpoint is such a later state. An earlier one is garbage or keeps its objects as a root does,
+//! as `rescues.rs` decides. All signs but the last are garbage.
 //!
 //! A collection lists a window of objects, reads the pages that may name them, deletes, and goes on with the next window.
 //! It lists only the names around what has changed since this leader's last one, so old data costs it nothing. The first
@@ -19,9 +20,12 @@ use oncelog_store::StoreError;
 use crate::checkpoints::checkpoint::{Finished, check_layers};
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::packing::{NameRanges, Usage};
+use crate::checkpoints::rescues::{Lineage, RescueFate};
 use crate::checkpoints::tails::TailName;
 use crate::journal::format::{ObjectName, PiecePage, Retained};
+use crate::journal::traces::Traces;
 use crate::journal::writer::Writer;
+use crate::services::backend::Position;
 use crate::services::bucket::{Bucket, PAGES_AT_ONCE};
 use crate::state::spans::{Span, length};
 
@@ -36,7 +40,7 @@ pub struct Collected {
     pub stored_bytes: u64,
 }
 
-/// What the oldest checkpoint and the roots name, as far as their manifests tell.
+/// What the oldest checkpoint, the roots and the kept rescues name, as far as their manifests tell.
 #[derive(Default)]
 struct Named {
     of_loose_pieces: SortedMap<ObjectName, Usage>,
@@ -132,7 +136,7 @@ impl Collection {
         for checkpoint in finished.checkpoints.iter().filter(is_source) {
             named.add(&bucket.manifest(checkpoint.at)?);
         }
-        let collected = delete_manifests(bucket, finished)?;
+        let collected = delete_manifests(writer, finished, &mut named)?;
 
         let total = last.as_ref().map(|last| last.total).unwrap_or_default();
         let mut due = vec![total.below..=ObjectName::HIGHEST];
@@ -227,7 +231,8 @@ impl Collection {
 }
 
 /// The manifests go before their objects, so that every one that is there has them. Counts the tails.
-fn delete_manifests(bucket: &Bucket, finished: &Finished) -> Result<Collected, StoreError> {
+fn delete_manifests(writer: &Writer, finished: &Finished, named: &mut Named) -> Result<Collected, StoreError> {
+    let bucket = &writer.mirror.bucket;
     let newest = finished.at.number;
     let retained: SortedSet<i64> = finished.checkpoints.iter().map(|checkpoint| checkpoint.at.number).collect();
     let mut manifests = bucket.manifests()?;
@@ -235,17 +240,55 @@ fn delete_manifests(bucket: &Bucket, finished: &Finished) -> Result<Collected, S
         return Err(StoreError::Busy(format!("the bucket does not list checkpoint {newest}")));
     }
     let is_dropped = |number: i64| number < newest && !retained.contains(&number);
+    delete_rescues(writer, finished, &manifests, named)?;
     manifests.retain(|at| is_dropped(at.number));
-    let mut rescues = bucket.rescues()?;
-    rescues.retain(|at| at.number <= newest || is_in(Bug::LatestRescueCollected));
     bucket.delete_manifests(&manifests)?;
     let (old_tails, tails): (Vec<_>, Vec<_>) = bucket.tails()?.into_iter().partition(|(name, _)| is_dropped(name.base));
     bucket.delete_tails(&old_tails.iter().map(|(name, _)| *name).collect::<Vec<TailName>>())?;
-    bucket.delete_rescues(&rescues)?;
     let mut signs = bucket.signs()?;
     signs.pop();
     bucket.delete_signs(&signs)?;
     Ok(Collected { deleted_objects: old_tails.len(), stored_bytes: tails.iter().map(|(_, bytes)| bytes).sum() })
+}
+
+/// Deletes the needless rescues, and adds what the others name.
+fn delete_rescues(
+    writer: &Writer,
+    finished: &Finished,
+    manifests: &[Position],
+    named: &mut Named,
+) -> Result<(), StoreError> {
+    let bucket = &writer.mirror.bucket;
+    let is_passed = |at: &Position| at.number <= finished.at.number || is_in(Bug::LatestRescueCollected);
+    let (passed, later): (Vec<Position>, Vec<Position>) = bucket.rescues()?.into_iter().partition(is_passed);
+    // A deposed leader may have uploaded one since the claim.
+    writer.halt_if_behind(&Traces::of_rescues(later))?;
+    let terms = writer.mirror.state.lock().directory.terms();
+    let lineage = Lineage { checkpoints: &finished.checkpoints, terms: &terms, manifests };
+    let mut needless = Vec::new();
+    let mut waiting = None;
+    for at in passed {
+        match lineage.fate_of(bucket, at, &mut |at| writer.control.lock().contains(at))? {
+            RescueFate::Needless => {
+                needless.push(at);
+                continue;
+            }
+            RescueFate::Replaced => {}
+            RescueFate::Waiting => waiting = Some(at.number),
+        }
+        match bucket.rescue(at) {
+            Ok(manifest) => named.add(&manifest),
+            Err(StoreError::Damaged(damage)) if !damage.is_failed_read() => {
+                tracing::warn!(why = damage.why, "a rescue is kept without its objects");
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    let before = std::mem::replace(&mut *writer.waiting_rescue.lock(), waiting);
+    if let Some(why) = waiting.filter(|_| before != waiting).and_then(|frame| RescueFate::Waiting.sentence(frame)) {
+        tracing::error!("{why}");
+    }
+    Ok(bucket.delete_rescues(&needless)?)
 }
 
 /// Counts the pieces of the next pages. A page that is lost may be put back, so it keeps all objects that it could name.

@@ -9,4 +9,5 @@ pub(crate) mod layers;
 pub(crate) mod manifest;
 pub(crate) mod packing;
 pub(crate) mod pages;
+pub(crate) mod rescues;
 pub(crate) mod tails;

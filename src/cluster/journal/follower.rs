@@ -13,10 +13,11 @@ use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::tails::Deletion;
 use crate::journal::chain::{Chain, Resync};
 use crate::journal::format::{Entry, Frame};
+use crate::journal::traces::{Behind, Traces};
 use crate::journal::writer::Writer;
 use crate::members::settings::Strictness;
 use crate::members::{Condition, announce};
-use crate::services::backend::{Position, Roster, Row, SharedJournal, Unavailable};
+use crate::services::backend::{Halt, Position, Roster, Row, SharedJournal, Unavailable};
 use crate::services::bucket::Bucket;
 use crate::state::mirror::Mirror;
 
@@ -64,6 +65,8 @@ pub enum Claimed {
 pub enum JoinError {
     /// The cause lasts until the database or the bucket is put right, or the cluster is restored.
     NeedsRestore(String),
+    /// The same, unless a living broker appends what the database lacks. The text tells the operator what to do.
+    Behind(Behind, String),
     Store(StoreError),
 }
 
@@ -80,28 +83,36 @@ impl From<Unavailable> for JoinError {
 }
 
 impl Follower {
-    /// Like [`join`](Self::join), for a caller that tries again in every case that may pass.
+    /// Like [`join`](Self::join), for a command, which judges the signs and the rescues itself. Every cause that may pass is
+    /// `Busy`.
     pub fn start(setup: &Setup) -> Result<Self, StoreError> {
-        Self::join(setup).map_err(|error| match error {
-            JoinError::NeedsRestore(why) => StoreError::Busy(why),
+        let mut journal = (setup.connect)();
+        let loaded = find_cluster(setup, &mut *journal).and_then(|bucket| Self::load(setup, journal, bucket));
+        loaded.map_err(|error| match error {
+            JoinError::NeedsRestore(why) | JoinError::Behind(_, why) => StoreError::Busy(why),
             JoinError::Store(error) => error,
         })
     }
 
-    /// Joins the cluster, and creates it if both the database and the bucket are empty. With `Busy` or
+    /// Joins the cluster, and creates it if both the database and the bucket are empty. With `Busy`, `Behind` or
     /// `NeedsRestore`, the cache is still usable for another attempt.
     pub fn join(setup: &Setup) -> Result<Self, JoinError> {
         let mut journal = (setup.connect)();
-        let bucket = find_cluster(setup, &mut *journal)?.passing_unreadable();
+        let bucket = find_cluster(setup, &mut *journal)?;
+        match Traces::read(&bucket)?.compare(&mut *journal)? {
+            Some(behind) => Err(refusal(&mut *journal, behind)?),
+            None => Self::load(setup, journal, bucket),
+        }
+    }
+
+    fn load(setup: &Setup, mut journal: Box<dyn SharedJournal>, bucket: Bucket) -> Result<Self, JoinError> {
+        let bucket = bucket.passing_unreadable();
         // The manifest is chosen first. A checkpoint that ends after the database was asked would look like a loss.
         let positions = bucket.manifests()?;
         let newest = positions.last().copied();
         let at = newest.unwrap_or_default();
         if !journal.contains(at)? {
             return Err(missing_checkpoint(&mut *journal, newest)?);
-        }
-        if journal.has_several_servers() {
-            check_not_left_behind(&bucket, &mut *journal)?;
         }
         let damaged = || {
             JoinError::NeedsRestore(format!(
@@ -202,6 +213,15 @@ impl Follower {
     /// Asks for the number of the journal's last frame. An empty read does not show it, because a table may be trimmed.
     pub fn journal_end(&mut self) -> Result<i64, Unavailable> {
         Ok(self.chain.journal.bounds()?.last.number)
+    }
+
+    /// Returns the trace that the journal does not lead to, if there is one.
+    pub fn compare(&mut self, traces: &Traces) -> Result<Option<Behind>, Unavailable> {
+        let behind = traces.compare(&mut *self.chain.journal)?;
+        if behind.is_some() {
+            self.chain.journal.look_for_primary();
+        }
+        Ok(behind)
     }
 
     /// Returns the credentials and ACLs at first, and whenever an applied frame may have changed them.
@@ -335,39 +355,31 @@ pub(crate) const STALE_BUCKET: &str =
 const WRONG_BUCKET: &str =
     "the bucket has no checkpoint of the cluster in this database: check cluster.bucket and its prefix";
 
-/// A new process cannot tell an old primary from the new one while that is away. If the old one can commit, a claim there would
-/// make a second leader. Only the bucket shows that the journal has gone on elsewhere.
-fn check_not_left_behind(bucket: &Bucket, journal: &mut dyn SharedJournal) -> Result<(), JoinError> {
-    // The sign is read first, so it is never ahead of a journal that goes on.
-    let Some(sign) = bucket.last_sign()? else { return Ok(()) };
-    let last = journal.bounds()?.last.number;
-    if sign.at.number <= last {
-        return Ok(());
-    }
-    Err(JoinError::NeedsRestore(format!(
-        "the database ends with frame {last}, but node {} has confirmed frame {}. After a fail-over, check that the new \
-         primary can be reached, and stop the old one. If the database has lost data, run `oncelog cluster restore`",
-        sign.node, sign.at.number
-    )))
+fn halted(halt: &Halt) -> JoinError {
+    if halt.needs_restore() { JoinError::NeedsRestore(halt.advice()) } else { StoreError::Busy(halt.advice()).into() }
+}
+
+/// Says why no broker can join a database that is behind. The reason of a halt comes first.
+fn refusal(journal: &mut dyn SharedJournal, behind: Behind) -> Result<JoinError, Unavailable> {
+    Ok(match journal.identity()?.and_then(|identity| identity.halted) {
+        None => JoinError::Behind(behind, behind.to_string()),
+        Some(halt @ Halt::Loss(_)) => JoinError::Behind(behind, halt.advice()),
+        Some(halt @ (Halt::Left | Halt::Draft | Halt::Restoring)) => halted(&halt),
+    })
 }
 
 /// Says why the journal does not have the bucket's `newest` checkpoint.
 fn missing_checkpoint(journal: &mut dyn SharedJournal, newest: Option<Position>) -> Result<JoinError, Unavailable> {
     let waits = |why: String| JoinError::Store(StoreError::Busy(why));
     if let Some(halt) = journal.identity()?.and_then(|identity| identity.halted) {
-        let advice = halt.advice();
-        return Ok(if halt.needs_restore() { JoinError::NeedsRestore(advice) } else { waits(advice) });
+        return Ok(halted(&halt));
     }
     let first = journal.bounds()?.first;
-    Ok(match newest {
-        None => waits(WRONG_BUCKET.to_owned()),
-        Some(at) if at.number < first.number => waits(format!("{STALE_BUCKET}: bring the real one back")),
-        Some(at) => JoinError::NeedsRestore(format!(
-            "the database lacks the bucket's newest checkpoint ({}). After a fail-over, check that cluster.database \
-             leads to the new primary. If it was lost or restored from a backup, run `oncelog cluster restore`",
-            at.number
-        )),
-    })
+    match newest {
+        None => Ok(waits(WRONG_BUCKET.to_owned())),
+        Some(at) if at.number < first.number => Ok(waits(format!("{STALE_BUCKET}: bring the real one back"))),
+        Some(at) => refusal(journal, Behind::Checkpoint(at.number)),
+    }
 }
 
 fn find_cluster(setup: &Setup, journal: &mut dyn SharedJournal) -> Result<Bucket, JoinError> {

@@ -6,4 +6,5 @@ pub(crate) mod disk;
 pub(crate) mod follower;
 pub(crate) mod format;
 pub(crate) mod rows;
+pub(crate) mod traces;
 pub(crate) mod writer;

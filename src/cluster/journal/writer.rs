@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
@@ -158,6 +158,10 @@ pub struct Writer {
     pub(crate) last_collection: Mutex<Option<LastCollection>>,
     /// The objects that garbage collection has found to be sparse, and that no checkpoint has repacked since.
     pub(crate) sparse_objects: Mutex<SortedMap<ObjectName, Usage>>,
+    /// Whether the journal is known to lead to all that the bucket had after the claim.
+    pub(crate) has_compared: AtomicBool,
+    /// The last frame of a rescue that the cluster has gone on without, as the last collection has found.
+    pub(crate) waiting_rescue: Mutex<Option<i64>>,
     confirmed: AtomicI64,
     /// The newest confirmed frame that has entries.
     filled_frame: AtomicI64,
@@ -249,6 +253,8 @@ impl Writer {
             last_checkpoint: Mutex::default(),
             last_collection: Mutex::default(),
             sparse_objects: Mutex::default(),
+            has_compared: AtomicBool::new(false),
+            waiting_rescue: Mutex::default(),
             filled_frame: AtomicI64::new(0),
             confirmed: AtomicI64::new(at.number),
             rules_frame: AtomicI64::new(at.number),
@@ -536,6 +542,11 @@ impl Writer {
     /// Why the last append has failed, if it has.
     pub fn outage(&self) -> Option<String> {
         self.outage.lock().clone()
+    }
+
+    /// The last frame of a rescue that only an operator can give up.
+    pub fn waiting_rescue(&self) -> Option<i64> {
+        *self.waiting_rescue.lock()
     }
 
     /// The space that the journal takes in the database.

@@ -16,6 +16,7 @@ use crate::cache::chunks::as_usize;
 use crate::cache::downloads::Priority;
 use crate::checkpoints::cut::Origin;
 use crate::journal::follower::Follower;
+use crate::journal::traces::Traces;
 use crate::restore::{choose, refused};
 use crate::services::backend::Halt;
 use crate::services::bucket::Bucket;
@@ -108,16 +109,11 @@ fn at_present(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<(Arc<Mir
     if identity.halted == Some(Halt::Draft) {
         return refused(Halt::Draft.advice());
     }
-    // The sign is read first, so it is never ahead of a journal that goes on.
-    let sign = Bucket::of(setup, &identity.id).last_sign()?;
+    let traces = Traces::read(&Bucket::of(setup, &identity.id))?;
     let wall_ms = setup.timing.now().wall_ms;
     let last = journal.bounds()?.last.number;
-    if let Some(sign) = sign.filter(|sign| sign.at.number > last && identity.halted.is_none()) {
-        return refused(format!(
-            "the database ends with frame {last}, but node {} has confirmed frame {}. After a fail-over, check that \
-             cluster.database leads to the new primary; or choose a checkpoint with --at",
-            sign.node, sign.at.number
-        ));
+    if let Some(behind) = traces.compare(&mut *journal)?.filter(|_| identity.halted.is_none()) {
+        return refused(format!("{behind}. An export with --at needs only the bucket"));
     }
     let mut follower = Follower::start(setup)?;
     while follower.last_read().number < last {

@@ -2,7 +2,7 @@
 //!
 //! A rescue has the form of a checkpoint, but no journal entry names its objects and no broker starts from it. Only a
 //! restore reads it. Its objects have names above the floor of every earlier cut, so garbage collection leaves them until
-//! a later checkpoint has made the rescue needless.
+//! a checkpoint has passed the rescue. `checkpoints/rescues.rs` decides from then on.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -68,10 +68,9 @@ pub const READ_BYTES: usize = 8 << 20;
 /// One connection to the journal: a chain of frames in a ring of three tables. After `Unavailable`, the change that a call
 /// asked for may have happened, or may still happen. The next call connects again.
 pub trait SharedJournal: Send {
-    /// Whether it chooses among several servers, of which one may be an old primary.
-    fn has_several_servers(&self) -> bool {
-        false
-    }
+    /// Compares the servers again, if it chooses among several, because the journal may go on on another one. If so, the
+    /// next call fails.
+    fn look_for_primary(&mut self) {}
 
     /// Returns `None` if the database holds no cluster.
     fn identity(&mut self) -> Result<Option<Identity>, Unavailable>;

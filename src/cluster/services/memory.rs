@@ -40,8 +40,6 @@ pub struct MemJournal {
     is_unaffected: bool,
     /// How many promotions there had been at this connection's last call. Each one breaks it.
     promotions: Option<u32>,
-    /// How many other servers its address names.
-    pub other_servers: usize,
 }
 
 /// Runs before each `append`, so that a test can act while a frame is on its way.
@@ -197,6 +195,14 @@ impl MemJournal {
         Self { database: Arc::new(Mutex::new(copy)), ..Self::default() }
     }
 
+    /// Promotes a replica that has only what the `copy` has.
+    pub fn go_back_to(&self, copy: &Self) {
+        let copy = copy.database.lock().clone();
+        let mut database = self.database.lock();
+        let Database { now_ms, is_away, promotions, .. } = *database;
+        *database = Database { now_ms, is_away, promotions: promotions + 1, ..copy };
+    }
+
     /// Drops the cluster, as an operator drops its database.
     pub fn clear(&self) {
         let mut database = self.database.lock();
@@ -216,10 +222,6 @@ impl MemJournal {
 }
 
 impl SharedJournal for MemJournal {
-    fn has_several_servers(&self) -> bool {
-        self.other_servers > 0
-    }
-
     fn identity(&mut self) -> Result<Option<Identity>, Unavailable> {
         Ok(self.call()?.identity.clone())
     }

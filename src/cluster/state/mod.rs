@@ -3,5 +3,6 @@
 pub(crate) mod directory;
 pub(crate) mod file;
 pub(crate) mod mirror;
+pub(crate) mod notes;
 pub(crate) mod spans;
 pub(crate) mod unconfirmed;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use oncelog_cluster::backend::{MEMBER_MS, Unavailable};
+use oncelog_cluster::backend::{MEMBER_MS, Position, Unavailable};
 use oncelog_cluster::members::{Condition, Standing};
-use oncelog_cluster::{Claimed, DEPOSED, Follower, Writer};
+use oncelog_cluster::{Behind, Claimed, DEPOSED, Follower, Writer};
 use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_engine::known_bugs::{Bug, is_in};
@@ -12,6 +12,7 @@ use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
 
 use super::fitness::assess;
+use super::scrutiny::{ReadTraces, Scrutiny};
 use super::succession::{First, who_claims_first};
 use super::{KnownMembers, Lead, LogFollower, Membership, Opened, Opening, Served, announce_ms, report};
 
@@ -44,8 +45,11 @@ pub struct Candidate {
     round_trip_us: Option<i64>,
     metrics: Arc<Metrics>,
     activity: Activity,
-    /// What the last roster has shown: the advice for a halt, or that another process has this node id.
+    /// What keeps it from claiming or from serving.
     obstacle: Option<Obstacle>,
+    scrutiny: Scrutiny,
+    /// The frame that its last claim was to follow.
+    predecessor: Position,
 }
 
 /// Once the `last` frame is read, the member is up to date until this time. With a row, that is its lease.
@@ -67,7 +71,10 @@ enum Activity {
 
 enum Obstacle {
     Halted(String),
+    /// Another process has this node id.
     Namesake(String),
+    /// The [`Scrutiny`] holds its claim back.
+    Held(String),
 }
 
 pub enum Candidacy {
@@ -101,13 +108,21 @@ impl Candidate {
             metrics,
             activity: Activity::Reading,
             obstacle: None,
+            scrutiny: Scrutiny::new(),
+            predecessor: Position::default(),
         })
+    }
+
+    /// Replaces the way in which it reads the bucket before a claim, which waits for every answer.
+    pub fn read_traces_with(&mut self, read: ReadTraces) {
+        self.scrutiny.read = read;
     }
 
     /// What this broker is doing, for an operator.
     pub fn status(&self) -> &str {
         match (&self.obstacle, &self.activity) {
-            (Some(Obstacle::Halted(why) | Obstacle::Namesake(why)), _) | (None, Activity::Retrying(why)) => why,
+            (Some(Obstacle::Halted(why) | Obstacle::Namesake(why) | Obstacle::Held(why)), _)
+            | (None, Activity::Retrying(why)) => why,
             (None, Activity::Reading) => "reading the journal",
             (None, Activity::Following) => FOLLOWING,
         }
@@ -137,6 +152,7 @@ impl Candidate {
         (self.follower, why) = match self.follower.claim()? {
             Claimed::NotYet(follower, why) => (follower, why),
             Claimed::Won(writer) => {
+                writer.note_predecessor(self.predecessor)?;
                 self.metrics.claimed();
                 self.membership.set_lead(Lead::Recovering);
                 return Ok(Candidacy::Leads(writer));
@@ -179,13 +195,26 @@ impl Candidate {
                 return Ok(Some(RETRY_MS));
             }
         }
+        let is_due = polled.frames == 0 && self.is_due(now);
+        if (is_due || self.scrutiny.behind().is_some()) && self.is_held(now)? {
+            return Ok(Some(RETRY_MS));
+        }
+        self.predecessor = self.follower.last_read();
         Ok(match polled {
-            polled if polled.frames == 0 && self.is_due(now) => None,
+            _ if is_due => None,
             polled if polled.frames > 1 || self.follower.is_vacant() && polled.frames > 0 => Some(0),
             polled if polled.entries > 0 => Some(BUSY_POLL_MS),
             _ if self.logs.has_logs() => Some(READERS_POLL_MS),
             _ => Some(IDLE_POLL_MS),
         })
+    }
+
+    fn is_held(&mut self, now: Now) -> Result<bool, StoreError> {
+        let why = self.scrutiny.check(&mut self.follower, now)?;
+        let behind = self.scrutiny.behind();
+        self.metrics.set_database_behind(behind.is_some(), behind.and_then(Behind::rescue));
+        self.obstacle = why.map(Obstacle::Held);
+        Ok(self.obstacle.is_some())
     }
 
     fn note_frame(&mut self) {
@@ -288,7 +317,7 @@ impl Candidate {
             (!has_row && matches!(self.activity, Activity::Following)).then_some(Obstacle::Namesake(why))
         };
         self.obstacle = roster.halted.as_ref().map(|halt| Obstacle::Halted(halt.advice())).or_else(namesake);
-        if self.renewal.is_none() && roster.halted.is_none() {
+        if self.renewal.is_none() && roster.halted.is_none() && self.scrutiny.behind().is_none() {
             let end_mono_ms = now.mono_ms + self.lease_ms.min(MEMBER_MS);
             let began_us = self.membership.timing().mono_us();
             let last = self.follower.journal_end()?;

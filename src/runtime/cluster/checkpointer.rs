@@ -160,6 +160,9 @@ impl Checkpointer {
             return Ok(if is_trimmed { pause_ms } else { RETRY_MS });
         }
         let writer = &self.leadership.writer;
+        if let Some(traces) = writer.uncompared_traces()? {
+            writer.halt_if_behind(&traces)?;
+        }
         let (.., changes_before) = self.last_cut;
         let appended = writer.appended_bytes();
         let changes = Some(writer.changes());

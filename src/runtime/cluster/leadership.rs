@@ -7,10 +7,10 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 
-use oncelog_cluster::Writer;
 use oncelog_cluster::backend::{MEMBER_MS, Roster, Unavailable};
 use oncelog_cluster::findings::Finding;
 use oncelog_cluster::members::{Condition, stopped_since};
+use oncelog_cluster::{RescueFate, Writer};
 use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_engine::SortedSet;
 use oncelog_engine::known_bugs::{Bug, is_in};
@@ -198,6 +198,7 @@ impl Leadership {
         // The ports go by this lease until recovery has ended.
         self.membership.renew(self.writer.renewed_mono_ms().saturating_add(self.lease_ms));
         metrics.set_checkpoint_missing(self.writer.mirror().missing_checkpoint().is_some());
+        metrics.set_database_behind(self.writer.waiting_rescue().is_some(), self.writer.waiting_rescue());
         metrics.set_leading(!self.is_cut_off(), self.writer.journal_bytes());
         let lacks = roster.map(|roster| self.wants_standby && !roster.has_synchronous_standby);
         if lacks.is_some_and(|lacks| !self.lacks_standby.swap(lacks, Ordering::Relaxed) && lacks) {
@@ -409,7 +410,8 @@ impl Leadership {
     /// Says what is wrong with the database and the bucket.
     pub fn problems(&self) -> Vec<String> {
         let standby = self.lacks_standby.load(Ordering::Relaxed).then(|| Finding::NoStandby.to_string());
-        standby.into_iter().chain(self.membership.problems()).collect()
+        let rescue = self.writer.waiting_rescue().and_then(|frame| RescueFate::Waiting.sentence(frame));
+        standby.into_iter().chain(rescue).chain(self.membership.problems()).collect()
     }
 
     /// Returns the warnings for the operator.

@@ -29,8 +29,8 @@ pub fn metered_objects(inner: Arc<dyn Objects>, metrics: &Arc<Metrics>, clock: &
 }
 
 impl SharedJournal for Metered<Box<dyn SharedJournal>> {
-    fn has_several_servers(&self) -> bool {
-        self.inner.has_several_servers()
+    fn look_for_primary(&mut self) {
+        self.inner.look_for_primary();
     }
 
     fn identity(&mut self) -> Result<Option<Identity>, Unavailable> {

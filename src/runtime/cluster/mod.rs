@@ -2,7 +2,7 @@
 //! thread themselves.
 //!
 //! - [`Candidate`] follows the journal, and claims the lead after a lease of silence.
-//!   `fitness.rs` says whether its settings allow that.
+//!   `fitness.rs` says whether its settings allow that, and `scrutiny.rs` whether the database does.
 //! - [`Warming`] keeps a follower's cache ready for that, and [`LogFollower`] the [`FollowedLogs`] that consumers read there.
 //! - [`Membership`] is what the ports know about the cluster, and [`Leadership`] what the running broker knows about its lead.
 //! - [`Checkpointer`] takes checkpoints, trims the journal and collects garbage.
@@ -22,6 +22,7 @@ mod log_follower;
 mod membership;
 mod metered;
 mod rescuer;
+mod scrutiny;
 mod signing;
 mod succession;
 mod warming;
@@ -41,6 +42,7 @@ pub use log_follower::{LogFollower, Opened, Opening};
 pub use membership::{HOLD_MS, KnownMembers, LINGER_MS, Lead, Membership, RESIGNING};
 pub use metered::{metered_journal, metered_objects};
 pub use rescuer::Rescuer;
+pub use scrutiny::{ReadTraces, read_traces};
 pub use signing::Signing;
 pub use warming::{PASS_MS, Warming};
 

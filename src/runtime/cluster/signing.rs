@@ -1,8 +1,11 @@
 //! Says when a leader gives a sign of life in the bucket. It does so without its database too, which may come back.
+//!
+//! Before its first sign it compares the journal with the bucket, which may not have answered before its claim.
 
 use std::sync::Arc;
 
 use oncelog_cluster::{Pace, Signer};
+use oncelog_store::StoreError;
 
 use super::bucket_watch::{BucketLoss, BucketOutage, has_successor};
 use super::{Leadership, Standing};
@@ -29,8 +32,13 @@ impl Signing {
             return POLL_MS;
         }
         let had_successor = has_successor(&self.leadership.membership.view(), Standing::Warm);
-        let signed = self.signer.sign(writer, self.leadership.is_cut_off());
-        self.outage.set(signed.as_ref().err().map(ToString::to_string));
+        let signed = match writer.uncompared_traces() {
+            // The other threads report a database that is away, and a halt.
+            Ok(Some(traces)) if writer.halt_if_behind(&traces).is_err() => return RETRY_MS,
+            Ok(_) => self.signer.sign(writer, self.leadership.is_cut_off()).map_err(StoreError::from),
+            Err(error) => Err(error),
+        };
+        self.outage.set(signed.as_ref().err().map(|error| error.why().to_owned()));
         // An empty mount point takes every sign.
         let loss = match (signed.is_ok() && !writer.mirror().lacks_manifest(), had_successor) {
             (true, _) => BucketLoss::None,

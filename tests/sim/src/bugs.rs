@@ -156,6 +156,12 @@ pub const OF_CLUSTER_RESCUES: [(Bug, &str); 4] = [
     (Bug::LatestRescueCollected, "latest-rescue-collected"),
 ];
 
+/// The bugs that a database shows which is set back under living clients.
+pub const OF_CLUSTER_SETBACKS: [(Bug, &str); 1] = [(Bug::DatabaseTakenOnTrust, "database-taken-on-trust")];
+
+/// The bugs with which the only copy of acknowledged records is deleted.
+pub const OF_CLUSTER_FORSAKEN: [(Bug, &str); 1] = [(Bug::ForsakenRescueCollected, "forsaken-rescue-collected")];
+
 /// The bugs with which a restore takes a running cluster.
 pub const OF_CLUSTER_SIGNS: [(Bug, &str); 1] = [(Bug::CopyOfDatabaseTrusted, "copy-of-database-trusted")];
 

@@ -1,6 +1,7 @@
 //! The run of one seed. Clients work under faults, then the faults stop and the final state is checked.
 
 mod restores;
+pub mod setbacks;
 mod steps;
 mod troubles;
 
@@ -63,6 +64,7 @@ pub struct Run {
     is_at_risk: bool,
     cluster: Option<Shared>,
     restores: Restores,
+    setbacks: Option<setbacks::Setbacks>,
 }
 
 /// What a run simulates.
@@ -128,6 +130,7 @@ impl Run {
             is_at_risk: false,
             cluster,
             restores: Restores::new(seed),
+            setbacks: None,
         };
         for (id, group) in IDS {
             let process = run.process(id, group);
@@ -182,6 +185,7 @@ impl Run {
                     self.trim();
                 }
                 self.back_up_or_restore();
+                self.copy_database_or_set_it_back();
                 self.trouble();
             }
             self.restart_if_failed();

@@ -1,7 +1,7 @@
 //! Names every simulation that takes a seed, so that a seed which has found a bug can be kept and played again.
 
 use crate::cluster::{ageing, buckets, deletions, files, members, objects, schedule, signs};
-use crate::run::{Mode, Run};
+use crate::run::{Mode, Run, setbacks};
 use crate::{compaction, damage, replays, scheduler};
 
 /// Plays one seed, and panics at a violation.
@@ -25,6 +25,7 @@ const ALL: &[(&str, Play)] = &[
     ("cluster-objects", |seed| objects::run(seed, &mut objects::Totals::default())),
     ("cluster-rescues", |seed| _ = files::run_with_rescues(seed)),
     ("cluster-schedule", |seed| _ = schedule::run(seed)),
+    ("cluster-setbacks", |seed| drop(setbacks::run(seed))),
     ("cluster-signs", signs::run),
 ];
 

@@ -1601,6 +1601,50 @@ tests:
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogClusterHalted.md
 
+  - name: "OncelogClusterDatabaseBehind: a has a rescue; b only a sign; c is repaired at once"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_database_behind{job="oncelog",instance="a",namespace="a"}'
+        values: '0 1x5'
+      - series: 'oncelog_cluster_waiting_rescue_frame{job="oncelog",instance="a",namespace="a"}'
+        values: '0 4294967400x5'
+      - series: 'oncelog_cluster_database_behind{job="oncelog",instance="b",namespace="b"}'
+        values: '0 1x5'
+      - series: 'oncelog_cluster_waiting_rescue_frame{job="oncelog",instance="b",namespace="b"}'
+        values: '0x6'
+      - series: 'oncelog_cluster_database_behind{job="oncelog",instance="c",namespace="c"}'
+        values: '0 0 0 1 0 0'
+    alert_rule_test:
+      - alertname: OncelogClusterDatabaseBehind
+        eval_time: 1m
+        exp_alerts: []
+      - alertname: OncelogClusterDatabaseBehind
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: oncelog
+              namespace: a
+            exp_annotations:
+              summary: The database is behind the bucket
+              description: >-
+                The database is behind the bucket, and lacks commits that were acknowledged.
+                The rescue of frame 4294967400 has them, and waits for a restore.
+                After a fail-over, check that cluster.database leads to the new primary.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterDatabaseBehind.md
+          - exp_labels:
+              severity: critical
+              job: oncelog
+              namespace: b
+            exp_annotations:
+              summary: The database is behind the bucket
+              description: >-
+                The database is behind the bucket, and lacks commits that were acknowledged.
+                After a fail-over, check that cluster.database leads to the new primary.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterDatabaseBehind.md
+
   - name: "OncelogClusterObjectLost: a: found before the first scrape, and until it restarts; b: unreadable for a while"
     interval: 1m
     input_series:

@@ -659,6 +659,23 @@ groups:
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterHalted.md
 
+      # The value is the last frame of a rescue that waits, or else 1.
+      - alert: OncelogClusterDatabaseBehind
+        expr: >-
+          max without (instance, pod) (oncelog_cluster_waiting_rescue_frame) > 0
+          or max without (instance, pod) (oncelog_cluster_database_behind) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The database is behind the bucket
+          description: >-
+            The database is behind the bucket, and lacks commits that were acknowledged.
+            {{ if gt $value 1.0 }}The rescue of frame {{ $value | printf "%.0f" }} has them, and waits for a restore.
+            {{ end }}After a fail-over, check that cluster.database leads to the new primary.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterDatabaseBehind.md
+
       # The loss outlasts the read that found it, so the alert stays until the broker restarts.
       - alert: OncelogClusterObjectLost
         expr: oncelog_cluster_lost_pieces_total > 0 or oncelog_cluster_unreadable_objects > 0

@@ -10,7 +10,6 @@ use super::Bucket;
 use super::data::PAGES_AT_ONCE;
 use crate::checkpoints::manifest::Manifest;
 use crate::journal::format::{ObjectName, Piece, PiecePage, Retained};
-use crate::services::backend::Position;
 use crate::state::spans::Span;
 
 /// [`Bucket::usage`] reads no more pages than this, so that it answers soon.
@@ -27,14 +26,6 @@ pub struct BucketUsage {
     pub stored_bytes: u64,
     /// The number of objects that the newest checkpoint names and the bucket lacks. One whose copy is there does not count.
     pub missing: usize,
-}
-
-impl BucketUsage {
-    /// Whether a journal that reached `last` before the bucket was read has been trimmed after a checkpoint that the bucket
-    /// lacks. A lap begins only after a checkpoint in the lap before.
-    pub fn lacks_checkpoint_of(&self, last: Position) -> bool {
-        last.lap > self.checkpoints.last().map_or(0, |newest| newest.at.lap + 1)
-    }
 }
 
 impl Bucket {

@@ -51,6 +51,10 @@ pub struct RestoreTotals {
 }
 
 impl Restores {
+    pub(super) fn never() -> Self {
+        Self { backup_rate: 0, restore_rate: 0, ..Self::new(0) }
+    }
+
     pub(super) fn new(seed: u64) -> Self {
         let mut dice = Dice::new(!seed);
         let restore_rate = dice.pick(&[0, 0, 0, 100, 400]);

@@ -3,14 +3,15 @@
 use oncelog_engine::known_bugs::Bug;
 use oncelog_sim::bugs::{
     OF_CLUSTER_AGEING, OF_CLUSTER_ANSWERS, OF_CLUSTER_BUCKETS, OF_CLUSTER_CAPACITY, OF_CLUSTER_DELETIONS,
-    OF_CLUSTER_FILES, OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS, OF_CLUSTER_OBJECTS, OF_CLUSTER_RESCUES, OF_CLUSTER_RUNS,
-    OF_CLUSTER_SIGNS,
+    OF_CLUSTER_FILES, OF_CLUSTER_FORSAKEN, OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS, OF_CLUSTER_OBJECTS,
+    OF_CLUSTER_RESCUES, OF_CLUSTER_RUNS, OF_CLUSTER_SETBACKS, OF_CLUSTER_SIGNS,
 };
+use oncelog_sim::cluster::setbacks::Sequel;
 use oncelog_sim::cluster::{
-    ageing, answers, buckets, deletions, files, losses, members, objects, reading, schedule, signs,
+    ageing, answers, buckets, deletions, files, forsaken, losses, members, objects, reading, schedule, signs,
 };
 use oncelog_sim::dice::first_seed;
-use oncelog_sim::run::Mode;
+use oncelog_sim::run::{Mode, setbacks};
 use oncelog_sim::seeds::{run_in, violation_of};
 use oncelog_sim::{compaction, points};
 
@@ -73,6 +74,21 @@ fn only_a_loss_that_nobody_can_repair_halts_the_cluster() {
 }
 
 #[test]
+fn a_database_that_is_set_back_loses_nothing_in_silence() {
+    let mut sequels = Vec::new();
+    let is_enough = play_seeds("cluster-setbacks", 40, |seed| sequels.extend(setbacks::run(seed)));
+    let all = [Sequel::Silent, Sequel::Rescued, Sequel::Restored, Sequel::HaltedLate];
+    let counts = all.map(|sequel| (sequel, sequels.iter().filter(|seen| **seen == sequel).count()));
+    say(&format!("setbacks: {counts:?}"));
+    assert!(!is_enough || counts.iter().all(|(_, count)| *count > 0));
+}
+
+#[test]
+fn a_rescue_stays_until_the_cluster_has_it_or_has_given_it_up() {
+    assert_eq!(violation_of(0, None, forsaken::run), None);
+}
+
+#[test]
 fn a_bucket_that_is_replaced_for_a_while_costs_nothing() {
     play_seeds("cluster-buckets", 20, buckets::run);
 }
@@ -118,7 +134,7 @@ fn members_keep_their_leases_their_caches_and_their_format() {
 fn every_known_bug_of_the_cluster_is_seen() {
     type Play = fn(u64, Option<Bug>) -> Option<String>;
     type Bugs = &'static [(Bug, &'static str)];
-    let plays: [(Bugs, Play, u64); 12] = [
+    let plays: [(Bugs, Play, u64); 14] = [
         (
             &OF_CLUSTER_CAPACITY,
             |seed, bug| {
@@ -139,6 +155,8 @@ fn every_known_bug_of_the_cluster_is_seen() {
         (&OF_CLUSTER_RUNS, |seed, bug| run_in(Mode::Cluster, seed, bug, false).violation, SEEN_WITHIN),
         (&OF_CLUSTER_ANSWERS, |seed, bug| violation_of(seed, bug, answers::run), 1),
         (&OF_CLUSTER_LOSSES, |seed, bug| violation_of(seed, bug, losses::run), 1),
+        (&OF_CLUSTER_SETBACKS, |seed, bug| violation_of(seed, bug, || drop(setbacks::run(seed))), 100),
+        (&OF_CLUSTER_FORSAKEN, |seed, bug| violation_of(seed, bug, forsaken::run), 1),
         (&OF_CLUSTER_BUCKETS, |seed, bug| violation_of(seed, bug, || buckets::run(seed)), 100),
         (&OF_CLUSTER_DELETIONS, |seed, bug| violation_of(seed, bug, || _ = deletions::run(seed)), 100),
         (&OF_CLUSTER_MEMBERS, |seed, bug| violation_of(seed, bug, || _ = members::run(seed)), 100),

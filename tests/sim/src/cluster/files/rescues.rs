@@ -97,7 +97,9 @@ impl Model {
         }
         let mut kept = self.bucket().rescues().unwrap();
         let late = std::mem::take(&mut self.rescues().late);
-        kept.retain(|at| !late.contains(&at.number));
+        // These leaders note no terms, so a rescue of another one stays once its frame is trimmed. `forsaken.rs` tests that.
+        let journal = self.cluster.journal.positions();
+        kept.retain(|at| !late.contains(&at.number) && (at.writer == finished.at.writer || journal.contains(at)));
         assert!(kept.iter().all(|at| at.number > finished.at.number), "a needless rescue is kept: {kept:?}");
         if self.rescues().saved > Some(finished.at.number) || self.dice.once_in(5) {
             self.check_bucket_alone();

@@ -1,0 +1,170 @@
+//! Checks that the database is not behind the bucket, as a promoted replica or a restored backup can be.
+//!
+//! Checkpoints, signs and rescues are *traces* of the journal: each names a frame that was confirmed before it was uploaded.
+//! The traces are read first and the journal afterwards, so a journal that has lost nothing has each such frame, or has
+//! trimmed it.
+
+use std::fmt;
+use std::sync::atomic::Ordering;
+
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_store::{StoreError, parallel};
+
+use crate::journal::writer::Writer;
+use crate::restore::signs::Sign;
+use crate::services::backend::{Bounds, Halt, Position, SharedJournal, Unavailable};
+use crate::services::bucket::Bucket;
+use crate::state::mirror::Mirror;
+
+/// Brokers, commands and the alert `OncelogClusterDatabaseBehind` all begin with these words.
+pub const BEHIND: &str = "the database is behind the bucket, and lacks commits that were acknowledged";
+
+/// What the bucket shows of the journal.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Traces {
+    /// The newest one.
+    checkpoint: Option<Position>,
+    /// Oldest first.
+    rescues: Vec<Position>,
+    sign: Option<Sign>,
+    /// The frame that the last sign shows. If the sign cannot be read, that is the claim in its name.
+    signed: Option<Position>,
+    /// Whether they are all the traces, and the bucket is neither an empty mount point nor a stale copy.
+    is_conclusive: bool,
+}
+
+/// The database lacks the frame with this number, which that trace shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Behind {
+    Rescue(i64),
+    Sign(i64),
+    Checkpoint(i64),
+}
+
+impl Behind {
+    /// The last frame of the rescue that waits for the database or for a restore.
+    pub fn rescue(self) -> Option<i64> {
+        match self {
+            Self::Rescue(frame) => Some(frame),
+            Self::Sign(_) | Self::Checkpoint(_) => None,
+        }
+    }
+
+    fn reason(self) -> String {
+        match self {
+            Self::Rescue(frame) => format!("{BEHIND}: the rescue of frame {frame} has them"),
+            Self::Sign(frame) => format!("{BEHIND}: a leader's sign of life shows frame {frame}"),
+            Self::Checkpoint(frame) => format!("{BEHIND}: checkpoint {frame} has them"),
+        }
+    }
+}
+
+impl fmt::Display for Behind {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            out,
+            "{}. After a fail-over, check that cluster.database leads to the new primary, and stop the old one. If the \
+             database has lost data, run `oncelog cluster restore`",
+            self.reason()
+        )
+    }
+}
+
+impl Traces {
+    pub fn read(bucket: &Bucket) -> Result<Self, StoreError> {
+        Self::read_on(bucket, 1)
+    }
+
+    fn read_on(bucket: &Bucket, threads: usize) -> Result<Self, StoreError> {
+        let mut manifests = Ok(Vec::new());
+        let mut rescues = Ok(Vec::new());
+        let mut sign = Ok(None);
+        let requests: Vec<Box<dyn FnOnce() + Send + '_>> = vec![
+            Box::new(|| sign = bucket.clone().passing_unreadable().last_sign()),
+            Box::new(|| rescues = bucket.rescues()),
+            Box::new(|| manifests = bucket.manifests()),
+        ];
+        parallel::map(threads, requests, |request| request());
+        let checkpoint = manifests?.pop();
+        let rescues = rescues?;
+        let sign = sign?;
+        let signed = match sign {
+            Some(sign) => Some(sign.at),
+            None => bucket.signs()?.pop().map(|name| Position { number: name.claim, writer: name.writer, lap: 0 }),
+        };
+        Ok(Self { checkpoint, rescues, sign, signed, is_conclusive: false })
+    }
+
+    pub(crate) fn of_checkpoint(newest: Option<Position>) -> Self {
+        Self { checkpoint: newest, ..Self::default() }
+    }
+
+    pub(crate) fn of_rescues(rescues: Vec<Position>) -> Self {
+        Self { rescues, ..Self::default() }
+    }
+
+    /// Whether a journal that had these bounds before the bucket was read builds on a checkpoint that the bucket lacks. A lap
+    /// begins only after a checkpoint in the lap before. A restore begins the laps again, so ask this only of a journal that is
+    /// not behind.
+    pub fn lack_checkpoint_of(&self, bounds: Bounds) -> bool {
+        let laps = self.checkpoint.map_or(0, |newest| newest.lap + 1);
+        bounds.last.lap > laps || bounds.first.number > self.checkpoint.map_or(0, |newest| newest.number)
+    }
+
+    /// Returns the trace that the journal does not lead to, if there is one. A sign or a rescue up to the newest checkpoint
+    /// does not count, because the cluster has gone on from there.
+    pub fn compare(&self, journal: &mut dyn SharedJournal) -> Result<Option<Behind>, Unavailable> {
+        let counts = |at: &&Position| {
+            self.checkpoint.is_none_or(|newest| at.number > newest.number) && !is_in(Bug::DatabaseTakenOnTrust)
+        };
+        let rescues = self.rescues.iter().rev().filter(counts).map(|at| (*at, Behind::Rescue(at.number)));
+        let sign = self.signed.iter().filter(counts).map(|at| (*at, Behind::Sign(at.number)));
+        let checkpoint = self.checkpoint.map(|at| (at, Behind::Checkpoint(at.number)));
+        for (at, behind) in rescues.chain(sign).chain(checkpoint) {
+            // In the other order, a trim between the two calls would look like a loss.
+            if !journal.contains(at)? && at.number >= journal.bounds()?.first.number {
+                return Ok(Some(behind));
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl Mirror {
+    pub fn read_traces(&self) -> Result<Traces, StoreError> {
+        let known = self.last_checkpoint_at();
+        let traces = Traces::read_on(&self.bucket, self.setup.cache.sizes().threads)?;
+        Ok(Traces { is_conclusive: traces.checkpoint >= known, ..traces })
+    }
+}
+
+impl Writer {
+    /// Returns the traces, unless this leader has compared them with its journal. It must have done so before it gives a sign
+    /// or takes a checkpoint, either of which would cover them up.
+    pub fn uncompared_traces(&self) -> Result<Option<Traces>, StoreError> {
+        if self.has_compared.load(Ordering::Acquire) { Ok(None) } else { self.mirror.read_traces().map(Some) }
+    }
+
+    /// A trace that this leader's journal does not lead to means that the database went back, or that a copy of it uses this
+    /// bucket. This leader has appended in the place of the lost frames, so no broker can repair that.
+    ///
+    /// # Errors
+    /// `Broken` once the cluster is halted, and `Busy` while the database is away.
+    pub fn halt_if_behind(&self, traces: &Traces) -> Result<(), StoreError> {
+        let compare = || traces.compare(&mut **self.control.lock());
+        let mut behind = compare()?;
+        // A fail-over may have lost frames that no append has missed yet. A confirm appends them again.
+        if behind.is_some() && !is_in(Bug::HaltedBeforeRepair) {
+            self.confirm()?;
+            behind = compare()?;
+        }
+        let Some(behind) = behind else {
+            self.has_compared.fetch_or(traces.is_conclusive, Ordering::Release);
+            return Ok(());
+        };
+        let halt = Halt::Loss(behind.reason());
+        self.control.lock().halt(&halt)?;
+        self.end(&halt.advice());
+        self.check()
+    }
+}
