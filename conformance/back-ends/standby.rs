@@ -148,13 +148,17 @@ fn stalled_commit(servers: &mut Postgres, journal: &mut dyn SharedJournal) {
 fn fail_over(servers: &mut Postgres, journal: &mut dyn SharedJournal) {
     reset(journal);
     let last = (0..50).fold(START, |at, _| append(journal, at, 0));
+    let before = journal.announce(None, false).unwrap().timeline;
+    assert!(before.system != 0 && before.number != 0, "a plain role is told {before:?}");
     servers.primary.stop();
     assert_says(journal.contains(last), &["closed the connection"]);
     assert_says(journal.contains(last), &["is a standby", "refuses connections"]);
     servers.standby().promote();
     assert_eq!(journal.bounds().unwrap().last, last);
     append(journal, last, 0);
-    assert!(!journal.announce(None, false).unwrap().has_synchronous_standby);
+    let roster = journal.announce(None, false).unwrap();
+    assert!(!roster.has_synchronous_standby);
+    assert_eq!((roster.timeline.system, roster.timeline.number), (before.system, before.number + 1));
 }
 
 pub(crate) fn latency() {

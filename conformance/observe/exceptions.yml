@@ -108,6 +108,9 @@ at_rest:
     panel: Waiting rescue
     reason: it shows a failure that the load does not cause
   - dashboard: broker
+    panel: Last doubt
+    reason: it shows a failure that the load does not cause
+  - dashboard: broker
     panel: Partitions read from followers
     reason: the load reads from the leader
   - dashboard: broker

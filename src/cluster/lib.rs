@@ -58,6 +58,7 @@ pub use services::memory;
 pub use services::{backend, findings};
 pub use sizes::Sizes;
 pub use state::mirror::{Counts, Mirror};
+pub use state::notes::Doubt;
 
 use backend::{Objects, SharedJournal};
 use members::Contact;

@@ -193,6 +193,8 @@ pub enum Bug {
     ForsakenRescueCollected,
     /// A broker does not compare the journal with the signs and the rescues in the bucket.
     DatabaseTakenOnTrust,
+    /// A new leader goes on as usual on another timeline, although the last leader has vanished.
+    DoubtIgnored,
     /// A restore looks for no living leader if its database has the newest checkpoint.
     CopyOfDatabaseTrusted,
     /// A newer release raises the format as soon as it leads.

@@ -45,6 +45,7 @@ pub(super) struct Cluster {
     checkpoint_missing: IntGauge,
     sign: Gauge,
     rescue: Gauge,
+    doubt: Gauge,
     cache_bytes: IntGauge,
     cache_misses: IntCounter,
     waiting_downloads: IntGauge,
@@ -74,6 +75,7 @@ pub struct ClusterGauges {
     pub checkpoint_wall_ms: Option<i64>,
     pub sign_wall_ms: Option<i64>,
     pub rescue_wall_ms: Option<i64>,
+    pub doubt_wall_ms: Option<i64>,
 }
 
 impl Cluster {
@@ -84,6 +86,7 @@ impl Cluster {
         let sign = "When this leader last gave a sign of life in the bucket, as a Unix timestamp; 0 if it has not";
         let rescue =
             "The time of the state that this leader has saved without its database, as a Unix timestamp; 0 if none";
+        let doubt = "From when on commits may be lost, if a leader has vanished with its database, as a Unix timestamp; 0 if none has";
         Ok(Self {
             leader: gauge("leader", "1 while this broker leads and reaches the database")?,
             members: gauge("members", "Node ids that have announced themselves within five seconds")?,
@@ -124,6 +127,7 @@ impl Cluster {
             checkpoint_missing: gauge("checkpoint_missing", "1 while this broker leads and the bucket lacks its last checkpoint")?,
             sign: registrar.gauge("cluster_sign_timestamp_seconds", sign)?,
             rescue: registrar.gauge("cluster_rescue_timestamp_seconds", rescue)?,
+            doubt: registrar.gauge("cluster_doubt_timestamp_seconds", doubt)?,
             cache_bytes: gauge("cache_bytes", "Size of the cache on the local disk")?,
             cache_misses: counter("cache_misses", "Reads that needed a download from the bucket")?,
             waiting_downloads: gauge("waiting_downloads", "Downloads that wait their turn")?,
@@ -209,6 +213,7 @@ impl Metrics {
         cluster.checkpoint.set(gauges.checkpoint_wall_ms.map_or(0.0, seconds));
         cluster.sign.set(gauges.sign_wall_ms.map_or(0.0, seconds));
         cluster.rescue.set(gauges.rescue_wall_ms.map_or(0.0, seconds));
+        cluster.doubt.set(gauges.doubt_wall_ms.map_or(0.0, seconds));
         cluster.followed_partitions.set(gauges.followed_partitions.into());
         raise(&cluster.served_bytes, gauges.served_bytes);
         cluster.waiting_downloads.set(count(gauges.waiting_downloads));

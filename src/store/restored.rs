@@ -1,4 +1,4 @@
-//! The mark on data that a restore may have taken back in time.
+//! The mark on data that a restore, or a fail-over of a cluster's database, may have taken back in time.
 //!
 //! Clients that lived through the restore have been told things that the data no longer has. A startup that finds the mark
 //! fences them (`runtime/recovery/restored.rs`), and removes it before it serves anybody. The mark is an empty directory, because

@@ -252,7 +252,7 @@ where
     let uses_tls = login.get_ssl_mode() == SslMode::Require;
     let server =
         Server { host: host.to_string().into(), version: version.to_owned(), uses_tls, started: String::new() };
-    let session = Session { client, server, prepared: Vec::new(), doubt: Arc::default() };
+    let session = Session { client, server, prepared: Vec::new(), doubt: Arc::default(), timeline: None };
     let poll_message = Box::new(move |cx: &mut Context<'_>| connection.poll_message(cx));
     Ok(Connection { session, poll_message, has_moved, warnings: Arc::clone(warnings) })
 }

@@ -132,7 +132,8 @@ impl SharedJournal for Journal {
             }
             let cluster = rows.first().ok_or(Failure::NoCluster)?;
             let halted = cluster.try_get::<_, Option<String>>(0)?.map(Halt::from_reason);
-            Ok(Roster { members, absent, halted, has_synchronous_standby: cluster.try_get(1)? })
+            let timeline = Box::pin(session.timeline()).await?;
+            Ok(Roster { members, absent, halted, has_synchronous_standby: cluster.try_get(1)?, timeline })
         })
     }
 

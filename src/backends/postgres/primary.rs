@@ -117,11 +117,8 @@ pub(super) async fn is_stalled(session: &mut Session) -> Result<bool, Failure> {
 }
 
 async fn progress(session: &mut Session) -> Result<Progress, Failure> {
-    let timeline = match session.one(Query::Timeline, &[]).await {
-        // A service with its own storage may have no WAL files to name. It never has two primaries.
-        Err(Failure::Library(error)) if error.code().is_some() => 0,
-        row => row?.try_get(0)?,
-    };
+    // A service that tells no timeline never has two primaries.
+    let timeline = session.timeline().await?.number;
     let ends = if session.identity().await?.is_some() { session.rows(Query::Bounds, &[]).await? } else { Vec::new() };
     let last = ends.last().map(|row| row.try_get(0)).transpose()?;
     Ok(Progress { timeline, last, is_stalled: is_stalled(session).await? })

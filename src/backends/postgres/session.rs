@@ -11,11 +11,11 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, sleep};
-use tokio_postgres::error::DbError;
+use tokio_postgres::error::{DbError, SqlState};
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{AsyncMessage, Client, Row, SimpleQueryMessage, SimpleQueryRow, Statement};
 
-use oncelog_cluster::backend::{Halt, Identity};
+use oncelog_cluster::backend::{Halt, Identity, Timeline};
 
 use super::failure::Failure;
 use super::sql::{Query, SCHEMA_VERSION};
@@ -44,6 +44,8 @@ pub(super) struct Session {
     pub(super) prepared: Vec<(Query, Statement)>,
     /// The text of a warning that puts the running commit in doubt.
     pub(super) doubt: Arc<Mutex<Option<String>>>,
+    /// That of a primary never changes, so it is asked for once.
+    pub(super) timeline: Option<Timeline>,
 }
 
 pub(super) struct Server {
@@ -145,6 +147,26 @@ impl Session {
 
     fn unless_in_doubt<T>(&self, answer: T) -> Result<T, Failure> {
         self.doubt.lock().take().map_or(Ok(answer), |warning| Err(Failure::Unconfirmed(warning)))
+    }
+
+    pub(super) async fn timeline(&mut self) -> Result<Timeline, Failure> {
+        if let Some(known) = self.timeline {
+            return Ok(known);
+        }
+        let system = self.number_if_told(Query::System).await?;
+        let number = self.number_if_told(Query::Timeline).await?;
+        Ok(*self.timeline.insert(Timeline { system, number }))
+    }
+
+    /// A service may withhold a function, and one with its own storage may have no WAL files to name. That gives 0.
+    async fn number_if_told(&mut self, query: Query) -> Result<i64, Failure> {
+        // These classes of errors may pass: the connection, a rollback, resources, an operator, and the system.
+        let may_pass =
+            |code: &SqlState| ["08", "40", "53", "57", "58"].iter().any(|class| code.code().starts_with(class));
+        match self.one(query, &[]).await {
+            Err(Failure::Library(error)) if error.code().is_some_and(|code| !may_pass(code)) => Ok(0),
+            row => Ok(row?.try_get(0)?),
+        }
     }
 
     /// Asks for the table first, so that an empty database does not fill the server's log with errors.

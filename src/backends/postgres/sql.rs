@@ -73,6 +73,7 @@ pub(super) enum Query {
     Facts,
     Stalled,
     Timeline,
+    System,
 }
 
 impl Query {
@@ -84,7 +85,8 @@ impl Query {
             | Self::Roster
             | Self::Facts
             | Self::Stalled
-            | Self::Timeline => &[],
+            | Self::Timeline
+            | Self::System => &[],
             Self::Append(_) => &[Type::INT8, Type::INT8, Type::INT8, Type::INT8, Type::BYTEA],
             Self::Read(_) => &[Type::INT8],
             Self::Contains => &[Type::INT8, Type::INT8],
@@ -136,6 +138,7 @@ impl Query {
             Self::Facts => FACTS.to_owned(),
             Self::Stalled => STALLED.to_owned(),
             Self::Timeline => TIMELINE.to_owned(),
+            Self::System => "SELECT system_identifier FROM pg_control_system()".to_owned(),
         }
     }
 }

@@ -17,9 +17,10 @@ use crate::journal::traces::{Behind, Traces};
 use crate::journal::writer::Writer;
 use crate::members::settings::Strictness;
 use crate::members::{Condition, announce};
-use crate::services::backend::{Halt, Position, Roster, Row, SharedJournal, Unavailable};
+use crate::services::backend::{Halt, Position, Roster, Row, SharedJournal, Timeline, Unavailable};
 use crate::services::bucket::Bucket;
 use crate::state::mirror::Mirror;
+use crate::state::notes::timeline_noted_by;
 
 /// Every method fails with `Busy` while a back end is away, and can then be called again. After any other error the process
 /// must restart.
@@ -194,6 +195,12 @@ impl Follower {
     pub fn strictness(&self) -> Strictness {
         let unapplied = self.unapplied.iter().flat_map(|(_, frame)| &frame.entries).map(Strictness::marked_by);
         unapplied.filter(|_| !is_in(Bug::UnappliedStrictnessIgnored)).fold(self.mirror.strictness(), Ord::max)
+    }
+
+    /// The timeline that the journal notes after the last frame that was read. Earlier releases note none.
+    pub fn noted_timeline(&self) -> Option<Timeline> {
+        let mut unapplied = self.unapplied.iter().flat_map(|(_, frame)| &frame.entries).filter_map(timeline_noted_by);
+        unapplied.next_back().or_else(|| self.mirror.state.lock().directory.timeline())
     }
 
     /// Whether [`claim`](Self::claim) must be called again, and not [`poll`](Self::poll).

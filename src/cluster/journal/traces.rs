@@ -103,6 +103,11 @@ impl Traces {
         Self { rescues, ..Self::default() }
     }
 
+    /// The last leader's newest sign.
+    pub fn sign(&self) -> Option<Sign> {
+        self.sign
+    }
+
     /// Whether a journal that had these bounds before the bucket was read builds on a checkpoint that the bucket lacks. A lap
     /// begins only after a checkpoint in the lap before. A restore begins the laps again, so ask this only of a journal that is
     /// not behind.

@@ -59,6 +59,16 @@ pub struct Roster {
     pub halted: Option<Halt>,
     /// Whether commits wait for a standby, as far as the server's settings tell.
     pub has_synchronous_standby: bool,
+    pub timeline: Timeline,
+}
+
+/// Tells a database from one that may lack its last commits. A restart keeps it, and a promotion or a recovery from a backup
+/// changes it. A part that the server does not tell is 0.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Timeline {
+    /// PostgreSQL's system identifier.
+    pub system: i64,
+    pub number: i64,
 }
 
 pub const MEMBER_MS: i64 = 5_000;

@@ -13,7 +13,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use crate::journal::format::Frame;
 use crate::services::backend::{
     Bounds, Halt, Identity, Listed, MEMBER_MS, Member, Objects, Outage, Position, READ_BYTES, Roster, Row,
-    SharedJournal, Unavailable,
+    SharedJournal, Timeline, Unavailable,
 };
 
 /// What happens to one call of the database.
@@ -307,7 +307,8 @@ impl SharedJournal for MemJournal {
             let rows = database.members.values().filter(|(_, seen_ms)| (now_ms - seen_ms < MEMBER_MS) == is_live);
             rows.map(|(member, _)| member.clone()).collect()
         };
-        Ok(Roster { members: rows(true), absent: rows(false), halted, has_synchronous_standby: true })
+        let timeline = Timeline { system: 1, number: database.promotions.into() };
+        Ok(Roster { members: rows(true), absent: rows(false), halted, has_synchronous_standby: true, timeline })
     }
 
     fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable> {

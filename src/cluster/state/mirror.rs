@@ -29,6 +29,7 @@ use crate::services::bucket::Bucket;
 use crate::services::witness::Witness;
 use crate::state::directory::Directory;
 use crate::state::file::ReplicatedFile;
+use crate::state::notes::Doubt;
 use crate::state::unconfirmed::Unconfirmed;
 use crate::{Limits, Setup};
 
@@ -300,6 +301,11 @@ impl Mirror {
 
     pub fn format(&self) -> u8 {
         self.state.lock().format
+    }
+
+    /// The cluster's last take-over in doubt.
+    pub fn doubt(&self) -> Option<Doubt> {
+        self.state.lock().directory.doubt()
     }
 
     pub fn node_id(&self) -> i32 {

@@ -1,15 +1,19 @@
-//! What a cluster remembers about its leaders. Each *note* is an empty directory, whose name has the facts.
+//! What a cluster remembers about its leaders and its database. Each *note* is an empty directory, whose name has the facts.
 //!
 //! Earlier releases keep and ignore such directories, so notes need no format of their own. No export has them.
 
 use oncelog_store::StoreError;
+use oncelog_store::names::RESTORED;
 
 use crate::journal::format::Entry;
 use crate::journal::writer::Writer;
-use crate::services::backend::Position;
+use crate::services::backend::{Position, Timeline};
 use crate::state::directory::Directory;
+use crate::state::mirror::State;
 
 const TERM: &str = "term.";
+const TIMELINE: &str = "timeline.";
+const DOUBT: &str = "doubt.";
 /// A rescue of an earlier leader than these is kept, unless the journal or a checkpoint still shows its frame.
 const MAX_TERMS: usize = 8;
 
@@ -48,6 +52,30 @@ impl Term {
     }
 }
 
+fn timeline_named(dir: &str) -> Option<Timeline> {
+    numbers_of(TIMELINE, dir).map(|[system, number]| Timeline { system, number })
+}
+
+/// The timeline that this entry notes, if it notes one.
+pub(crate) fn timeline_noted_by(entry: &Entry) -> Option<Timeline> {
+    if let Entry::CreateDir(dir) | Entry::Rename { to: dir, .. } = entry { timeline_named(dir) } else { None }
+}
+
+/// A take-over on another timeline, from a leader that has neither resigned nor shown a sign of life.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Doubt {
+    /// Commits from this time on may be lost. It is that of the last sign, or else of the last checkpoint.
+    pub since_wall_ms: i64,
+    /// Whether the new leader fences all clients, as after a restore.
+    pub fences: bool,
+}
+
+impl Doubt {
+    fn name(self) -> String {
+        name_of(DOUBT, [self.since_wall_ms, self.fences.into()])
+    }
+}
+
 impl Directory {
     fn notes(&self, kind: &'static str) -> impl Iterator<Item = &str> {
         let names = self.dirs().range(kind.to_owned()..).map(|(name, _)| name.as_str());
@@ -60,10 +88,30 @@ impl Directory {
         terms.sort_unstable();
         terms
     }
+
+    /// The timeline on which the journal is known to be whole.
+    pub(crate) fn timeline(&self) -> Option<Timeline> {
+        self.notes(TIMELINE).find_map(timeline_named)
+    }
+
+    /// The last one.
+    pub(crate) fn doubt(&self) -> Option<Doubt> {
+        let [since_wall_ms, fences] = self.notes(DOUBT).find_map(|dir| numbers_of(DOUBT, dir))?;
+        Some(Doubt { since_wall_ms, fences: fences != 0 })
+    }
+}
+
+/// One entry replaces a note, so that every prefix of the journal has exactly one of its kind.
+fn replace(state: &mut State, old: Option<String>, new: String) -> Result<(), StoreError> {
+    match old {
+        Some(old) if old == new => Ok(()),
+        Some(from) => state.send(Entry::Rename { from, to: new }).map_err(unsent),
+        None => state.send(Entry::CreateDir(new)).map_err(unsent),
+    }
 }
 
 fn unsent(error: std::io::Error) -> StoreError {
-    StoreError::from_write("a note about the cluster's leaders", &error)
+    StoreError::from_write("a note of the cluster", &error)
 }
 
 impl Writer {
@@ -74,5 +122,30 @@ impl Writer {
             state.send(Entry::RemoveDir(old.name())).map_err(unsent)?;
         }
         state.send(Entry::CreateDir(Term::ending_with(last).name())).map_err(unsent)
+    }
+
+    /// The note is confirmed only after all earlier frames, so a timeline that has it has lost none of them.
+    pub fn note_timeline(&self, timeline: Timeline) -> Result<(), StoreError> {
+        let name = |timeline: Timeline| name_of(TIMELINE, [timeline.system, timeline.number]);
+        let mut state = self.mirror.state.lock();
+        let old = state.directory.timeline().map(name);
+        replace(&mut state, old, name(timeline))
+    }
+
+    /// Call this before recovery, which fences, and before the new timeline is noted. If this leader ends in between, the
+    /// next one then finds the mark, or is in doubt itself.
+    pub fn note_doubt(&self, mut doubt: Doubt) -> Result<(), StoreError> {
+        let mut state = self.mirror.state.lock();
+        let old = state.directory.doubt();
+        let is_marked = state.directory.dirs().contains_key(RESTORED);
+        // The last leader has served nobody if it has not removed the mark, so the earlier loss still counts.
+        if let Some(unfinished) = old.filter(|old| old.fences && is_marked) {
+            doubt = Doubt { since_wall_ms: doubt.since_wall_ms.min(unfinished.since_wall_ms), fences: true };
+        }
+        replace(&mut state, old.map(Doubt::name), doubt.name())?;
+        if doubt.fences && !is_marked {
+            state.send(Entry::CreateDir(RESTORED.to_owned())).map_err(unsent)?;
+        }
+        Ok(())
     }
 }

@@ -92,6 +92,7 @@ impl Candidate {
     ) -> Box<Self> {
         let now = follower.mirror().now();
         let lease_ms = config.cluster.lease_ms;
+        let scrutiny = Scrutiny::new(&config.cluster);
         Box::new(Self {
             follower: Box::new(follower),
             logs: LogFollower::new(Arc::clone(&membership)),
@@ -108,7 +109,7 @@ impl Candidate {
             metrics,
             activity: Activity::Reading,
             obstacle: None,
-            scrutiny: Scrutiny::new(),
+            scrutiny,
             predecessor: Position::default(),
         })
     }
@@ -152,6 +153,7 @@ impl Candidate {
         (self.follower, why) = match self.follower.claim()? {
             Claimed::NotYet(follower, why) => (follower, why),
             Claimed::Won(writer) => {
+                self.scrutiny.conclude(&writer)?;
                 writer.note_predecessor(self.predecessor)?;
                 self.metrics.claimed();
                 self.membership.set_lead(Lead::Recovering);
@@ -170,6 +172,7 @@ impl Candidate {
         self.activity = Activity::Retrying(why);
         self.obstacle = None;
         self.renewal = None;
+        self.scrutiny.end_watch();
         self.announce_mono_ms = now.mono_ms;
         Candidacy::Follows(self, RETRY_MS)
     }
@@ -218,6 +221,7 @@ impl Candidate {
     }
 
     fn note_frame(&mut self) {
+        self.scrutiny.end_watch();
         self.last_frame_mono_ms = self.follower.mirror().now().mono_ms;
         self.claim_mono_ms = self.last_frame_mono_ms + self.lease_ms;
         let is_behind = self.lag_ms() > self.lease_ms;
@@ -302,6 +306,7 @@ impl Candidate {
         self.announce_mono_ms = now.mono_ms + announce_ms(self.lease_ms);
         self.metrics.set_follower_lag(self.lag_ms());
         let roster = self.follower.announce(self.condition())?;
+        self.scrutiny.timeline = roster.timeline;
         report(self.follower.mirror(), Some(&roster), &self.membership, &self.metrics);
         // An announcement precedes every claim, so the claim follows the very frame that was assessed.
         let access = self.membership.rules().map(|rules| Arc::clone(&rules.access));

@@ -188,6 +188,8 @@ impl Leadership {
             let view = self.membership.view();
             self.applied_rules.check(&self.writer, &view.members);
             self.update_strictness(roster, &view)?;
+            // This leader has outlived a fail-over, so the next one need not be in doubt.
+            self.writer.note_timeline(roster.timeline)?;
             if self.must_make_way() {
                 self.handover.notify_one();
             }

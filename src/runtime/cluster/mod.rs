@@ -146,6 +146,7 @@ fn report(mirror: &Mirror, roster: Option<&Roster>, membership: &Membership, met
         checkpoint_wall_ms: counts.last_checkpoint.map(|checkpoint| checkpoint.wall_ms),
         sign_wall_ms: counts.sign_wall_ms,
         rescue_wall_ms: counts.rescue_wall_ms,
+        doubt_wall_ms: mirror.doubt().map(|doubt| doubt.since_wall_ms),
     });
     membership.set_faulty_objects(mirror.faulty_objects());
     if let Some(roster) = roster {

@@ -1,13 +1,25 @@
-//! What a follower checks before it claims the lead: that the bucket goes no further than the journal.
+//! What a follower checks before it claims the lead: that the bucket goes no further than the journal, and whether the
+//! journal may have lost commits without a trace.
+//!
+//! A leader that dies with its database leaves no trace of its last seconds. Only the database's timeline then shows that
+//! another server has taken its place, which may have lagged. That is a *doubt*, unless the leader has resigned or still lives.
 
 use std::sync::Arc;
 
-use oncelog_cluster::{Behind, Follower, Mirror, Traces};
+use oncelog_cluster::backend::Timeline;
+use oncelog_cluster::{Behind, Doubt, Follower, Mirror, Sign, Traces, Writer};
+use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_engine::Now;
+use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
 /// The pause between two looks at the bucket while a claim is held back.
 const LOOK_MS: i64 = 1_000;
+/// A sign may come this much later than its period.
+const LATE_SIGN_MS: i64 = 2_000;
+const WATCHING: &str = "the database has been replaced, so this broker waits for a sign of life from the last leader";
+const DOUBT: &str = "the database is a promoted replica or another server, and the last leader has not resigned, so its last \
+                     commits may be lost";
 
 /// Returns `None` if the bucket fails or takes too long. The claim goes ahead then, and the leader compares later.
 pub type ReadTraces = Box<dyn Fn(&Arc<Mirror>) -> Option<Traces> + Send>;
@@ -20,15 +32,37 @@ pub fn read_traces(mirror: &Arc<Mirror>) -> Option<Traces> {
 
 pub(super) struct Scrutiny {
     pub(super) read: ReadTraces,
+    /// With a standby that never lags, fencing would only cost applications their prepared transactions.
+    fences: bool,
+    /// That of the last roster.
+    pub(super) timeline: Timeline,
     /// The last that were read. They still count when the bucket has stopped answering.
     traces: Traces,
     behind: Option<Behind>,
+    doubt: Option<Doubt>,
+    watch: Option<Watch>,
     look_mono_ms: i64,
 }
 
+/// The wait for a newer sign than this one.
+#[derive(Clone, Copy)]
+struct Watch {
+    sign: Sign,
+    until_mono_ms: i64,
+}
+
 impl Scrutiny {
-    pub(super) fn new() -> Self {
-        Self { read: Box::new(read_traces), traces: Traces::default(), behind: None, look_mono_ms: i64::MIN }
+    pub(super) fn new(settings: &Cluster) -> Self {
+        Self {
+            read: Box::new(read_traces),
+            fences: settings.fence_in_doubt || settings.database_replication == DatabaseReplication::None,
+            timeline: Timeline::default(),
+            traces: Traces::default(),
+            behind: None,
+            doubt: None,
+            watch: None,
+            look_mono_ms: i64::MIN,
+        }
     }
 
     /// What the last check has found.
@@ -36,15 +70,65 @@ impl Scrutiny {
         self.behind
     }
 
+    /// Call it when the journal has grown or the database has failed. A sign from before that proves nothing.
+    pub(super) fn end_watch(&mut self) {
+        self.watch = None;
+    }
+
     /// Returns why the follower must not claim now, if it must not.
     pub(super) fn check(&mut self, follower: &mut Follower, now: Now) -> Result<Option<String>, StoreError> {
-        if self.behind.is_none() || now.mono_ms >= self.look_mono_ms {
+        let is_held = self.behind.is_some() || self.watch.is_some_and(|watch| now.mono_ms < watch.until_mono_ms);
+        let mut is_fresh = false;
+        if !is_held || now.mono_ms >= self.look_mono_ms {
             self.look_mono_ms = now.mono_ms + LOOK_MS;
             if let Some(traces) = (self.read)(follower.mirror()) {
                 self.traces = traces;
+                is_fresh = true;
             }
         }
         self.behind = follower.compare(&self.traces)?;
-        Ok(self.behind.map(|behind| behind.to_string()))
+        if let Some(behind) = self.behind {
+            return Ok(Some(behind.to_string()));
+        }
+
+        self.doubt = None;
+        let is_replaced = follower.noted_timeline().is_some_and(|noted| noted != self.timeline);
+        if !is_replaced || follower.is_vacant() || is_in(Bug::DoubtIgnored) {
+            return Ok(None);
+        }
+        let sign = self.traces.sign();
+        if let Some(watch) = self.watch {
+            // It has confirmed nothing for a lease, and the journal has all that it had confirmed before.
+            let is_of_last_leader = |sign: &Sign| sign.is_cut_off && sign.at.writer == follower.last_read().writer;
+            if sign.is_some_and(|sign| sign != watch.sign && is_of_last_leader(&sign)) {
+                return Ok(None);
+            }
+        } else if self.fences && is_fresh {
+            // A warning is not worth the wait.
+            self.watch =
+                sign.map(|sign| Watch { sign, until_mono_ms: now.mono_ms + sign.pace.period_ms() + LATE_SIGN_MS });
+        }
+        if self.watch.is_some_and(|watch| now.mono_ms < watch.until_mono_ms) {
+            return Ok(Some(WATCHING.to_owned()));
+        }
+        let checkpoint_wall_ms = follower.mirror().counts().last_checkpoint.map_or(0, |last| last.wall_ms);
+        let since_wall_ms = sign.map_or(checkpoint_wall_ms, |sign| sign.wall_ms);
+        self.doubt = Some(Doubt { since_wall_ms, fences: self.fences });
+        Ok(None)
+    }
+
+    /// Acts on the last check, once the claim that has followed it is won.
+    pub(super) fn conclude(&self, writer: &Writer) -> Result<(), StoreError> {
+        if let Some(doubt) = self.doubt {
+            let action = if doubt.fences {
+                "all clients are fenced as after a restore"
+            } else {
+                "nobody is fenced, as cluster.database_replication says that a fail-over loses nothing. If that replica \
+                 was asynchronous, stop the brokers and run `oncelog cluster restore`"
+            };
+            tracing::warn!(since_unix_ms = doubt.since_wall_ms, timeline = self.timeline.number, "{DOUBT}: {action}");
+            writer.note_doubt(doubt)?;
+        }
+        writer.note_timeline(self.timeline)
     }
 }

@@ -157,7 +157,8 @@ pub const OF_CLUSTER_RESCUES: [(Bug, &str); 4] = [
 ];
 
 /// The bugs that a database shows which is set back under living clients.
-pub const OF_CLUSTER_SETBACKS: [(Bug, &str); 1] = [(Bug::DatabaseTakenOnTrust, "database-taken-on-trust")];
+pub const OF_CLUSTER_SETBACKS: [(Bug, &str); 2] =
+    [(Bug::DatabaseTakenOnTrust, "database-taken-on-trust"), (Bug::DoubtIgnored, "doubt-ignored")];
 
 /// The bugs with which the only copy of acknowledged records is deleted.
 pub const OF_CLUSTER_FORSAKEN: [(Bug, &str); 1] = [(Bug::ForsakenRescueCollected, "forsaken-rescue-collected")];

@@ -4,13 +4,13 @@
 use std::sync::Arc;
 
 use oncelog_cluster::memory::MemJournal;
-use oncelog_cluster::{BEHIND, Follower, JoinError, Pace, REPAIR_MS, Rescue, Writer};
-use oncelog_config::Config;
+use oncelog_cluster::{BEHIND, ClusterDisk, Follower, JoinError, Pace, REPAIR_MS, Rescue, Writer};
+use oncelog_config::{Config, DatabaseReplication};
 use oncelog_engine::Now;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::cluster::{Candidacy, Candidate, Leadership, Signing};
 use oncelog_runtime::harness::Harness;
-use oncelog_store::StoreError;
+use oncelog_store::{StoreError, restored};
 
 use super::process::{LEASE_MS, Process};
 use super::{Cluster, KILLED, Leader};
@@ -37,6 +37,8 @@ enum Fate {
     /// These two end it, after it has left that trace of its last frame.
     Rescued,
     Signed,
+    /// It dies with the database, and leaves no further trace.
+    Vanished,
 }
 
 /// How the cluster has gone on.
@@ -50,6 +52,8 @@ pub enum Sequel {
     Restored,
     /// A broker has claimed without the bucket and then halted the cluster, which was restored.
     HaltedLate,
+    /// A new leader has found another timeline, and has fenced the clients.
+    Fenced,
 }
 
 struct Setback<'a> {
@@ -68,6 +72,15 @@ impl Cluster {
         let writer = Arc::clone(&self.leader().writer);
         if writer.mirror().counts().last_checkpoint.is_none() {
             self.copy_bucket(harness)?;
+        }
+        // A broker's leader notes the timeline with each announcement. The first may meet a broken connection.
+        self.journal.clear_faults();
+        let config = Config::builtin();
+        let leadership = Leadership::new(Arc::clone(&writer), self.membership(), &config.cluster);
+        let metrics = Metrics::new(&config, &[]).unwrap();
+        if let Err(error) = (0..2).try_for_each(|_| leadership.announce(&metrics)).and_then(|()| writer.confirm()) {
+            harness.fail(&error.to_string());
+            return None;
         }
         let (position, appended_bytes) = (writer.position(), writer.appended_bytes());
         Some(DatabaseCopy {
@@ -122,6 +135,13 @@ impl Setback<'_> {
         if fate != Fate::Survives {
             old.writer.end(KILLED);
         }
+        // Only where the brokers may fence in doubt is a loss without a trace covered.
+        let settings = &mut Arc::get_mut(&mut self.config).unwrap().cluster;
+        match self.cluster.dice.roll(if fate == Fate::Vanished { 2 } else { 5 }) {
+            0 => settings.database_replication = DatabaseReplication::None,
+            1 => settings.fence_in_doubt = true,
+            _ => {}
+        }
         let is_blind = fate != Fate::Survives && self.cluster.dice.once_in(3);
         for (mut follower, process) in std::mem::take(&mut self.cluster.followers) {
             let is_current = self.cluster.dice.once_in(2);
@@ -154,8 +174,10 @@ impl Setback<'_> {
             self.cluster.restore(None).expect("a checkpoint");
             return Sequel::HaltedLate;
         }
+        let is_marked = restored::is_marked(&ClusterDisk::new(Arc::clone(&writer))).unwrap();
         self.cluster.successor = Some(self.cluster.won(writer, process));
-        Sequel::Silent
+        // With a trace of the last frame, no broker leads unless the journal has that.
+        if is_marked && fate == Fate::Vanished { Sequel::Fenced } else { Sequel::Silent }
     }
 
     fn choose_fate(&mut self, old: &Leader, copy: &DatabaseCopy) -> Fate {
@@ -168,10 +190,12 @@ impl Setback<'_> {
             bytes < writer.mirror().limits().copies_bytes as u64 / 2
         };
         let can_repair = writer.mirror().writer_id() == copy.writer && has_copies() && writer.check().is_ok();
-        let fate = match self.cluster.dice.pick(&[Fate::Survives, Fate::Rescued, Fate::Signed]) {
+        let fate = match self.cluster.dice.pick(&[Fate::Survives, Fate::Rescued, Fate::Signed, Fate::Vanished]) {
+            // A later leader would have given a sign at its claim.
+            Fate::Vanished if writer.mirror().writer_id() == copy.writer => return Fate::Vanished,
             Fate::Survives if can_repair => Fate::Survives,
             Fate::Rescued if is_rescued(writer) => return Fate::Rescued,
-            Fate::Survives | Fate::Rescued | Fate::Signed => Fate::Signed,
+            Fate::Survives | Fate::Rescued | Fate::Signed | Fate::Vanished => Fate::Signed,
         };
         self.sign(writer);
         fate

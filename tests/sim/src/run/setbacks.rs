@@ -50,7 +50,7 @@ impl Run {
         setbacks.sequels.push(sequel);
         match sequel {
             Sequel::Silent | Sequel::Rescued => {}
-            Sequel::Restored | Sequel::HaltedLate => {
+            Sequel::Restored | Sequel::HaltedLate | Sequel::Fenced => {
                 self.history.go_back_to(&promises);
                 self.readers = readers;
                 self.plains.iter_mut().for_each(|plain| plain.has_seen_restore = true);

@@ -77,7 +77,7 @@ fn only_a_loss_that_nobody_can_repair_halts_the_cluster() {
 fn a_database_that_is_set_back_loses_nothing_in_silence() {
     let mut sequels = Vec::new();
     let is_enough = play_seeds("cluster-setbacks", 40, |seed| sequels.extend(setbacks::run(seed)));
-    let all = [Sequel::Silent, Sequel::Rescued, Sequel::Restored, Sequel::HaltedLate];
+    let all = [Sequel::Silent, Sequel::Rescued, Sequel::Restored, Sequel::HaltedLate, Sequel::Fenced];
     let counts = all.map(|sequel| (sequel, sequels.iter().filter(|seen| **seen == sequel).count()));
     say(&format!("setbacks: {counts:?}"));
     assert!(!is_enough || counts.iter().all(|(_, count)| *count > 0));

@@ -738,7 +738,7 @@ BACK_ENDS = [
         at=steps((1, RED)),
         mappings=yes_or_no(yes=RED, no=GREEN),
         spark=False,
-        width=12,
+        width=8,
     ),
     stat(
         "Waiting rescue",
@@ -746,8 +746,16 @@ BACK_ENDS = [
         "max(oncelog_cluster_waiting_rescue_frame{@})",
         at=steps((1, RED)),
         spark=False,
-        width=12,
+        width=8,
         decimals=0,
+    ),
+    stat(
+        "Last doubt",
+        "A leader has vanished with its database that long ago, and its last commits may be lost. 0 if none has.",
+        "min(time() - (oncelog_cluster_doubt_timestamp_seconds{@} > 0)) or vector(0)",
+        unit="s",
+        spark=False,
+        width=8,
     ),
     series(
         "Database commit time",

@@ -1,0 +1,154 @@
+//! The leader is gone, and the database may be another one. Nothing in the bucket shows a loss.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use oncelog_cluster::backend::Objects;
+use oncelog_cluster::{Bucket, ClusterDisk};
+use oncelog_config::{Config, DatabaseReplication};
+use oncelog_server::BackEnds;
+use oncelog_store::disk::Disk;
+use oncelog_test_support::child::eventually;
+
+use super::{follower_on, metric};
+use crate::broker::TestBroker;
+use crate::cluster::{begin, counts, crash, leader, long_lease, stop};
+use crate::raw::Client;
+
+const INVALID_PRODUCER_ID_MAPPING: i16 = 49;
+const DOUBT: &str = "oncelog_cluster_doubt_timestamp_seconds";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Nothing,
+    Warned,
+    Fenced,
+}
+
+fn unreplicated(config: &mut Config) {
+    config.cluster.database_replication = DatabaseReplication::None;
+}
+
+/// The time of the last sign, in seconds.
+fn signed(broker: &TestBroker) -> Option<f64> {
+    let objects = &broker.back_ends.objects;
+    let bucket = Bucket::new(Arc::new(objects.clone()), &objects.folders().unwrap()[0]);
+    bucket.last_sign().unwrap().map(|sign| sign.wall_ms as f64 / 1000.0)
+}
+
+fn noted_timeline(broker: &TestBroker) -> String {
+    broker.disk().list(Path::new("")).unwrap().into_iter().find(|name| name.starts_with("timeline.")).unwrap()
+}
+
+fn confirm(broker: &TestBroker) {
+    broker.running().broker.leadership().unwrap().writer.confirm().unwrap();
+}
+
+fn killed_with_the_database(broker: &mut TestBroker) {
+    crash(broker);
+    broker.back_ends.journal.fail_over(0);
+}
+
+fn killed_alone(broker: &mut TestBroker) {
+    crash(broker);
+    broker.back_ends.journal = broker.back_ends.journal.fork();
+}
+
+fn resigned_before(broker: &mut TestBroker) {
+    stop(broker);
+    broker.back_ends.journal.fail_over(0);
+}
+
+fn killed_after_the_fail_over(broker: &mut TestBroker) {
+    let before = noted_timeline(broker);
+    broker.back_ends.journal.fail_over(0);
+    eventually("the new timeline", || (noted_timeline(broker) != before).then_some(()));
+    confirm(broker);
+    crash(broker);
+}
+
+/// A leader of this release notes the timeline again at its next announcement, so the database is copied before that.
+fn of_an_earlier_release(broker: &mut TestBroker) {
+    let journal = broker.back_ends.journal.clone();
+    let writer = Arc::clone(&broker.running().broker.leadership().unwrap().writer);
+    let disk = ClusterDisk::new(Arc::clone(&writer));
+    let without_note = eventually("a journal without the note", || {
+        let is_noted = || disk.list(Path::new("")).unwrap().into_iter().find(|name| name.starts_with("timeline."));
+        disk.remove_dir(Path::new(&is_noted()?)).unwrap();
+        // A follower applies a frame only when a later one shows it to be confirmed.
+        (0..2).for_each(|_| writer.confirm().unwrap());
+        let copy = journal.fork();
+        is_noted().is_none().then_some(copy)
+    });
+    drop((writer, disk));
+    crash(broker);
+    journal.go_back_to(&without_note);
+    // The bucket has no trace of what came after the copy.
+    broker.back_ends.objects.with(|objects| objects.retain(|name, _| !name.contains("/signs/")));
+}
+
+#[test]
+fn a_new_leader_on_another_timeline_acts_by_the_settings() {
+    type Settings = fn(&mut Config);
+    type End = fn(&mut TestBroker);
+    let storage: Settings = |config| config.cluster.database_replication = DatabaseReplication::Storage;
+    let patient: Settings = |config| {
+        unreplicated(config);
+        long_lease(config);
+    };
+    let cases: [(&str, Settings, End, Outcome); 8] = [
+        ("none", unreplicated, killed_with_the_database, Outcome::Fenced),
+        ("on request", |config| config.cluster.fence_in_doubt = true, killed_with_the_database, Outcome::Fenced),
+        ("standby", |_| {}, killed_with_the_database, Outcome::Warned),
+        ("storage", storage, killed_with_the_database, Outcome::Warned),
+        ("a restart of the same database", unreplicated, killed_alone, Outcome::Nothing),
+        ("a leader that has resigned", patient, resigned_before, Outcome::Nothing),
+        ("a leader that has outlived the fail-over", unreplicated, killed_after_the_fail_over, Outcome::Nothing),
+        ("no timeline is noted", unreplicated, of_an_earlier_release, Outcome::Nothing),
+    ];
+    for (what, settings, end, outcome) in cases {
+        let (mut broker, mut client) = leader(|config| {
+            // Only a wait for the next sign needs a short interval.
+            config.cluster.checkpoint_interval_ms = if outcome == Outcome::Fenced { 1_000 } else { 3_600_000 };
+            settings(config);
+        });
+        let open = begin(&mut client, "open");
+        eventually("a sign", || signed(&broker));
+        end(&mut broker);
+        let last_sign = signed(&broker);
+        broker.start_again(|_| {});
+        let mut client = broker.connect();
+        let expected = if outcome == Outcome::Fenced { (INVALID_PRODUCER_ID_MAPPING, [0, 0]) } else { (0, [1, 1]) };
+        assert_eq!((client.end_txn("open", open, true), counts(&mut client)), expected, "{what}");
+        let since = if outcome == Outcome::Nothing { 0.0 } else { last_sign.unwrap() };
+        assert!(
+            metric(broker.admin(), DOUBT) >= since && (metric(broker.admin(), DOUBT) > 0.0) == (since > 0.0),
+            "{what}"
+        );
+
+        if outcome == Outcome::Fenced {
+            let next = begin(&mut client, "next");
+            killed_alone(&mut broker);
+            broker.start_again(|_| {});
+            assert_eq!(broker.connect().end_txn("next", next, true), 0, "{what}: one doubt fences twice");
+        }
+    }
+}
+
+#[test]
+fn a_leader_that_lives_without_the_new_database_leaves_no_doubt() {
+    let (broker, mut client) = leader(|config| {
+        (config.cluster.checkpoint_interval_ms, config.cluster.lease_ms) = (1_000, 2_000);
+        unreplicated(config);
+    });
+    let journal = broker.back_ends.journal.clone();
+    let back_ends = BackEnds { connect: journal.unaffected(), ..broker.back_ends.connect() };
+    let follower = follower_on(&broker, 2, back_ends, |_| {});
+    let open = begin(&mut client, "open");
+    journal.set_away(true);
+    journal.fail_over(0);
+    eventually("a take-over", || follower.started.is_finished().then_some(()));
+    let mut client = Client::connect(follower.kafka);
+    assert_eq!((client.end_txn("open", open, true), counts(&mut client)), (0, [1, 1]));
+    assert_eq!(metric(follower.admin, DOUBT), 0.0);
+}
