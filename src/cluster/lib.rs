@@ -49,9 +49,13 @@ pub use journal::traces::{BEHIND, Behind, Traces};
 pub use journal::writer::{DEPOSED, Writer};
 pub use restore::adopt::{Adopted, Adoption, adopt};
 pub use restore::export::{Exported, export};
+pub use restore::listing::{Reachable, ReachableKind, Reachables, reachable_states};
 pub use restore::rescue::Rescue;
 pub use restore::signs::{Pace, Sign, Signer};
-pub use restore::{Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into};
+pub use restore::{
+    AccessChanges, Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into,
+    timestamp,
+};
 pub use services::bucket::{Bucket, BucketUsage};
 #[cfg(any(test, feature = "testing"))]
 pub use services::memory;

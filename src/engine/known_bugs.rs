@@ -195,6 +195,13 @@ pub enum Bug {
     DatabaseTakenOnTrust,
     /// A new leader goes on as usual on another timeline, although the last leader has vanished.
     DoubtIgnored,
+    /// A restore takes a frame's word that the bucket has an object, and drops the bytes that earlier frames have.
+    AbsentObjectReplacesFrames,
+    /// A checkpoint counts as whole as soon as its manifest has arrived.
+    ManifestTakenForWhole,
+    /// A repeated restore takes the root of the first for the latest state.
+    RootHidesLatestState,
+    HaltedBeforeUploads,
     /// A restore looks for no living leader if its database has the newest checkpoint.
     CopyOfDatabaseTrusted,
     /// A newer release raises the format as soon as it leads.

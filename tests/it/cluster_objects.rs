@@ -12,6 +12,7 @@ use tempfile::TempDir;
 
 use crate::broker::TestBroker;
 use crate::cluster::{await_checkpoint, commit, counts, evict, large, leader, metric, readiness};
+use crate::cluster_restore::checkpoint;
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::ReadCommitted;
@@ -32,10 +33,15 @@ fn rarely(config: &mut Config) {
     config.cluster.checkpoint_interval_ms = 3_600_000;
 }
 
-fn checkpoint(broker: &TestBroker) {
+/// The journal would otherwise still have the bytes of a lost object.
+fn trim_journal(broker: &TestBroker) {
     let writer = &broker.running().broker.leadership().unwrap().writer;
-    let mut checkpoint = Checkpoint::begin(writer).unwrap();
-    while checkpoint.step(writer).unwrap().is_none() {}
+    for _ in 0..3 {
+        writer.confirm().unwrap();
+        let mut checkpoint = Checkpoint::begin(writer).unwrap();
+        let finished = std::iter::repeat_with(|| checkpoint.step(writer).unwrap()).flatten().next().unwrap();
+        assert!(writer.trim(finished.at).unwrap());
+    }
 }
 
 fn holders(objects: &MemObjects, text: &str) -> Vec<String> {
@@ -168,6 +174,7 @@ fn a_forced_restore_gives_up_what_is_gone_and_names_the_transaction() {
             checkpoint(&broker);
         }
         assert_eq!(client.end_txn("bank", owner, true), 0);
+        trim_journal(&broker);
         broker.stop();
         let name = strike_holder(&broker, "unluckyunlucky", fault);
         broker.start_again(|_| {});

@@ -23,8 +23,8 @@ use crate::cluster::{
 };
 use crate::raw::batch::Batch;
 
-const HOUR_MS: i64 = 3_600_000;
-const PLAIN: RestoreRequest = RestoreRequest {
+pub(crate) const HOUR_MS: i64 = 3_600_000;
+pub(crate) const PLAIN: RestoreRequest = RestoreRequest {
     at_wall_ms: None,
     force: false,
     is_final: false,
@@ -32,7 +32,7 @@ const PLAIN: RestoreRequest = RestoreRequest {
     checkpoint_interval_ms: 0,
     chosen: &[],
 };
-const FORCED: RestoreRequest = RestoreRequest { force: true, ..PLAIN };
+pub(crate) const FORCED: RestoreRequest = RestoreRequest { force: true, ..PLAIN };
 const FINAL: RestoreRequest = RestoreRequest { is_final: true, ..FORCED };
 
 /// A bucket that a command must not change.
@@ -61,7 +61,7 @@ impl Objects for ReadOnly {
 }
 
 /// Returns a leader with one transaction in a checkpoint, and two more in the journal alone.
-fn with_three_commits(lease_ms: i64) -> TestBroker {
+pub(crate) fn with_three_commits(lease_ms: i64) -> TestBroker {
     let (broker, mut client) = leader(|config| {
         config.cluster.checkpoint_interval_ms = HOUR_MS;
         config.cluster.lease_ms = lease_ms;
@@ -74,34 +74,37 @@ fn with_three_commits(lease_ms: i64) -> TestBroker {
     broker
 }
 
-fn checkpoint(broker: &TestBroker) {
+pub(crate) fn checkpoint(broker: &TestBroker) {
     let writer = &broker.running().broker.leadership().unwrap().writer;
     let mut checkpoint = Checkpoint::begin(writer).unwrap();
     while checkpoint.step(writer).unwrap().is_none() {}
 }
 
-fn bucket(back_ends: &MemBackEnds) -> Bucket {
+pub(crate) fn bucket(back_ends: &MemBackEnds) -> Bucket {
     Bucket::new(Arc::new(back_ends.objects.clone()), &back_ends.objects.folders().unwrap()[0])
 }
 
-fn newest_wall_ms(back_ends: &MemBackEnds) -> i64 {
+pub(crate) fn newest_wall_ms(back_ends: &MemBackEnds) -> i64 {
     bucket(back_ends).usage().unwrap().checkpoints.pop().unwrap().wall_ms
 }
 
-fn with_empty_database(back_ends: &MemBackEnds) -> MemBackEnds {
+pub(crate) fn with_empty_database(back_ends: &MemBackEnds) -> MemBackEnds {
     MemBackEnds { journal: MemJournal::default(), objects: back_ends.objects.fork() }
 }
 
-fn fork(back_ends: &MemBackEnds) -> MemBackEnds {
+pub(crate) fn fork(back_ends: &MemBackEnds) -> MemBackEnds {
     MemBackEnds { journal: back_ends.journal.fork(), objects: back_ends.objects.fork() }
 }
 
-fn command<T>(back_ends: &MemBackEnds, run: impl FnOnce(Setup) -> Result<T, StoreError>) -> Result<T, String> {
+pub(crate) fn command<T>(
+    back_ends: &MemBackEnds,
+    run: impl FnOnce(Setup) -> Result<T, StoreError>,
+) -> Result<T, String> {
     let dir = TempDir::new().unwrap();
     run(back_ends.setup(&dir)).map_err(|error| error.to_string())
 }
 
-fn run(back_ends: &MemBackEnds, request: RestoreRequest) -> Result<Restored, String> {
+pub(crate) fn run(back_ends: &MemBackEnds, request: RestoreRequest) -> Result<Restored, String> {
     command(back_ends, |setup| restore(&setup, request, &|_| {}))
 }
 
@@ -109,7 +112,7 @@ fn reading_only(back_ends: &MemBackEnds, setup: Setup) -> Setup {
     Setup { objects: Arc::new(ReadOnly(back_ends.objects.clone())), ..setup }
 }
 
-fn dry_run(back_ends: &MemBackEnds, request: RestoreRequest) -> Preview {
+pub(crate) fn dry_run(back_ends: &MemBackEnds, request: RestoreRequest) -> Preview {
     let before = (back_ends.journal.positions(), back_ends.journal.halted());
     let said = command(back_ends, |setup| preview(&reading_only(back_ends, setup), request, None, &|_| {})).unwrap();
     assert_eq!((back_ends.journal.positions(), back_ends.journal.halted()), before);
@@ -117,7 +120,7 @@ fn dry_run(back_ends: &MemBackEnds, request: RestoreRequest) -> Preview {
 }
 
 #[track_caller]
-fn assert_refused<T: std::fmt::Debug>(result: Result<T, String>, why: &str) {
+pub(crate) fn assert_refused<T: std::fmt::Debug>(result: Result<T, String>, why: &str) {
     let said = result.unwrap_err();
     assert!(said.contains(why), "{why:?} is not in {said:?}");
 }
@@ -130,7 +133,7 @@ fn is_marked(back_ends: &MemBackEnds) -> bool {
 }
 
 /// Starts the stopped broker on these back ends, counts its transactions, and stops it again.
-fn transactions_in(broker: &mut TestBroker, back_ends: &MemBackEnds) -> usize {
+pub(crate) fn transactions_in(broker: &mut TestBroker, back_ends: &MemBackEnds) -> usize {
     broker.back_ends = back_ends.clone();
     broker.start_again(|_| {});
     let [first, second] = counts(&mut broker.connect());
@@ -139,7 +142,7 @@ fn transactions_in(broker: &mut TestBroker, back_ends: &MemBackEnds) -> usize {
     first
 }
 
-fn await_rescue(broker: &TestBroker) {
+pub(crate) fn await_rescue(broker: &TestBroker) {
     broker.back_ends.journal.set_away(true);
     eventually("a rescue", || readiness(broker).contains("is saved in the bucket").then_some(()));
 }
@@ -296,9 +299,7 @@ fn a_dry_run_says_what_a_restore_does_and_changes_nothing() {
     ] {
         let Preview { outcome, objections } = dry_run(&back_ends, request);
         assert_eq!(!objections.is_empty(), is_refused, "{objections:?}");
-        let essence = |it: Restored| (it.has_journal, it.losses, it.fenced, it.undo_wall_ms.is_some());
-        let expected = objections.first().map_or(Ok(essence(outcome)), |why| Err(why.clone()));
-        assert_eq!(run(&back_ends, request).map(essence), expected);
+        assert_eq!(run(&back_ends, request), objections.first().map_or(Ok(outcome), |why| Err(why.clone())));
     }
 }
 

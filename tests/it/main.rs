@@ -13,6 +13,7 @@ mod bad_batches;
 mod cases;
 mod client_metrics;
 mod cluster;
+mod cluster_ages;
 mod cluster_objects;
 mod cluster_restore;
 mod commands;

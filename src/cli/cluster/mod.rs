@@ -3,6 +3,7 @@
 
 mod agreement;
 mod checks;
+mod history;
 pub(crate) mod lead;
 mod moving;
 mod patience;
@@ -15,7 +16,7 @@ use std::path::Path;
 use clap::{Args, Subcommand};
 
 use oncelog_clock::Clock;
-use oncelog_cluster::{Progress, Setup};
+use oncelog_cluster::{Progress, Setup, timestamp};
 use oncelog_config::Config;
 use oncelog_http::admin_client::AdminPort;
 use oncelog_server::BackEnds;
@@ -51,6 +52,12 @@ pub(crate) enum ClusterCommand {
     Handover(lead::HandOver),
     /// Raise the cluster's format once all brokers know a newer one; a rollback is impossible afterwards
     Upgrade(lead::ViaAdmin),
+    /// List the states that `restore --at` can reach
+    History {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
     /// Start a new journal from the bucket, after the database was lost or the cluster was halted
     Restore(Restore),
     /// Halt the cluster and move all that its database has to the bucket, before a restore into another database
@@ -90,6 +97,7 @@ impl Cluster {
             }
             None => status::show(config, false),
             Some(ClusterCommand::Status { json }) => status::show(config, *json),
+            Some(ClusterCommand::History { json }) => history::show(config, *json),
             Some(ClusterCommand::Restore(args)) => return args.run(config, out),
             Some(ClusterCommand::Leave { force }) => run_leave(config, *force),
             Some(ClusterCommand::Adopt(args)) => args.run(config),
@@ -102,10 +110,6 @@ impl Cluster {
         };
         Ok(out.write_all(text.map_err(DoctorError::Problem)?.as_bytes())?)
     }
-}
-
-fn timestamp(wall_ms: i64) -> String {
-    jiff::Timestamp::from_millisecond(wall_ms).map_or_else(|_| wall_ms.to_string(), |time| format!("{time:.3}"))
 }
 
 /// The command has a cache of its own, because a halted broker may be running in the same data directory.

@@ -7,24 +7,28 @@ use clap::Args;
 
 use oncelog_cluster::backend::Objects;
 use oncelog_cluster::{
-    Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into,
+    AccessChanges, Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into,
 };
-use oncelog_config::{Cluster, Config};
+use oncelog_config::{Cluster, Config, DeclaredAcl};
 use oncelog_engine::Offset;
+use oncelog_engine::access::Acl;
 use oncelog_server::open_bucket;
 
 use super::patience::waiting_target;
 use super::{timestamp, with_cache};
 use crate::cli::doctor::DoctorError;
+use crate::cli::table::escape;
 use crate::cli::{repair, size, values};
 
 /// The partitions that are named when an earlier time is chosen.
 const NAMED_LOSSES: usize = 20;
+/// The users and the ACLs that are named of all that the restored state has. Those that change are all named.
+const NAMED_RULES: usize = 50;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(crate) struct Restore {
-    /// Go back to the last saved state up to TIME, such as 2026-03-01T12:00:00Z, and leave out everything after it
+    /// Go back to the last state up to TIME, such as 2026-03-01T12:00:00Z, and leave out everything after it; `cluster history` lists the states
     #[arg(long, value_name = "TIME", value_parser = values::unix_ms)]
     pub at: Option<i64>,
     /// Do not look for a leader on another database, and give up what is missing or damaged
@@ -106,6 +110,7 @@ impl Restore {
         let bytes = size::decimal(restored.live_bytes);
         let mut lines = vec![format!("{done} {what} {} {}: {bytes}.", restored.cluster_id, extent(restored))];
         lines.extend(self.losses(restored));
+        lines.extend(access_lines(restored));
         let fenced = if self.dry_run { "It would fence" } else { "It has fenced" };
         lines.push(match restored.fenced {
             Fenced::Everybody => format!(
@@ -114,6 +119,9 @@ impl Restore {
             Fenced::Nobody => format!("{fenced} nobody, because this is a final move. Clients go on as after a restart."),
         });
         if self.dry_run {
+            lines.extend(
+                restored.undo_wall_ms.map(|at| format!("A restore with --at {} would undo it.", timestamp(at))),
+            );
             lines.push("Nothing was changed.".to_owned());
         } else if let Some(url) = &self.into {
             lines.push(format!(
@@ -133,7 +141,9 @@ impl Restore {
             (None, true) => "would be lost",
             (None, false) => "is lost",
         };
-        if restored.fenced == Fenced::Everybody && !restored.has_journal {
+        if restored.fenced == Fenced::Everybody && restored.has_journal {
+            lines.push(format!("If the database was behind, whatever was acknowledged after that time {lost}."));
+        } else if restored.fenced == Fenced::Everybody {
             lines.push(format!("Whatever was acknowledged after that time {lost}."));
         }
         if let Some(wall_ms) = restored.later_wall_ms {
@@ -155,6 +165,8 @@ impl Restore {
         if restored.missing_objects > 0 {
             let count = restored.missing_objects;
             lines.push(format!("The bucket lacks {count} of its objects, whose records cannot be read."));
+            let whole = restored.whole_wall_ms.map(timestamp);
+            lines.extend(whole.map(|time| format!("An earlier state is whole. --at {time} restores it.")));
         }
         lines.extend(restored.repairs.iter().flat_map(|log| log.lines.iter().cloned()));
         for log in restored.repairs.iter().filter(|log| !log.is_complete) {
@@ -168,7 +180,7 @@ impl Restore {
 fn extent(restored: &Restored) -> String {
     let time = timestamp(restored.wall_ms);
     if restored.has_journal {
-        "with all that the database still had".to_owned()
+        format!("with all that the database still had, as of {time}")
     } else if restored.rescue == RescueUse::Used {
         format!("with all that its leader had saved, as of {time}")
     } else {
@@ -188,6 +200,35 @@ fn later_records(losses: &[Loss]) -> Vec<String> {
     lines.extend(named.map(|loss| format!("  {}: {}", loss.partition, size::decimal(loss.bytes))));
     if losses.len() > NAMED_LOSSES {
         lines.push(format!("  and {} more partitions", losses.len() - NAMED_LOSSES));
+    }
+    lines
+}
+
+fn access_lines(restored: &Restored) -> Vec<String> {
+    let AccessChanges { revived_users, earlier_passwords, removed_users, revived_acls, removed_acls, users, acls } =
+        &restored.access;
+    let of_users = |users: &[String]| -> Vec<String> { users.iter().map(|user| escape(user)).collect() };
+    let of_acls = |acls: &[Acl]| -> Vec<String> {
+        acls.iter().map(|acl| escape(&DeclaredAcl(acl.clone()).to_string())).collect()
+    };
+    let mut lists = vec![
+        ("Deleted users that come back", of_users(revived_users), usize::MAX),
+        ("Users whose earlier password comes back", of_users(earlier_passwords), usize::MAX),
+        ("Later users that are left out", of_users(removed_users), usize::MAX),
+        ("Removed ACLs that come back", of_acls(revived_acls), usize::MAX),
+        ("Later ACLs that are left out", of_acls(removed_acls), usize::MAX),
+    ];
+    if restored.fenced == Fenced::Everybody {
+        lists.push(("All restored users; repeat any later deletion or new password", of_users(users), NAMED_RULES));
+        lists.push(("All restored ACLs; repeat any later change", of_acls(acls), NAMED_RULES));
+    }
+    let mut lines = Vec::new();
+    for (heading, items, most) in lists.into_iter().filter(|(_, items, _)| !items.is_empty()) {
+        lines.push(format!("{heading}:"));
+        lines.extend(items.iter().take(most).map(|item| format!("  {item}")));
+        if items.len() > most {
+            lines.push(format!("  and {} more", items.len() - most));
+        }
     }
     lines
 }

@@ -175,7 +175,7 @@ fn database(journal: &mut dyn SharedJournal) -> Result<(String, Database), Unava
 }
 
 fn stored(bucket: &Bucket, usage: BucketUsage, problems: &mut Vec<String>) -> Result<Stored, Unavailable> {
-    let BucketUsage { checkpoints, live_bytes, stored_bytes, missing } = usage;
+    let BucketUsage { checkpoints, live_bytes, stored_bytes, missing, .. } = usage;
     let before_deletions_unix_ms = bucket.times_before_deletions(&checkpoints)?;
     let checkpoints_unix_ms = checkpoints.iter().map(|checkpoint| checkpoint.wall_ms).collect();
     let sign_unix_ms = noted(bucket.last_sign(), problems).flatten().map(|sign| sign.wall_ms);

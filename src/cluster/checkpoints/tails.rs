@@ -22,6 +22,7 @@ use crate::checkpoints::cut::upload_state;
 use crate::checkpoints::manifest::Manifest;
 use crate::journal::format::{Frame, ObjectName, Retained, decode_list};
 use crate::journal::writer::Writer;
+use crate::restore::replay::Replay;
 use crate::services::backend::{Position, Row, Unavailable};
 use crate::services::bucket::Bucket;
 use crate::state::mirror::Mirror;
@@ -111,40 +112,52 @@ impl Writer {
         Ok(true)
     }
 
-    /// The last object may be empty. Its name still tells that the state lasted until the deletion.
     fn save_tail(&self, saved: &mut Saved, deletion: Deletion) -> Result<(), StoreError> {
         loop {
             self.check()?;
-            let (rows, last_wall_ms) = self.read_frames(saved.end, deletion.frame)?;
-            let end = rows.last().map_or(saved.end, |row| row.at);
-            let is_last = end.number + 1 == deletion.frame;
-            let wall_ms = if is_last { deletion.wall_ms - 1 } else { last_wall_ms };
-            let name = TailName {
-                base: saved.base.number,
-                after: saved.end.number,
-                last: end.number,
-                wall_ms: wall_ms.max(0),
-            };
-            let bytes = encode(&rows);
-            self.mirror.witnessed(&|| self.mirror.bucket.put_tail(&name, bytes.clone()))?;
-            saved.end = end;
-            if is_last {
+            let part = saved.next_part(&mut |after| self.control.lock().read(after), deletion, &self.mirror.bucket)?;
+            self.mirror.witnessed(&|| self.mirror.bucket.put_tail(&part.name, part.bytes.clone()))?;
+            if saved.pass(&part, deletion) {
                 return Ok(());
             }
         }
     }
+}
 
-    /// Reads about an object's worth of the frames between two others, and returns them with the time of the last.
-    fn read_frames(&self, after: Position, before: i64) -> Result<(Vec<Row>, i64), StoreError> {
+/// One object of a tail, before its upload.
+pub(crate) struct TailPart {
+    pub(crate) name: TailName,
+    pub(crate) bytes: Bytes,
+    end: Position,
+}
+
+impl Deletion {
+    pub(crate) fn is_saved_in(self, objects: &[(TailName, u64)]) -> bool {
+        objects.iter().any(|(name, _)| name.last + 1 >= self.frame)
+    }
+}
+
+impl Saved {
+    pub(crate) fn of(base: Position) -> Self {
+        Self { deletion: 0, base, end: base }
+    }
+
+    /// Reads about an object's worth of the frames before the deletion. The last object may be empty. Its name still tells
+    /// that the state lasted until the deletion.
+    pub(crate) fn next_part(
+        &self,
+        read: &mut dyn FnMut(Position) -> Result<Vec<Row>, Unavailable>,
+        deletion: Deletion,
+        bucket: &Bucket,
+    ) -> Result<TailPart, StoreError> {
         let mut rows = Vec::new();
-        let mut end = after;
+        let mut end = self.end;
         let mut bytes = 0;
         let mut wall_ms = 0;
-        while end.number + 1 < before && bytes < self.mirror.sizes().object_bytes {
-            let read = self.control.lock().read(end)?;
+        while end.number + 1 < deletion.frame && bytes < bucket.sizes.object_bytes {
             let began = end;
-            for row in read.into_iter().take_while(|row| row.at.number < before) {
-                let Some(frame) = successor(end, &row, self.mirror.setup.format)? else { break };
+            for row in read(end)?.into_iter().take_while(|row| row.at.number < deletion.frame) {
+                let Some(frame) = successor(end, &row, bucket.known_format)? else { break };
                 wall_ms = frame.wall_ms;
                 bytes += row.body.len() as u64;
                 end = row.at;
@@ -155,12 +168,23 @@ impl Writer {
                 return Err(StoreError::Busy(format!("the journal lacks frame {}", end.number + 1)));
             }
         }
-        Ok((rows, wall_ms))
+        if end.number + 1 == deletion.frame {
+            wall_ms = deletion.wall_ms - 1;
+        }
+        let name =
+            TailName { base: self.base.number, after: self.end.number, last: end.number, wall_ms: wall_ms.max(0) };
+        Ok(TailPart { name, bytes: encode(&rows), end })
+    }
+
+    /// Notes that the part is uploaded, and returns whether it was the last.
+    pub(crate) fn pass(&mut self, part: &TailPart, deletion: Deletion) -> bool {
+        self.end = part.end;
+        self.end.number + 1 == deletion.frame
     }
 }
 
 /// Decodes the row if it directly follows `end`.
-fn successor(end: Position, row: &Row, known: u8) -> Result<Option<Frame>, StoreError> {
+pub(crate) fn successor(end: Position, row: &Row, known: u8) -> Result<Option<Frame>, StoreError> {
     let frame = Frame::decode(row, known)?;
     Ok((row.at.number == end.number + 1 && frame.predecessor == end.writer).then_some(frame))
 }
@@ -185,6 +209,7 @@ fn decode(bytes: &Bytes) -> Option<Vec<Row>> {
 // ---- Going back ----
 
 /// The newest state up to some time that the bucket has.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Moment {
     pub(crate) base: Retained,
     pub(crate) wall_ms: i64,
@@ -193,15 +218,16 @@ pub(crate) struct Moment {
 }
 
 impl Moment {
-    /// Returns `None` if no checkpoint is that old. Without a time, it is the last checkpoint.
+    pub(crate) fn of(checkpoint: Retained) -> Self {
+        Self { base: checkpoint, wall_ms: checkpoint.wall_ms, tail: Vec::new() }
+    }
+
+    /// Returns `None` if no checkpoint is that old.
     pub(crate) fn find(
         bucket: &Bucket,
         checkpoints: &[Retained],
-        at_wall_ms: Option<i64>,
+        at_wall_ms: i64,
     ) -> Result<Option<Self>, Unavailable> {
-        let Some(at_wall_ms) = at_wall_ms else {
-            return Ok(checkpoints.last().map(|last| Self { base: *last, wall_ms: last.wall_ms, tail: Vec::new() }));
-        };
         let objects = bucket.tails()?;
         let reaches = reaches(&objects);
         let wall_ms_of = |base: &Retained| {
@@ -227,14 +253,17 @@ impl Moment {
     }
 
     fn apply_tail(&self, bucket: &Bucket, mirror: Mirror) -> Result<Mirror, StoreError> {
+        let mut replay = Replay::new(&mirror, bucket, self.base);
         let mut end = self.base.at;
-        for name in &self.tail {
-            let damaged =
-                |why| StoreError::damaged(format!("object {} {why}: choose an earlier time", bucket.tail_name(name)));
-            let bytes = bucket.tail(name)?.ok_or_else(|| damaged("is missing from the bucket"))?;
-            if name.after > end.number {
+        let mut reached_wall_ms = self.base.wall_ms;
+        'frames: for name in &self.tail {
+            let damaged = |why| StoreError::damaged(format!("object {} {why}", bucket.tail_name(name)));
+            if name.after > end.number && reached_wall_ms >= self.wall_ms {
+                break;
+            } else if name.after > end.number {
                 return Err(damaged("follows one that is missing from the bucket"));
             }
+            let bytes = bucket.tail(name)?.ok_or_else(|| damaged("is missing from the bucket"))?;
             for row in decode(&bytes).ok_or_else(|| damaged("cannot be decoded"))? {
                 if row.at.number <= end.number {
                     continue;
@@ -242,11 +271,12 @@ impl Moment {
                 let frame = successor(end, &row, bucket.known_format)?
                     .ok_or_else(|| damaged("does not continue its checkpoint"))?;
                 if frame.wall_ms > self.wall_ms {
-                    return Ok(mirror);
+                    break 'frames;
                 }
-                frame.entries.iter().try_for_each(|entry| mirror.follow(entry))?;
+                replay.apply(&frame)?;
                 end = row.at;
             }
+            reached_wall_ms = reached_wall_ms.max(name.wall_ms);
             mirror.tidy()?;
         }
         Ok(mirror)

@@ -21,7 +21,6 @@ use oncelog_store::disk::Disk;
 use oncelog_store::log::repair::{self, Chosen, Incomplete, LogPlan, LogState, Losses, MendKind, Wording};
 use oncelog_store::log::{DirOwner, LogFacts, Tail, dir_owner};
 use oncelog_store::meta::encode_commit;
-use oncelog_store::names::DAMAGE_DIR;
 use oncelog_store::{StoreError, damage_notes};
 
 use crate::cache::view::is_segment;
@@ -70,29 +69,23 @@ pub(crate) fn give_up(
 ) -> Result<(Manifest, Vec<LogRepair>), StoreError> {
     let files: Vec<_> = manifest.files.iter().map(|file| Arc::clone(&file.pieces)).collect();
     let missing = Census::of(&files).unlisted(bucket)?;
-    if missing.is_empty() && !manifest.dirs.iter().any(|dir| dir == DAMAGE_DIR) {
-        return Ok((manifest, Vec::new()));
-    }
     empty_cache(setup)?;
-    let mirror = Mirror::load(setup.clone(), bucket.clone().passing_unreadable(), Some(manifest.clone()))?;
+    let mirror = Mirror::load(setup.clone(), bucket.clone().passing_unreadable(), Some(manifest))?;
     // The list of that time may name checkpoints that are gone.
     mirror.state.lock().checkpoints.clear();
     let disk = RepairDisk::new(Arc::new(mirror), ObjectName { claim, counter: 0, writer: setup.writer });
     let repairs = repair_logs(&disk, &missing, chosen, Mode::Repair, progress)?;
-    if !repairs.iter().any(|log| log.is_complete) {
-        return Ok((manifest, repairs));
-    }
     Ok((upload_state(disk.mirror(), disk.next_name())?, repairs))
 }
 
 /// Says what [`give_up`] would do with this state, and writes only to the cache.
 pub(crate) fn foresee(
-    mirror: Arc<Mirror>,
+    mirror: Mirror,
     chosen: &[Chosen],
     progress: &dyn Fn(Progress<'_>),
 ) -> Result<Vec<LogRepair>, StoreError> {
     let missing = Census::begin(&mirror).unlisted(&mirror.bucket)?;
-    repair_logs(&RepairDisk::new(mirror, ObjectName::default()), &missing, chosen, Mode::DryRun, progress)
+    repair_logs(&RepairDisk::new(Arc::new(mirror), ObjectName::default()), &missing, chosen, Mode::DryRun, progress)
 }
 
 /// A log, with what is needed to repair it.

@@ -1,4 +1,7 @@
-//! Chooses a checkpoint from the bucket alone, and finds the rescue that goes beyond the newest one.
+//! Reads which checkpoints and rescues the bucket has, and chooses among them.
+//!
+//! The bucket may be a replica, which gets objects in any order. So a manifest can lack its pages or its records, and can list
+//! checkpoints whose manifests are not there.
 
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
@@ -6,19 +9,30 @@ use oncelog_store::StoreError;
 use super::refused;
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::tails::Moment;
-use crate::journal::format::Retained;
+use crate::journal::format::{ObjectName, Retained};
 use crate::services::backend::{Halt, Position};
 use crate::services::bucket::Bucket;
 
-pub(crate) struct Choice {
+pub(super) const TOO_EARLY: &str =
+    "no checkpoint is that old: `oncelog cluster history` lists the states that there are";
+
+pub(super) struct History {
+    /// The retained checkpoints whose manifests are there. The last is `newest`.
     pub(super) checkpoints: Vec<Retained>,
+    /// Those of all manifests, oldest first.
+    pub(super) positions: Vec<Position>,
     /// The position of the newest manifest.
     pub(super) highest: Position,
     /// The newest checkpoint from which a broker can start.
     pub(super) newest: Retained,
-    pub(crate) moment: Moment,
-    /// That of the moment's base.
-    pub(crate) manifest: Manifest,
+}
+
+/// Turns damage into `None`.
+pub(super) fn unless_damaged<T>(result: Result<T, StoreError>) -> Result<Option<T>, StoreError> {
+    match result {
+        Err(StoreError::Damaged(_)) => Ok(None),
+        result => result.map(Some),
+    }
 }
 
 /// No broker can start without all of `meta.db`, so not even a forced restore accepts that.
@@ -28,31 +42,120 @@ fn with_whole_meta(bucket: &Bucket, manifest: Manifest) -> Result<Manifest, Stor
     Ok(manifest)
 }
 
-/// Chooses the last saved state that is not newer than `at_wall_ms`.
-pub(crate) fn choose(bucket: &Bucket, at_wall_ms: Option<i64>) -> Result<Choice, StoreError> {
-    if bucket.is_draft()? {
-        return refused(Halt::Draft.advice());
+/// Garbage collection reads the manifests of the oldest checkpoint and of the roots, so a new list must name none that is
+/// absent. The checkpoint after an absent root keeps that root's objects in its place.
+fn without_absent(listed: Vec<Retained>, positions: &[Position]) -> Vec<Retained> {
+    let mut present = Vec::new();
+    let mut follows_absent_root = false;
+    for checkpoint in listed {
+        let is_root = checkpoint.is_root || follows_absent_root;
+        let is_present = positions.binary_search(&checkpoint.at).is_ok();
+        follows_absent_root = is_root && !is_present;
+        if is_present {
+            present.push(Retained { is_root, ..checkpoint });
+        }
     }
-    let positions = bucket.manifests()?;
-    let whole = bucket.newest_whole(&positions, |_, manifest| with_whole_meta(bucket, manifest))?;
-    let checkpoints = whole.map(|manifest| manifest.checkpoints).unwrap_or_default();
-    let Some((&highest, &newest)) = positions.last().zip(checkpoints.last()) else {
-        return refused("the bucket has no checkpoint");
-    };
-    let Some(moment) = Moment::find(bucket, &checkpoints, at_wall_ms)? else {
-        return refused("no checkpoint is that old: `oncelog cluster status` shows the oldest");
-    };
-    let manifest = match bucket.manifest(moment.base.at).and_then(|manifest| with_whole_meta(bucket, manifest)) {
-        Err(error @ StoreError::Damaged(_)) => return refused(format!("{error}: choose another time")),
-        manifest => manifest?,
-    };
-    Ok(Choice { checkpoints, highest, newest, moment, manifest })
+    present
+}
+
+impl History {
+    pub(super) fn read(bucket: &Bucket) -> Result<Self, StoreError> {
+        if bucket.is_draft()? {
+            return refused(Halt::Draft.advice());
+        }
+        let positions = bucket.manifests()?;
+        let readable = bucket.newest_whole(&positions, |_, manifest| with_whole_meta(bucket, manifest))?;
+        let listed = readable.map(|manifest| manifest.checkpoints).unwrap_or_default();
+        let Some((&highest, &newest)) = positions.last().zip(listed.last()) else {
+            return refused("the bucket has no checkpoint");
+        };
+        Ok(Self { checkpoints: without_absent(listed, &positions), positions, highest, newest })
+    }
+
+    pub(super) fn listed(&self, at: Position) -> Option<Retained> {
+        self.checkpoints.iter().find(|checkpoint| checkpoint.at == at).copied()
+    }
+
+    /// Returns the checkpoint at this position, if a broker could start from it.
+    pub(super) fn startable(&self, bucket: &Bucket, at: Position) -> Result<Option<Retained>, StoreError> {
+        if at >= self.newest.at {
+            return Ok(Some(self.newest).filter(|newest| newest.at == at));
+        }
+        let manifest = unless_damaged(bucket.manifest(at).and_then(|manifest| with_whole_meta(bucket, manifest)))?;
+        Ok(manifest.and_then(|manifest| manifest.checkpoints.last().copied()))
+    }
+
+    /// Chooses the last saved state that is not newer than `at_wall_ms`.
+    ///
+    /// The history is thinned out, so the only whole checkpoint of a replica that lags may be one that `newest` no longer
+    /// lists. Garbage collection may be about to delete such a checkpoint, so only its exact time chooses it.
+    pub(super) fn moment(&self, bucket: &Bucket, at_wall_ms: i64) -> Result<Option<Moment>, StoreError> {
+        let listed = Moment::find(bucket, &self.checkpoints, at_wall_ms)?;
+        if listed.as_ref().is_some_and(|listed| listed.wall_ms == at_wall_ms) {
+            return Ok(listed);
+        }
+        let after = listed.as_ref().map(|listed| listed.base.at);
+        let Some(next) = self.checkpoints.iter().find(|checkpoint| Some(checkpoint.at) > after) else {
+            return Ok(listed);
+        };
+        for at in self.positions.iter().rev().filter(|at| Some(**at) > after && **at < next.at) {
+            let manifest = unless_damaged(bucket.manifest(*at))?;
+            match manifest.and_then(|manifest| manifest.checkpoints.last().copied()) {
+                Some(own) if own.wall_ms == at_wall_ms => return Ok(Some(Moment::of(own))),
+                Some(own) if own.wall_ms < at_wall_ms => break,
+                Some(_) | None => {}
+            }
+        }
+        Ok(listed)
+    }
+
+    /// Returns the newest checkpoint up to a time of which the bucket has all objects.
+    ///
+    /// It need not be among `checkpoints`.
+    pub(super) fn newest_whole(&self, bucket: &Bucket, until_wall_ms: i64) -> Result<Option<Retained>, StoreError> {
+        let mut missing: Option<ObjectName> = None;
+        for at in self.positions.iter().rev().filter(|at| **at <= self.newest.at) {
+            if self.listed(*at).is_some_and(|listed| listed.wall_ms > until_wall_ms) {
+                continue;
+            }
+            let Some(manifest) = unless_damaged(bucket.manifest(*at))? else { continue };
+            let own = manifest.checkpoints.last().copied().filter(|own| own.wall_ms <= until_wall_ms);
+            // Many checkpoints share an old object, and each comparison lists the whole bucket.
+            if own.is_none() || missing.map_or(Ok(false), |name| names_object(bucket, &manifest, name))? {
+                continue;
+            }
+            let usage = bucket.usage_of(&manifest)?;
+            missing = usage.oldest_missing.or(missing);
+            let is_whole = usage.missing == 0 || is_in(Bug::ManifestTakenForWhole);
+            if is_whole && unless_damaged(with_whole_meta(bucket, manifest))?.is_some() {
+                return Ok(own);
+            }
+        }
+        Ok(None)
+    }
+}
+
+fn names_object(bucket: &Bucket, manifest: &Manifest, name: ObjectName) -> Result<bool, StoreError> {
+    let mut is_named = manifest.loose_pieces().any(|span| span.value.object == name);
+    if !is_named {
+        let pages: Vec<_> = manifest.piece_pages().collect();
+        bucket.each_paged_piece(&pages, &(name..name.successor()), &mut |_| is_named = true)?;
+    }
+    Ok(is_named)
+}
+
+/// Chooses the last saved state that is not newer than `at_wall_ms`, and returns it with the manifest of its base.
+pub(super) fn choose(bucket: &Bucket, at_wall_ms: i64) -> Result<(Moment, Manifest), StoreError> {
+    let Some(moment) = History::read(bucket)?.moment(bucket, at_wall_ms)? else { return refused(TOO_EARLY) };
+    match bucket.manifest(moment.base.at).and_then(|manifest| with_whole_meta(bucket, manifest)) {
+        Err(error @ StoreError::Damaged(_)) => refused(format!("{error}: choose another time")),
+        manifest => Ok((moment, manifest?)),
+    }
 }
 
 /// A rescue from which a broker could start.
 pub(super) struct Rescued {
     pub(super) own: Retained,
-    pub(super) manifest: Manifest,
 }
 
 impl Rescued {
@@ -80,7 +183,7 @@ pub(super) fn find_rescues(bucket: &Bucket, newest: Retained) -> Result<Rescues,
             Ok(manifest) => {
                 // Leaders' clocks differ, and `--at` needs times in the order of the states.
                 let in_order = |own: &Retained| Retained { wall_ms: own.wall_ms.max(newest.wall_ms + 1), ..*own };
-                found.newest_whole = manifest.checkpoints.last().map(in_order).map(|own| Rescued { own, manifest });
+                found.newest_whole = manifest.checkpoints.last().map(in_order).map(|own| Rescued { own });
                 break;
             }
             Err(error @ StoreError::Damaged(_)) => found.damage = found.damage.or(Some(error.to_string())),

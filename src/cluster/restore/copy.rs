@@ -10,8 +10,10 @@ use oncelog_engine::SortedMap;
 use oncelog_store::StoreError;
 
 use super::plan::{Objections, Plan, missing_advice, not_final};
+use super::roots::Root;
+use super::states::Source;
 use super::survey::Survey;
-use super::{Fenced, LEAP, RestoreRequest, Restored, database, put_root, refused};
+use super::{Fenced, LEAP, RestoreRequest, Restored, database, refused};
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::packing::Usage;
 use crate::journal::follower::first_row;
@@ -30,20 +32,20 @@ const TARGET_IN_USE: &str = "the bucket of --into holds something else than an u
                              restore without --into";
 
 /// Returns the plan, and the new cluster's folder.
-pub(super) fn plan(
-    setup: &Setup,
+pub(super) fn plan<'a>(
+    setup: &'a Setup,
     request: RestoreRequest,
     target: &Arc<dyn Objects>,
     objections: &mut Objections,
-    progress: &dyn Fn(Progress<'_>),
-) -> Result<(Plan, Bucket), StoreError> {
+    progress: &'a dyn Fn(Progress<'_>),
+) -> Result<(Plan<'a>, Bucket), StoreError> {
     if request.is_final {
         objections.raise(not_final("the original can go on beside the copy"))?;
     }
     if (setup.connect)().identity()?.is_some() {
         objections.raise(DATABASE_IN_USE)?;
     }
-    let original = database::find_bucket(setup, None)?;
+    let original = database::find_bucket(&setup.objects, None)?.used_by(setup);
     let mut copy = Bucket::new(Arc::clone(target), &setup.fresh_id).used_by(setup);
     let folders = target.folders()?;
     if let Some(id) = folders.first() {
@@ -54,7 +56,7 @@ pub(super) fn plan(
             objections.raise(TARGET_IN_USE)?;
         }
     }
-    let survey = Survey::take(original, None, request.at_wall_ms)?;
+    let survey = Survey::take(original, None)?;
     let mut plan = Plan::make(setup, survey, RestoreRequest { is_final: false, ..request }, objections, progress)?;
     plan.outcome.fenced = Fenced::Everybody;
     plan.outcome.undo_wall_ms = None;
@@ -69,29 +71,33 @@ pub fn restore_into(
     target: &Arc<dyn Objects>,
     progress: &dyn Fn(Progress<'_>),
 ) -> Result<Restored, StoreError> {
-    let (plan, copy) = plan(setup, request, target, &mut Objections::Refuse, progress)?;
-    let original = &plan.survey.bucket;
-    let mut manifest = plan.manifest().clone();
+    let (mut plan, copy) = plan(setup, request, target, &mut Objections::Refuse, progress)?;
+    plan.states.unload();
+    let original = &plan.states.survey.bucket;
+    let mut manifest = plan.states.manifest(&plan.chosen.state.source)?;
     copy.begin_copy_of(original)?;
     let mut missing_objects = copy_objects(setup, original, &copy, &manifest, progress)?;
-    let highest = copy.highest_claim(plan.survey.choice.highest.number)?;
+    let highest = copy.highest_claim(plan.states.survey.history.highest.number)?;
     let number = highest.saturating_add(LEAP);
-    let moment = &plan.survey.choice.moment;
-    if plan.takes_moment() && moment.has_tail() {
+    if let Source::Saved(moment) = &plan.chosen.state.source
+        && moment.has_tail()
+    {
         manifest = moment.upload(setup, original, &copy, manifest, number - 1)?;
         // The tail names the objects of large appends.
         missing_objects = copy_objects(setup, original, &copy, &manifest, progress)?;
     }
     if missing_objects > 0 && !request.force {
-        return refused(missing_advice(missing_objects));
+        return refused(missing_advice(missing_objects, ""));
     }
 
     progress(Progress::Stage("writing the new journal"));
     manifest.mark_restored();
-    let root = put_root(setup, &copy, manifest, Vec::new(), number, setup.timing.now().wall_ms)?;
+    // The copy has no history, so its root can keep the time of its state.
+    let root = Root::new(setup, manifest, &[], number, plan.outcome.wall_ms);
+    root.put(&copy)?;
     copy.end_copy()?;
     let mut journal = (setup.connect)();
-    journal.create(copy.id(), &first_row(root.at, root.wall_ms))?;
+    journal.create(copy.id(), &first_row(root.own.at, root.own.wall_ms))?;
     if journal.identity()?.is_none_or(|identity| identity.id != copy.id()) {
         return refused(DATABASE_IN_USE);
     }

@@ -1,15 +1,19 @@
 //! What a restore needs to know about the database, and what it takes from there.
 
-use oncelog_store::StoreError;
+use std::sync::Arc;
 
+use oncelog_store::StoreError;
+use oncelog_store::meta::{Replica, deletes_topic};
+
+use super::choice::unless_damaged;
 use super::refused;
-use crate::checkpoints::checkpoint::Checkpoint;
-use crate::checkpoints::history::KEEP_ALL;
-use crate::journal::follower::{Claimed, Follower};
-use crate::journal::format::{Entry, Frame};
-use crate::services::backend::{Bounds, Halt, Position, SharedJournal};
+use super::replay::Replay;
+use crate::checkpoints::tails::{Deletion, Saved, successor};
+use crate::journal::format::{Entry, Frame, Retained};
+use crate::services::backend::{Bounds, Halt, Objects, Position, Row, SharedJournal};
 use crate::services::bucket::Bucket;
-use crate::{FIRST_RETRY_MS, Limits, Progress, Setup};
+use crate::state::mirror::Mirror;
+use crate::{FIRST_RETRY_MS, Progress, Setup};
 
 pub(super) const LEADING: &str = "a broker is leading this cluster: stop all brokers first";
 /// A resignation is among this many last frames, because a heartbeat or a retry may follow it.
@@ -25,9 +29,20 @@ pub(super) struct Database {
     pub(super) halted: Option<Halt>,
 }
 
+/// What the frames of a replay have shown.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Reached {
+    /// All frames that were formed before this time are applied.
+    pub(super) wall_ms: i64,
+    /// See [`Replay::gap_wall_ms`].
+    pub(super) gap_wall_ms: Option<i64>,
+    pub(super) last_deletion: Option<Deletion>,
+    format: u8,
+}
+
 /// Returns the cluster in the bucket. `id` is that of the database's cluster, if it has one.
-pub(super) fn find_bucket(setup: &Setup, id: Option<&String>) -> Result<Bucket, StoreError> {
-    let folders = setup.objects.folders()?;
+pub(super) fn find_bucket(objects: &Arc<dyn Objects>, id: Option<&String>) -> Result<Bucket, StoreError> {
+    let folders = objects.folders()?;
     let id = match (id, folders.as_slice()) {
         (_, []) => {
             return refused("the bucket is empty, so there is nothing to restore: check cluster.bucket and its prefix");
@@ -41,19 +56,28 @@ pub(super) fn find_bucket(setup: &Setup, id: Option<&String>) -> Result<Bucket, 
             return refused("the prefix in cluster.bucket has several folders, so it is not that of one cluster");
         }
     };
-    Ok(Bucket::of(setup, id))
+    Ok(Bucket::new(Arc::clone(objects), id))
 }
 
 /// Returns the cluster in the bucket, and its database unless that is empty.
 pub(super) fn find_cluster(setup: &Setup) -> Result<(Bucket, Option<Database>), StoreError> {
-    let mut journal = (setup.connect)();
-    let Some(identity) = journal.identity()? else { return Ok((find_bucket(setup, None)?, None)) };
+    let (bucket, database) = find_cluster_in(&setup.objects, (setup.connect)(), setup.format)?;
+    Ok((bucket.used_by(setup), database))
+}
+
+/// The same for a command that has no cache.
+pub(super) fn find_cluster_in(
+    objects: &Arc<dyn Objects>,
+    mut journal: Box<dyn SharedJournal>,
+    known_format: u8,
+) -> Result<(Bucket, Option<Database>), StoreError> {
+    let Some(identity) = journal.identity()? else { return Ok((find_bucket(objects, None)?, None)) };
     if identity.halted == Some(Halt::Draft) {
         return refused(Halt::Draft.advice());
     }
-    let bucket = find_bucket(setup, Some(&identity.id))?;
+    let bucket = find_bucket(objects, Some(&identity.id))?;
     let bounds = journal.bounds()?;
-    Ok((bucket, Some(Database { journal, bounds, known_format: setup.format, halted: identity.halted })))
+    Ok((bucket, Some(Database { journal, bounds, known_format, halted: identity.halted })))
 }
 
 impl Database {
@@ -108,22 +132,50 @@ impl Database {
         if last == self.bounds.first {
             return Ok(true);
         }
-        // A frame is in the table of its predecessor's lap, which is its own or the one before.
-        for lap in (0.max(last.lap - 1)..=last.lap).rev() {
-            let after = Position { number: last.number - LAST_FRAMES, lap, ..last };
-            for row in self.journal.read(after)?.iter().filter(|row| row.at.writer == last.writer) {
-                match Frame::decode(row, self.known_format) {
-                    Ok(frame) if frame.entries.contains(&Entry::Resign) => return Ok(true),
-                    // Reading the journal reports damage.
-                    Err(error) if !matches!(error, StoreError::Damaged(_)) => return Err(error),
-                    Ok(_) | Err(_) => {}
-                }
+        for row in self.rows_after(last.number - LAST_FRAMES)?.iter().filter(|row| row.at.writer == last.writer) {
+            // Reading the journal reports damage.
+            let frame = unless_damaged(Frame::decode(row, self.known_format))?;
+            if frame.is_some_and(|frame| frame.entries.contains(&Entry::Resign)) {
+                return Ok(true);
             }
         }
         Ok(false)
     }
 
-    /// Otherwise a follower could take over, and acknowledge records that the new journal will lack.
+    /// A frame is in the table of its predecessor's lap, which is its own or the one before.
+    fn rows_after(&mut self, number: i64) -> Result<Vec<Row>, StoreError> {
+        let last = self.bounds.last;
+        let mut rows = Vec::new();
+        for lap in 0.max(last.lap - 1)..=last.lap {
+            rows.extend(self.journal.read(Position { number, lap, ..last })?);
+        }
+        Ok(rows)
+    }
+
+    /// The time of the last frame, unless that is damaged.
+    pub(super) fn last_wall_ms(&mut self) -> Result<Option<i64>, StoreError> {
+        let last = self.bounds.last;
+        let row = self.rows_after(last.number - 1)?.into_iter().find(|row| row.at == last);
+        let frame = unless_damaged(row.map(|row| Frame::decode(&row, self.known_format)).transpose())?;
+        Ok(frame.flatten().map(|frame| frame.wall_ms))
+    }
+
+    /// Appends a claim, so that a leader which has only paused acknowledges nothing more. It has the time of the frames
+    /// before it, which a repeated restore must find unchanged.
+    pub(super) fn depose(&mut self, setup: &Setup, reached: Reached) -> Result<(), StoreError> {
+        let last = self.bounds.last;
+        let at = Position { number: last.number + 1, writer: setup.writer, lap: last.lap };
+        let Reached { wall_ms, format, .. } = reached;
+        let entries = vec![Entry::Claim { node: setup.node, format }];
+        let claim = Frame { format, predecessor: last.writer, wall_ms, confirmed: self.bounds.first.number, entries };
+        // An append that is repeated after a lost answer finds its own frame.
+        if !self.journal.append(last, &claim.encode(at))? && !self.contains(at)? {
+            return refused(LEADING);
+        }
+        self.bounds.last = at;
+        Ok(())
+    }
+
     pub(super) fn halt(&mut self, halt: &Halt) -> Result<(), StoreError> {
         if self.has_grown()? {
             return refused(LEADING);
@@ -131,67 +183,73 @@ impl Database {
         Ok(self.journal.halt(halt)?)
     }
 
-    /// Applies the journal to the newest checkpoint, in the cache. Nothing is written to the database or the bucket.
+    /// Applies the frames after `base` and up to a time to a mirror of that checkpoint. Nothing is written to the database
+    /// or the bucket.
     ///
     /// # Errors
-    /// `Damaged` if no broker can get to the journal's end either, and another error if the fault is this machine's.
-    pub(super) fn replay(&mut self, setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<Follower, StoreError> {
-        // The command's settings may differ from the brokers', so its checkpoint drops no other.
-        let setup = Setup { limits: Limits { history_ms: KEEP_ALL, ..setup.limits }, ..setup.clone() };
-        let mut follower = Follower::start(&setup)?;
-        match self.read_to_end(&mut follower, progress) {
-            Ok(()) => Ok(follower),
-            Err(StoreError::Broken(why)) if follower.mirror().has_met_a_bad_entry() => Err(StoreError::damaged(why)),
-            Err(error) => Err(error),
+    /// `Damaged` if no broker can get there either, and another error if the fault is this machine's.
+    pub(super) fn replay(
+        &mut self,
+        mirror: &Mirror,
+        base: Retained,
+        until_wall_ms: i64,
+        progress: &dyn Fn(Progress<'_>),
+    ) -> Result<Reached, StoreError> {
+        let reached = self.apply_frames(mirror, base, until_wall_ms, progress);
+        match reached.and_then(|reached| mirror.with_replica(Replica::verify).map(|()| reached)) {
+            Err(StoreError::Broken(why)) if mirror.has_met_a_bad_entry() => Err(StoreError::damaged(why)),
+            reached => reached,
         }
     }
 
-    fn read_to_end(&mut self, follower: &mut Follower, progress: &dyn Fn(Progress<'_>)) -> Result<(), StoreError> {
-        while follower.last_read().number < self.bounds.last.number {
-            progress(Progress::Stage(&format!("reading the journal: frame {}", follower.last_read().number)));
-            match follower.poll() {
-                Ok(polled) if polled.frames > 0 => {}
-                Ok(_) => return self.check_successor(follower.last_read()).and(refused("the journal has changed")),
-                Err(error @ StoreError::Busy(_)) => return self.check_successor(follower.last_read()).and(Err(error)),
-                Err(error) => return Err(error),
+    fn apply_frames(
+        &mut self,
+        mirror: &Mirror,
+        base: Retained,
+        until_wall_ms: i64,
+        progress: &dyn Fn(Progress<'_>),
+    ) -> Result<Reached, StoreError> {
+        let mut replay = Replay::new(mirror, &mirror.bucket, base);
+        let mut end = base.at;
+        let mut wall_ms = base.wall_ms;
+        let mut last_deletion = None;
+        let last = self.bounds.last.number;
+        'frames: while end.number < last {
+            progress(Progress::Stage(&format!("reading the journal: frame {}", end.number)));
+            let began = end;
+            for row in self.journal.read(end)?.iter().take_while(|row| row.at.number <= last) {
+                let Some(frame) = successor(end, row, self.known_format)? else { break };
+                if frame.wall_ms > until_wall_ms {
+                    wall_ms = until_wall_ms;
+                    break 'frames;
+                }
+                replay.apply(&frame)?;
+                if frame.entries.iter().any(|entry| matches!(entry, Entry::Rows(rows) if deletes_topic(rows))) {
+                    last_deletion = Some(Deletion { frame: row.at.number, wall_ms: frame.wall_ms });
+                }
+                wall_ms = wall_ms.max(frame.wall_ms);
+                end = row.at;
             }
-        }
-        follower.apply_all_read()?;
-        follower.mirror().with_replica(|replica| replica.verify())
-    }
-
-    /// Fails with `Damaged` if the chain is broken after `at`.
-    fn check_successor(&mut self, at: Position) -> Result<(), StoreError> {
-        let next = self.journal.read(at)?.into_iter().next().filter(|row| row.at.number == at.number + 1);
-        let predecessor =
-            next.map(|row| Frame::decode(&row, self.known_format)).transpose()?.map(|frame| frame.predecessor);
-        if predecessor == Some(at.writer) || at.number >= self.bounds.last.number || self.has_grown()? {
-            return Ok(());
-        }
-        Err(StoreError::damaged(format!("no frame of the database's journal continues frame {}", at.number)))
-    }
-}
-
-/// Leads for one checkpoint, which moves the frames after the newest one to the bucket. Returns its position.
-pub(super) fn checkpoint_journal(
-    mut follower: Box<Follower>,
-    progress: &dyn Fn(Progress<'_>),
-) -> Result<Position, StoreError> {
-    let writer = loop {
-        match follower.claim()? {
-            Claimed::Won(writer) => break writer,
-            // The claim is in the journal, and its answer was lost.
-            Claimed::NotYet(again, None) if again.is_claiming() => follower = again,
-            Claimed::NotYet(_, error) => {
-                return error.map_or_else(|| refused("a broker has taken over: stop all brokers first"), Err);
+            if end == began && self.has_grown()? {
+                return refused("the journal has changed while it was read: try again");
+            } else if end == began {
+                let why = format!("no frame of the database's journal continues frame {}", end.number);
+                return Err(StoreError::damaged(why));
             }
+            mirror.tidy()?;
         }
-    };
-    let mut checkpoint = Checkpoint::begin(&writer)?;
-    loop {
-        if let Some(finished) = checkpoint.step(&writer)? {
-            return Ok(finished.at);
+        Ok(Reached { wall_ms, gap_wall_ms: replay.gap_wall_ms, last_deletion, format: mirror.format() })
+    }
+
+    /// Saves the state before a deletion, unless the last leader has.
+    pub(super) fn save_tail(&mut self, bucket: &Bucket, base: Position, deletion: Deletion) -> Result<(), StoreError> {
+        let mut saved = Saved::of(base);
+        let mut is_saved = deletion.is_saved_in(&bucket.tails()?);
+        while !is_saved {
+            let part = saved.next_part(&mut |after| self.journal.read(after), deletion, bucket)?;
+            bucket.put_tail(&part.name, part.bytes.clone())?;
+            is_saved = saved.pass(&part, deletion);
         }
-        progress(Progress::Stage(&format!("uploading the journal's records: {} objects left", checkpoint.remaining())));
+        Ok(())
     }
 }

@@ -17,7 +17,8 @@ use crate::cache::downloads::Priority;
 use crate::checkpoints::cut::Origin;
 use crate::journal::follower::Follower;
 use crate::journal::traces::Traces;
-use crate::restore::{choose, refused};
+use crate::restore::choice::choose;
+use crate::restore::refused;
 use crate::services::backend::Halt;
 use crate::services::bucket::Bucket;
 use crate::state::file::{ReplicatedFile, Source, read_held};
@@ -47,7 +48,7 @@ pub fn export(
     progress: &dyn Fn(Progress<'_>),
 ) -> Result<Exported, StoreError> {
     let (mirror, wall_ms) = match at_wall_ms {
-        Some(_) => at_checkpoint(setup, at_wall_ms)?,
+        Some(at_wall_ms) => at_checkpoint(setup, at_wall_ms)?,
         None => at_present(setup, progress)?,
     };
     mirror.with_replica(Replica::verify)?;
@@ -92,12 +93,12 @@ pub fn export(
     Ok(Exported { cluster_id: mirror.cluster_id().to_owned(), wall_ms, paths })
 }
 
-fn at_checkpoint(setup: &Setup, at_wall_ms: Option<i64>) -> Result<(Arc<Mirror>, i64), StoreError> {
+fn at_checkpoint(setup: &Setup, at_wall_ms: i64) -> Result<(Arc<Mirror>, i64), StoreError> {
     let folders = setup.objects.folders()?;
     let [id] = folders.as_slice() else { return refused("the prefix in cluster.bucket is not that of one cluster") };
     let bucket = Bucket::of(setup, id);
-    let choice = choose(&bucket, at_wall_ms)?;
-    Ok((Arc::new(choice.moment.load(setup, &bucket, choice.manifest)?), choice.moment.wall_ms))
+    let (moment, manifest) = choose(&bucket, at_wall_ms)?;
+    Ok((Arc::new(moment.load(setup, &bucket, manifest)?), moment.wall_ms))
 }
 
 /// A follower's repair would write to the database, so the first error ends this.

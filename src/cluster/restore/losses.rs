@@ -2,8 +2,7 @@
 
 use oncelog_engine::SortedMap;
 
-use crate::cache::view::{is_segment, segments};
-use crate::checkpoints::manifest::Manifest;
+use crate::cache::view::segments;
 use crate::journal::format::FileNumber;
 use crate::state::mirror::Mirror;
 
@@ -23,17 +22,6 @@ pub(super) struct Segment {
 
 /// The segments of each partition by name, which is in the order of their offsets.
 pub(super) type Segments = SortedMap<String, SortedMap<String, Segment>>;
-
-pub(super) fn of_manifest(manifest: &Manifest) -> Segments {
-    let mut all = Segments::new();
-    for file in manifest.files.iter().filter(|file| is_segment(&file.path)) {
-        if let Some((dir, name)) = file.path.split_once('/') {
-            let segment = Segment { file: file.number, bytes: file.length() };
-            all.entry(dir.to_owned()).or_default().insert(name.to_owned(), segment);
-        }
-    }
-    all
-}
 
 pub(super) fn of_mirror(mirror: &Mirror) -> Segments {
     let mut all = Segments::new();

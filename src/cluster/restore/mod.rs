@@ -7,41 +7,48 @@
 //! |---|---|
 //! | `survey`, `choice`, `database` | What the bucket and the database hold |
 //! | `watch` | Whether a leader lives elsewhere |
-//! | `plan`, `losses` | Which state is restored, what that loses, and whether it fences |
+//! | `states`, `replay` | Building a state from a checkpoint and frames, and whether the bucket has its objects |
+//! | `latest`, `receipt` | The latest state that can be had, also behind the root of an earlier restore |
+//! | `plan`, `losses`, `access` | Which state is restored, what that loses, and whether it fences |
+//! | `roots` | Writing what the plan has decided |
 //! | `copy` | A restore into another bucket |
+//! | `listing` | The states that there are, for commands that only read |
 
+mod access;
 pub(crate) mod adopt;
 mod choice;
 mod copy;
 mod database;
 pub(crate) mod export;
+mod latest;
+pub(crate) mod listing;
 mod losses;
 mod plan;
+mod receipt;
+pub(crate) mod replay;
 pub(crate) mod rescue;
+mod roots;
 pub(crate) mod signs;
+mod states;
 mod survey;
 mod watch;
 
 use std::sync::Arc;
 
-pub(crate) use choice::choose;
+pub use access::AccessChanges;
 pub use copy::restore_into;
 pub use losses::Loss;
 
 use oncelog_store::StoreError;
 use oncelog_store::log::repair::Chosen;
 
-use crate::checkpoints::manifest::Manifest;
 use crate::gaps::{self, LogRepair};
 use crate::journal::follower::first_row;
-use crate::journal::format::{ObjectName, Retained};
 use crate::restore::signs::Pace;
-use crate::services::backend::{Halt, Objects, Position};
-use crate::services::bucket::Bucket;
+use crate::services::backend::{Halt, Objects};
 use crate::{Progress, Setup};
-use choice::Rescued;
-use database::{LEADING, checkpoint_journal, find_cluster};
-use plan::{Latest, Objections, Plan, missing_advice};
+use database::{LEADING, find_cluster};
+use plan::{Objections, Plan};
 use survey::Survey;
 use watch::{Leader, find_leader};
 
@@ -74,12 +81,15 @@ pub struct Restored {
     pub rescue: RescueUse,
     /// The time of the latest state, if an earlier one was chosen.
     pub undo_wall_ms: Option<i64>,
-    /// The time of a state before a deletion that is later than the restored checkpoint. Only `--at` chooses it, because it
+    /// The time of a state before a deletion that is later than the restored one. Only `--at` chooses it, because it
     /// brings the topic back.
     pub later_wall_ms: Option<i64>,
+    /// If something is missing or damaged: the time for `--at` of the newest state up to this one that lacks no object.
+    pub whole_wall_ms: Option<i64>,
     /// What the latest state has beyond the chosen one.
     pub losses: Vec<Loss>,
-    /// The last sign of a leader that has gone on beyond the latest state. What it has done there is lost.
+    pub access: AccessChanges,
+    /// The last sign or frame of a leader that has gone on beyond the latest state. What it has done there is lost.
     pub led_until_wall_ms: Option<i64>,
     /// The damage that was passed over, one sentence each.
     pub given_up: Vec<String>,
@@ -120,70 +130,30 @@ pub(crate) fn refused<T>(why: impl Into<String>) -> Result<T, StoreError> {
     Err(StoreError::Busy(why.into()))
 }
 
-/// Reports each stage to `progress`. A restore that fails leaves the cluster as it was or halted, and can be repeated.
+/// Formats a time as `--at` reads it.
+pub fn timestamp(wall_ms: i64) -> String {
+    jiff::Timestamp::from_millisecond(wall_ms).map_or_else(|_| wall_ms.to_string(), |time| format!("{time:.3}"))
+}
+
+/// Reports each stage to `progress`. The cluster is halted only when nothing is left but to write the manifests and the new
+/// journal. A restore that fails can be repeated.
 pub fn restore(
     setup: &Setup,
     request: RestoreRequest,
     progress: &dyn Fn(Progress<'_>),
 ) -> Result<Restored, StoreError> {
-    let plan = plan(setup, request, &mut Objections::Refuse, progress)?;
-    let takes_moment = plan.takes_moment();
-    let Plan { mut survey, latest, takes_latest, mut outcome } = plan;
-    if let Some(database) = &mut survey.database {
-        database.halt(&Halt::Restoring)?;
-    }
-    let mut number = highest_number(&survey)?.saturating_add(LEAP);
-    let Survey { bucket, choice, .. } = survey;
-    let mut checkpoints = choice.checkpoints;
-    let mut manifest = choice.manifest;
-    let mut moment = choice.moment;
-    // The latest state becomes a checkpoint even if an earlier one is chosen, so that the choice can be undone.
-    match latest {
-        Latest::Checkpoint => {}
-        Latest::Journal(follower) => {
-            let taken = bucket.manifest(checkpoint_journal(follower, progress)?)?;
-            checkpoints.clone_from(&taken.checkpoints);
-            if takes_latest {
-                outcome.live_bytes = taken.live_bytes();
-                manifest = taken;
-            } else {
-                outcome.undo_wall_ms = checkpoints.last().map(|own| own.wall_ms);
-                // That checkpoint has also saved the state before a deletion, if the last leader had not.
-                let choice = choose(&bucket, request.at_wall_ms)?;
-                outcome.wall_ms = choice.moment.wall_ms;
-                manifest = choice.manifest;
-                moment = choice.moment;
-            }
-        }
-        Latest::Rescue(rescued) if takes_latest => manifest = rescued.manifest,
-        Latest::Rescue(mut rescued) => {
-            rescued.manifest.mark_restored();
-            let Rescued { own, manifest } = *rescued;
-            checkpoints.push(put_root(setup, &bucket, manifest, checkpoints.clone(), number, own.wall_ms)?);
-            number += 1;
-        }
-    }
+    let mut plan = plan(setup, request, &mut Objections::Refuse, progress)?;
+    let (of_latest, root) = plan.prepare_restore(request.chosen)?;
     progress(Progress::Stage("writing the new journal"));
-    if takes_moment && moment.has_tail() {
-        manifest = moment.upload(setup, &bucket, &bucket, manifest, number - 1)?;
-        // The plan has not seen a tail that the journal's checkpoint has saved.
-        outcome.missing_objects = bucket.usage_of(&manifest)?.missing;
-        if outcome.missing_objects > 0 && !request.force {
-            return refused(missing_advice(outcome.missing_objects));
-        }
+    plan.halt(&Halt::Restoring)?;
+    let bucket = &plan.states.survey.bucket;
+    if let Some(of_latest) = of_latest {
+        of_latest.put(bucket)?;
     }
-    if request.force {
-        let (repaired, repairs) = gaps::give_up(setup, &bucket, manifest, number - 2, request.chosen, progress)?;
-        manifest = repaired;
-        outcome.note_repairs(repairs);
-    }
-    if outcome.fenced == Fenced::Everybody {
-        manifest.mark_restored();
-    }
-    let root = put_root(setup, &bucket, manifest, checkpoints, number, setup.timing.now().wall_ms)?;
+    root.put(bucket)?;
     bucket.forget_leaving()?;
-    (setup.connect)().recreate(bucket.id(), &first_row(root.at, root.wall_ms))?;
-    Ok(outcome)
+    (setup.connect)().recreate(bucket.id(), &first_row(root.own.at, root.own.wall_ms))?;
+    Ok(plan.outcome)
 }
 
 /// Says what [`restore`] would do, or [`restore_into`] with a `target`. It writes only to the cache.
@@ -194,14 +164,10 @@ pub fn preview(
     progress: &dyn Fn(Progress<'_>),
 ) -> Result<Preview, StoreError> {
     let mut objections = Objections::Collect(Vec::new());
-    let mut plan = match target {
+    let plan = match target {
         Some(target) => copy::plan(setup, request, target, &mut objections, progress)?.0,
         None => plan(setup, request, &mut objections, progress)?,
     };
-    if request.force && target.is_none() {
-        let repairs = gaps::foresee(plan.mirror(setup)?, request.chosen, progress)?;
-        plan.outcome.note_repairs(repairs);
-    }
     Ok(Preview { outcome: plan.outcome, objections: objections.into_collected() })
 }
 
@@ -219,7 +185,11 @@ pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(Progress<
     if database.is_led(setup, request.lease_ms, progress)? {
         return refused(LEADING);
     }
-    let mut survey = Survey::take(bucket, Some(database), None)?;
+    let is_left = database.halted.is_some();
+    let mut survey = Survey::take(bucket, Some(database))?;
+    if is_left && survey.has_left {
+        return Ok(survey.bucket.id().to_owned());
+    }
     if !survey.is_continued {
         return refused(OTHER_DATABASE);
     }
@@ -229,23 +199,23 @@ pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(Progress<
     {
         return refused(why);
     }
-    let Plan { survey, latest, outcome, .. } = Plan::make(setup, survey, request, &mut Objections::Refuse, progress)?;
-    let is_whole = outcome.led_until_wall_ms.is_none() && outcome.rescue == RescueUse::None;
-    let (Latest::Journal(follower), Some(mut database), true) = (latest, survey.database, is_whole) else {
+    let mut plan = Plan::make(setup, survey, request, &mut Objections::Refuse, progress)?;
+    let Restored { has_journal, led_until_wall_ms, rescue, .. } = plan.outcome;
+    let is_whole = has_journal && led_until_wall_ms.is_none() && rescue == RescueUse::None;
+    // The losses of a restore after which no broker has run are not those of this move.
+    if !is_whole && plan.latest.unused_root.is_none() {
         return refused(LOST_FRAMES);
-    };
-    database.halt(&Halt::Left)?;
-    survey.bucket.note_leaving(checkpoint_journal(follower, progress)?)?;
-    Ok(outcome.cluster_id)
-}
-
-impl Restored {
-    fn note_repairs(&mut self, repairs: Vec<LogRepair>) {
-        if !repairs.is_empty() {
-            self.fenced = Fenced::Everybody;
-        }
-        self.repairs = repairs;
     }
+    let highest = plan.begin_uploads()?;
+    let root = plan.prepare_latest(highest, false)?;
+    plan.halt(&Halt::Left)?;
+    let survey = &plan.states.survey;
+    // This counts only once that checkpoint is there.
+    survey.bucket.note_leaving(root.as_ref().map_or(survey.history.highest, |root| root.own.at))?;
+    if let Some(root) = root {
+        root.put(&survey.bucket)?;
+    }
+    Ok(plan.outcome.cluster_id)
 }
 
 impl RestoreRequest {
@@ -255,12 +225,12 @@ impl RestoreRequest {
 }
 
 /// A living leader is named before anything that `--force` would get past.
-fn plan(
-    setup: &Setup,
+fn plan<'a>(
+    setup: &'a Setup,
     request: RestoreRequest,
     objections: &mut Objections,
-    progress: &dyn Fn(Progress<'_>),
-) -> Result<Plan, StoreError> {
+    progress: &'a dyn Fn(Progress<'_>),
+) -> Result<Plan<'a>, StoreError> {
     let (bucket, mut database) = find_cluster(setup)?;
     let mut is_led_here = false;
     if let Some(database) = &mut database {
@@ -274,7 +244,7 @@ fn plan(
     if is_led_here {
         objections.raise(LEADING)?;
     }
-    let mut survey = Survey::take(bucket, database, request.at_wall_ms)?;
+    let mut survey = Survey::take(bucket, database)?;
     let is_watched = !request.force && !is_led_here;
     let leader = if is_watched { find_leader(setup, &mut survey, request.pace(), progress)? } else { Leader::Gone };
     if let Leader::Living(why) = leader {
@@ -284,40 +254,16 @@ fn plan(
         // Its signs run ahead of a dry run, although nothing is lost.
         survey.sign = None;
     }
-    let plan = Plan::make(setup, survey, request, objections, progress)?;
+    let mut plan = Plan::make(setup, survey, request, objections, progress)?;
     if let Leader::Unknown(why) = leader {
         objections.raise(why)?;
     }
+    if request.force {
+        let mirror = plan.states.load_for_repair(&plan.chosen.state.source)?;
+        plan.outcome.repairs = gaps::foresee(mirror, request.chosen, progress)?;
+    }
+    if !plan.outcome.repairs.is_empty() {
+        plan.outcome.fenced = Fenced::Everybody;
+    }
     Ok(plan)
-}
-
-/// The highest number of a frame that the database or the bucket shows.
-fn highest_number(survey: &Survey) -> Result<i64, StoreError> {
-    let numbers = [
-        survey.sign_names.last().map(|name| name.claim),
-        survey.database.as_ref().map(|database| database.last().number),
-    ];
-    let highest = numbers.into_iter().flatten().fold(survey.choice.highest.number, i64::max);
-    Ok(survey.bucket.highest_claim(highest)?)
-}
-
-/// Writes a state as the root that follows `checkpoints`.
-fn put_root(
-    setup: &Setup,
-    bucket: &Bucket,
-    mut manifest: Manifest,
-    mut checkpoints: Vec<Retained>,
-    number: i64,
-    wall_ms: i64,
-) -> Result<Retained, StoreError> {
-    let root = Retained {
-        at: Position { number, writer: setup.writer, lap: 0 },
-        wall_ms: checkpoints.last().map_or(wall_ms, |newest| wall_ms.max(newest.wall_ms + 1)),
-        floor: ObjectName { claim: number, ..ObjectName::default() },
-        is_root: true,
-    };
-    checkpoints.push(root);
-    manifest.checkpoints = checkpoints;
-    bucket.put_manifest(root.at, &manifest, &[])?;
-    Ok(root)
 }

@@ -1,25 +1,20 @@
 //! Decides what a restore would start from, what that loses, and whether it fences. Nothing here writes to the database or
 //! the bucket.
 
-use std::sync::Arc;
-
-use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
-use super::choice::{Rescued, find_rescues};
-use super::losses::{self, Loss, Segments};
+use super::access::AccessChanges;
+use super::choice::{TOO_EARLY, unless_damaged};
+use super::latest::{Damage, Latest, UnusedRoot};
+use super::losses;
+use super::receipt::Earlier;
+use super::states::{Source, State, States};
 use super::survey::Survey;
-use super::{Fenced, RescueUse, RestoreRequest, Restored, refused};
-use crate::checkpoints::cut::outline;
-use crate::checkpoints::manifest::Manifest;
-use crate::checkpoints::tails::{Moment, empty_cache};
-use crate::journal::follower::{Follower, STALE_BUCKET};
-use crate::services::backend::{Halt, Position};
-use crate::services::bucket::BucketUsage;
-use crate::state::mirror::Mirror;
+use super::{Fenced, RescueUse, RestoreRequest, Restored, refused, timestamp};
+use crate::services::backend::Halt;
 use crate::{Progress, Setup};
 
-const FORKED: &str = "another leader has gone on without it";
+pub(super) const FORKED: &str = "another leader has gone on without it";
 
 /// The reasons not to go on. A restore ends at the first, and a dry run collects them.
 pub(super) enum Objections {
@@ -46,259 +41,202 @@ impl Objections {
     }
 }
 
-/// Where the latest state is that can still be had.
-pub(super) enum Latest {
-    Checkpoint,
-    /// This follower has applied the whole journal.
-    Journal(Box<Follower>),
-    Rescue(Box<Rescued>),
+/// The state to restore.
+pub(super) struct Chosen {
+    pub(super) state: State,
+    /// `None` if it is the latest state.
+    pub(super) earlier: Option<Earlier>,
 }
 
-pub(super) struct Plan {
-    pub(super) survey: Survey,
+pub(super) struct Plan<'a> {
+    pub(super) states: States<'a>,
     pub(super) latest: Latest,
-    /// Otherwise the survey's chosen moment is restored.
-    pub(super) takes_latest: bool,
+    pub(super) chosen: Chosen,
     pub(super) outcome: Restored,
 }
 
-/// What the survey's chosen moment holds.
-struct Chosen {
-    segments: Segments,
-    /// If a tail leads to it: the manifest of what the bucket should have of it, and its size.
-    outline: Option<(Manifest, u64)>,
-}
-
-/// The state of the search for the latest state.
 struct Planner<'a> {
-    survey: Survey,
+    states: States<'a>,
+    latest: Latest,
     request: RestoreRequest,
-    objections: &'a mut Objections,
-    chosen: Chosen,
-    /// The damage that a forced restore passes over.
-    given_up: Vec<String>,
-    rescue: RescueUse,
 }
 
-impl Plan {
+impl<'a> Plan<'a> {
     pub(super) fn make(
-        setup: &Setup,
+        setup: &'a Setup,
         survey: Survey,
         request: RestoreRequest,
         objections: &mut Objections,
-        progress: &dyn Fn(Progress<'_>),
+        progress: &'a dyn Fn(Progress<'_>),
     ) -> Result<Self, StoreError> {
-        let chosen = read_chosen(setup, &survey)?;
-        let mut planner =
-            Planner { survey, request, objections, chosen, given_up: Vec::new(), rescue: RescueUse::None };
-        let latest = planner.find_latest(setup, progress)?;
-        progress(Progress::Stage("checking that the bucket has all objects"));
-        planner.finish(latest, setup.timing.now().wall_ms)
-    }
-
-    /// Whether the state to restore is the survey's chosen moment, and neither a journal's end nor a rescue.
-    pub(super) fn takes_moment(&self) -> bool {
-        takes_moment(&self.latest, self.takes_latest)
-    }
-
-    /// The state to restore, except for what a journal or a tail adds to it.
-    pub(super) fn manifest(&self) -> &Manifest {
-        manifest_of(&self.survey, &self.latest, self.takes_latest)
-    }
-
-    /// Loads the state to restore for a dry run. That may use up the journal's follower.
-    pub(super) fn mirror(&mut self, setup: &Setup) -> Result<Arc<Mirror>, StoreError> {
-        match &self.latest {
-            Latest::Journal(follower) if self.takes_latest => return Ok(Arc::clone(follower.mirror())),
-            Latest::Journal(_) => self.latest = Latest::Checkpoint,
-            Latest::Rescue(_) | Latest::Checkpoint => {}
+        let mut states = States::new(setup, survey, progress);
+        let latest = Latest::find(&mut states)?;
+        let mut planner = Planner { states, latest, request };
+        let chosen = planner.choose_as_asked()?;
+        let mut outcome = planner.outcome(&chosen)?;
+        if !request.force
+            && let Some(why) = planner.objection(&chosen.state, outcome.whole_wall_ms)
+        {
+            objections.raise(why)?;
         }
-        empty_cache(setup)?;
-        let bucket = self.survey.bucket.clone().passing_unreadable();
-        let manifest = self.manifest().clone();
-        let mirror = if self.takes_moment() {
-            self.survey.choice.moment.load(setup, &bucket, manifest)?
-        } else {
-            Mirror::load(setup.clone(), bucket, Some(manifest))?
-        };
-        mirror.state.lock().checkpoints.clear();
-        Ok(Arc::new(mirror))
-    }
-}
-
-/// This reads the moment's tail, so a damaged one stops the command before it has changed anything.
-fn read_chosen(setup: &Setup, survey: &Survey) -> Result<Chosen, StoreError> {
-    let choice = &survey.choice;
-    if !choice.moment.has_tail() {
-        return Ok(Chosen { segments: losses::of_manifest(&choice.manifest), outline: None });
-    }
-    let mirror = choice.moment.load(setup, &survey.bucket, choice.manifest.clone())?;
-    let chosen = Chosen { segments: losses::of_mirror(&mirror), outline: Some(outline(&mirror)) };
-    drop(mirror);
-    empty_cache(setup)?;
-    Ok(chosen)
-}
-
-fn takes_moment(latest: &Latest, takes_latest: bool) -> bool {
-    !takes_latest || matches!(latest, Latest::Checkpoint)
-}
-
-fn manifest_of<'a>(survey: &'a Survey, latest: &'a Latest, takes_latest: bool) -> &'a Manifest {
-    match latest {
-        Latest::Rescue(rescued) if takes_latest => &rescued.manifest,
-        Latest::Rescue(_) | Latest::Journal(_) | Latest::Checkpoint => &survey.choice.manifest,
+        match planner.known_loss(&outcome, &chosen) {
+            None if request.is_final || planner.states.survey.has_left => outcome.fenced = Fenced::Nobody,
+            Some(why) if request.is_final => objections.raise(not_final(why))?,
+            None | Some(_) => {}
+        }
+        Ok(Self { states: planner.states, latest: planner.latest, chosen, outcome })
     }
 }
 
 impl Planner<'_> {
-    fn give_up(&mut self, damage: &str, advice: &str) -> Result<(), StoreError> {
-        if !self.request.force {
-            self.objections.raise(format!("{damage}: {advice}"))?;
+    fn choose_as_asked(&mut self) -> Result<Chosen, StoreError> {
+        let Some(at_wall_ms) = self.request.at_wall_ms else { return self.choose_last() };
+        let damage = match self.choose_at(at_wall_ms) {
+            Ok(Some(chosen)) => return Ok(chosen),
+            Ok(None) => None,
+            Err(error @ StoreError::Damaged(_)) => Some(error),
+            Err(error) => return Err(error),
+        };
+        match (self.whole_wall_ms(at_wall_ms)?, damage) {
+            (Some(wall_ms), Some(damage)) => refused(format!("{damage}: {}", offer(wall_ms))),
+            (None, Some(damage)) => refused(format!("{damage}: choose another time")),
+            (Some(wall_ms), None) => refused(format!("no retained checkpoint is that old: {}", offer(wall_ms))),
+            (None, None) => refused(TOO_EARLY),
         }
-        self.given_up.push(damage.to_owned());
-        Ok(())
     }
 
-    fn find_latest(&mut self, setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<Latest, StoreError> {
-        let newest = self.survey.choice.newest;
-        let rescues = find_rescues(&self.survey.bucket, newest)?;
-        let mut rescued = rescues.newest_whole;
-        if rescued.take_if(|it| !it.goes_beyond(newest.at) && !is_in(Bug::StaleRescueRestored)).is_some() {
-            self.rescue = RescueUse::PassedOver(FORKED);
-        }
-        let is_continued = self.survey.is_continued;
-        if let Some(database) = self.survey.database.as_mut().filter(|_| is_continued)
-            && !rescued.as_ref().is_some_and(|it| it.goes_beyond(database.last()))
+    /// That is the latest state, unless a restore has just chosen another.
+    fn choose_last(&mut self) -> Result<Chosen, StoreError> {
+        let Some(UnusedRoot { own, earlier: Some(earlier) }) = self.latest.unused_root else {
+            return Ok(Chosen { state: self.latest.state.clone(), earlier: None });
+        };
+        let state = State { wall_ms: earlier.wall_ms, ..self.states.examine(Source::checkpoint(own))? };
+        Ok(Chosen { state, earlier: Some(earlier) })
+    }
+
+    /// Chooses the last state that is not newer than the time.
+    fn choose_at(&mut self, at_wall_ms: i64) -> Result<Option<Chosen>, StoreError> {
+        if let Some(root) = self.latest.unused_root
+            && (at_wall_ms >= root.own.wall_ms || root.earlier.is_some_and(|it| it.at_wall_ms == at_wall_ms))
         {
-            match database.replay(setup, progress) {
-                Ok(follower) => {
-                    if let Some(rescued) = &rescued
-                        && !database.contains(rescued.own.at)?
-                    {
-                        self.rescue = RescueUse::PassedOver(FORKED);
-                    }
-                    self.check_rescue_is_needless(rescues.damage)?;
-                    return Ok(Latest::Journal(Box::new(follower)));
-                }
-                Err(error @ StoreError::Damaged(_)) => {
-                    self.give_up(&error.to_string(), "add --force to give up what only the journal has")?;
-                }
-                Err(error) => return Err(error),
+            return self.choose_last().map(Some);
+        }
+        let survey = &self.states.survey;
+        let moment = survey.history.moment(&survey.bucket, at_wall_ms)?;
+        let saved_wall_ms = moment.as_ref().map(|moment| moment.wall_ms);
+        let latest = &self.latest.state;
+        if latest.wall_ms <= at_wall_ms && saved_wall_ms <= Some(latest.wall_ms) {
+            return Ok(Some(Chosen { state: latest.clone(), earlier: None }));
+        }
+        let mut best = moment.map(|moment| self.states.examine(Source::Saved(moment))).transpose();
+        let has_all = matches!(&best, Ok(Some(state)) if state.wall_ms == at_wall_ms && state.missing_objects == 0);
+        if !has_all
+            && matches!(best, Ok(_) | Err(StoreError::Damaged(_)))
+            && let Some(found) = unless_damaged(self.states.follow_journal(at_wall_ms))?.flatten()
+        {
+            let lacks_less = !matches!(&best, Ok(Some(state)) if state.missing_objects <= found.state.missing_objects);
+            let wall_ms = Some(found.state.wall_ms);
+            if wall_ms > saved_wall_ms || wall_ms == saved_wall_ms && lacks_less {
+                best = Ok(Some(found.state));
             }
         }
-        let highest = self.survey.choice.highest;
-        if self.survey.database.as_ref().is_some_and(|database| database.has_trimmed(highest)) {
-            self.give_up(
-                STALE_BUCKET,
-                "bring the real one back, or add --force to give up all that came after the copy",
-            )?;
-        }
-        if highest != newest.at {
-            let damage = "the newest checkpoint's manifest or meta.db is damaged";
-            self.give_up(damage, "put it back, or add --force to use an earlier one")?;
-        }
-        if let Some(damage) = rescues.damage {
-            self.give_up_rescue(&damage)?;
-        }
-        Ok(rescued.map_or(Latest::Checkpoint, |rescued| Latest::Rescue(Box::new(rescued))))
+        Ok(best?.map(|state| Chosen { earlier: Some(Earlier { at_wall_ms, wall_ms: state.wall_ms }), state }))
     }
 
-    /// A damaged rescue does not matter if the journal goes as far.
-    fn check_rescue_is_needless(&mut self, damage: Option<String>) -> Result<(), StoreError> {
-        let Some((damage, database)) = damage.zip(self.survey.database.as_ref()) else { return Ok(()) };
-        if self.survey.bucket.rescues()?.last().is_some_and(|at| at.number > database.last().number) {
-            self.give_up_rescue(&damage)?;
-        }
-        Ok(())
+    fn is_whole_at(&mut self, wall_ms: i64) -> Result<bool, StoreError> {
+        let chosen = unless_damaged(self.choose_at(wall_ms))?.flatten();
+        Ok(chosen.is_some_and(|chosen| chosen.state.missing_objects == 0))
     }
 
-    fn give_up_rescue(&mut self, damage: &str) -> Result<(), StoreError> {
-        self.give_up(&format!("the last leader's rescue is {damage}"), "put it back, or add --force to do without it")
+    /// Returns the last time up to `until_wall_ms` at which `--at` gives a state that lacks no object.
+    fn whole_wall_ms(&mut self, until_wall_ms: i64) -> Result<Option<i64>, StoreError> {
+        let latest_wall_ms = self.latest.state.wall_ms;
+        if latest_wall_ms <= until_wall_ms && self.is_whole_at(latest_wall_ms)? {
+            return Ok(Some(latest_wall_ms));
+        }
+        let mut until_wall_ms = until_wall_ms.min(latest_wall_ms - 1);
+        let found = unless_damaged(self.states.follow_journal(until_wall_ms))?.flatten();
+        let mut of_journal =
+            found.and_then(|it| if it.state.missing_objects == 0 { Some(it.state.wall_ms) } else { it.whole_wall_ms });
+        loop {
+            let survey = &self.states.survey;
+            let of_checkpoint = survey.history.newest_whole(&survey.bucket, until_wall_ms)?.map(|it| it.wall_ms);
+            let Some(wall_ms) = of_journal.max(of_checkpoint) else { return Ok(None) };
+            // Another state may have the same time, and be the one that `--at` chooses.
+            if self.is_whole_at(wall_ms)? {
+                return Ok(Some(wall_ms));
+            }
+            until_wall_ms = wall_ms - 1;
+            of_journal.take_if(|of_journal| *of_journal > until_wall_ms);
+        }
     }
 
-    fn finish(mut self, latest: Latest, now_ms: i64) -> Result<Plan, StoreError> {
-        let choice = &self.survey.choice;
-        let (latest_at, latest_wall_ms) = match &latest {
-            Latest::Checkpoint => (choice.newest.at, choice.newest.wall_ms),
-            Latest::Journal(follower) => (follower.last_read(), now_ms.max(choice.newest.wall_ms)),
-            Latest::Rescue(rescued) => (rescued.own.at, rescued.own.wall_ms),
-        };
-        let takes_latest = self.request.at_wall_ms.is_none_or(|at| at >= latest_wall_ms);
-        let usage = self.usage(&latest, takes_latest)?;
-        if usage.missing > 0 && !self.request.force {
-            self.objections.raise(missing_advice(usage.missing))?;
-        }
-        if matches!(latest, Latest::Rescue(_)) && takes_latest {
-            self.rescue = RescueUse::Used;
-        }
-        let mut outcome = Restored {
-            cluster_id: self.survey.bucket.id().to_owned(),
-            wall_ms: if takes_latest { latest_wall_ms.max(choice.moment.wall_ms) } else { choice.moment.wall_ms },
-            has_journal: takes_latest && matches!(latest, Latest::Journal(_)),
-            rescue: self.rescue,
-            undo_wall_ms: (!takes_latest).then_some(latest_wall_ms),
-            later_wall_ms: self.later_moment(&latest)?,
-            losses: if takes_latest { Vec::new() } else { self.losses(&latest)? },
-            led_until_wall_ms: self.led_beyond(latest_at)?,
-            given_up: std::mem::take(&mut self.given_up),
-            live_bytes: usage.live_bytes,
-            missing_objects: usage.missing,
+    fn outcome(&mut self, chosen: &Chosen) -> Result<Restored, StoreError> {
+        let state = &chosen.state;
+        let needs_offer = state.missing_objects > 0 || !self.latest.damage.is_empty();
+        let whole_wall_ms = if needs_offer { self.whole_wall_ms(state.wall_ms)? } else { None };
+        let Latest { state: latest, provenance, .. } = &self.latest;
+        // The state before a deletion can be later than what a restore takes for the latest.
+        let replaced = Some(latest).filter(|latest| chosen.earlier.is_some() && state.wall_ms <= latest.wall_ms);
+        let is_left_out = provenance.rescue == RescueUse::Used && chosen.earlier.is_some();
+        Ok(Restored {
+            cluster_id: self.states.survey.bucket.id().to_owned(),
+            wall_ms: state.wall_ms,
+            has_journal: provenance.has_journal && chosen.earlier.is_none(),
+            rescue: if is_left_out { RescueUse::None } else { provenance.rescue },
+            undo_wall_ms: replaced.map(|latest| latest.wall_ms),
+            later_wall_ms: self.later_wall_ms()?,
+            whole_wall_ms,
+            losses: replaced.map(|latest| losses::between(&state.segments, &latest.segments)).unwrap_or_default(),
+            access: AccessChanges::between(&state.access, &replaced.unwrap_or(state).access),
+            led_until_wall_ms: provenance.led_until_wall_ms,
+            given_up: provenance.given_up.clone(),
+            live_bytes: state.live_bytes,
+            missing_objects: state.missing_objects,
             repairs: Vec::new(),
             fenced: Fenced::Everybody,
-        };
-        match self.known_loss(&outcome) {
-            None if self.request.is_final || self.survey.has_left => outcome.fenced = Fenced::Nobody,
-            Some(why) if self.request.is_final => self.objections.raise(not_final(why))?,
-            None | Some(_) => {}
-        }
-        Ok(Plan { survey: self.survey, latest, takes_latest, outcome })
-    }
-
-    fn later_moment(&self, latest: &Latest) -> Result<Option<i64>, StoreError> {
-        if self.request.at_wall_ms.is_some() || !matches!(latest, Latest::Checkpoint) {
-            return Ok(None);
-        }
-        let choice = &self.survey.choice;
-        let last = Moment::find(&self.survey.bucket, &choice.checkpoints, Some(i64::MAX))?;
-        Ok(last.map(|moment| moment.wall_ms).filter(|wall_ms| *wall_ms > choice.newest.wall_ms))
-    }
-
-    /// Compares the state to restore with the objects that are there.
-    fn usage(&self, latest: &Latest, takes_latest: bool) -> Result<BucketUsage, StoreError> {
-        let bucket = &self.survey.bucket;
-        Ok(match self.chosen.outline.as_ref().filter(|_| takes_moment(latest, takes_latest)) {
-            Some((manifest, live_bytes)) => BucketUsage { live_bytes: *live_bytes, ..bucket.usage_of(manifest)? },
-            None => bucket.usage_of(manifest_of(&self.survey, latest, takes_latest))?,
         })
     }
 
-    /// What the latest state has beyond the chosen checkpoint.
-    fn losses(&self, latest: &Latest) -> Result<Vec<Loss>, StoreError> {
-        let segments = match latest {
-            Latest::Checkpoint => losses::of_manifest(&self.survey.bucket.manifest(self.survey.choice.newest.at)?),
-            Latest::Journal(follower) => losses::of_mirror(follower.mirror()),
-            Latest::Rescue(rescued) => losses::of_manifest(&rescued.manifest),
-        };
-        Ok(losses::between(&self.chosen.segments, &segments))
+    fn later_wall_ms(&self) -> Result<Option<i64>, StoreError> {
+        if self.request.at_wall_ms.is_some() {
+            return Ok(None);
+        }
+        let survey = &self.states.survey;
+        let last = survey.bucket.times_before_deletions(&survey.history.checkpoints)?.into_iter().max();
+        Ok(last.filter(|wall_ms| *wall_ms > self.latest.state.wall_ms))
     }
 
-    /// Returns the time of the last sign, if that shows a frame which the state at `latest` lacks.
-    fn led_beyond(&mut self, latest: Position) -> Result<Option<i64>, StoreError> {
-        let Some(sign) = self.survey.sign else { return Ok(None) };
-        let is_lost = match &mut self.survey.database {
-            _ if sign.at.number > latest.number => true,
-            Some(database) if database.last() == latest => !database.has_passed(sign.at)?,
-            Some(_) | None => false,
-        };
-        Ok(is_lost.then_some(sign.wall_ms))
+    /// Says what only `--force` gets past. A state that is whole is offered before that.
+    fn objection(&self, chosen: &State, whole_wall_ms: Option<i64>) -> Option<String> {
+        // The operator has chosen a time before the damaged state, and the bucket keeps what there is of it.
+        let is_before_damage = self.request.at_wall_ms.is_some_and(|at| at <= self.latest.state.wall_ms);
+        let offered = whole_wall_ms.map(|wall_ms| format!("{}, ", offer(wall_ms))).unwrap_or_default();
+        let mut all = Vec::new();
+        for damage in &self.latest.damage {
+            let advice = match damage {
+                Damage::Journal(_) => "add --force to give up what only the journal has".to_owned(),
+                Damage::StaleBucket => {
+                    "bring the real one back, or add --force to give up all that came after the copy".to_owned()
+                }
+                Damage::Checkpoint | Damage::Rescue(_) if is_before_damage => continue,
+                Damage::Checkpoint => format!("put it back, {offered}or add --force to use an earlier one"),
+                Damage::Rescue(_) => format!("put it back, {offered}or add --force to do without it"),
+            };
+            all.push(format!("{}: {advice}", damage.text()));
+        }
+        if chosen.missing_objects > 0 {
+            all.push(missing_advice(chosen.missing_objects, &offered));
+        }
+        (!all.is_empty()).then(|| all.join("; "))
     }
 
     /// Says why the restore is no final move, if the command can tell.
-    fn known_loss(&self, outcome: &Restored) -> Option<&'static str> {
-        let newest = self.survey.choice.newest.at;
-        let is_by_broker = self.survey.sign.is_some_and(|sign| sign.at.writer == newest.writer);
-        let halted = self.survey.database.as_ref().and_then(|database| database.halted.as_ref());
-        if self.request.at_wall_ms.is_some() {
+    fn known_loss(&self, outcome: &Restored, chosen: &Chosen) -> Option<&'static str> {
+        let survey = &self.states.survey;
+        let is_by_broker = survey.sign.is_some_and(|sign| sign.at.writer == survey.history.newest.at.writer);
+        let halted = survey.database.as_ref().and_then(|database| database.halted.as_ref());
+        if self.request.at_wall_ms.is_some() || chosen.earlier.is_some() {
             Some("--at leaves out all that came later")
         } else if outcome.missing_objects > 0 || !outcome.given_up.is_empty() {
             Some("a part of the cluster's data is missing or damaged")
@@ -314,8 +252,16 @@ impl Planner<'_> {
     }
 }
 
-pub(super) fn missing_advice(count: usize) -> String {
-    format!("the bucket lacks {count} of this checkpoint's objects: add --force to restore it without their records")
+fn offer(whole_wall_ms: i64) -> String {
+    format!("choose the newest state that is whole with --at {}", timestamp(whole_wall_ms))
+}
+
+/// `offered` is empty, or ends with a comma and a space.
+pub(super) fn missing_advice(count: usize, offered: &str) -> String {
+    format!(
+        "the bucket lacks {count} of this state's objects: put them back, {offered}or add --force to restore it without their \
+         records"
+    )
 }
 
 pub(super) fn not_final(why: &str) -> String {

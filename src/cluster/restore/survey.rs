@@ -2,10 +2,11 @@
 
 use oncelog_store::StoreError;
 
-use super::choice::{Choice, choose};
+use super::choice::History;
 use super::database::Database;
 use crate::journal::format::ObjectName;
 use crate::restore::signs::Sign;
+use crate::services::backend::Position;
 use crate::services::bucket::Bucket;
 
 #[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
@@ -13,9 +14,11 @@ pub(super) struct Survey {
     pub(super) bucket: Bucket,
     /// `None` if it is empty, or plays no part.
     pub(super) database: Option<Database>,
-    pub(super) choice: Choice,
+    pub(super) history: History,
     /// Whether the database has the newest checkpoint, and so the frames that follow it.
     pub(super) is_continued: bool,
+    /// Whether the database has another frame in the place of the newest checkpoint from which a broker can start.
+    pub(super) is_forked: bool,
     /// Whether `leave` has written the newest checkpoint. A restore writes a newer one, so this holds only once.
     pub(super) has_left: bool,
     pub(super) sign_names: Vec<ObjectName>,
@@ -24,19 +27,40 @@ pub(super) struct Survey {
 }
 
 impl Survey {
-    pub(super) fn take(
-        bucket: Bucket,
-        mut database: Option<Database>,
-        at_wall_ms: Option<i64>,
-    ) -> Result<Self, StoreError> {
+    pub(super) fn take(bucket: Bucket, mut database: Option<Database>) -> Result<Self, StoreError> {
         let sign_names = bucket.signs()?;
         let sign = bucket.last_sign()?;
-        let choice = choose(&bucket, at_wall_ms)?;
-        let is_continued = match &mut database {
-            Some(database) => database.contains(choice.newest.at)? && database.contains(choice.highest)?,
-            None => false,
-        };
-        let has_left = bucket.has_left_at(choice.highest)?;
-        Ok(Self { bucket, database, choice, is_continued, has_left, sign_names, sign })
+        let history = History::read(&bucket)?;
+        let mut is_continued = false;
+        let mut is_forked = false;
+        if let Some(database) = &mut database {
+            let newest = history.newest.at;
+            is_continued = database.contains(newest)? && database.contains(history.highest)?;
+            is_forked = newest.number <= database.last().number && !database.has_passed(newest)?;
+        }
+        let has_left = bucket.has_left_at(history.highest)?;
+        Ok(Self { bucket, database, history, is_continued, is_forked, has_left, sign_names, sign })
+    }
+
+    /// Returns the manifests that frames of the database follow, oldest first.
+    pub(super) fn bases_in_journal(&mut self) -> Result<Vec<Position>, StoreError> {
+        let mut bases = Vec::new();
+        let Some(database) = self.database.as_mut().filter(|_| !self.is_forked) else { return Ok(bases) };
+        for at in &self.history.positions {
+            if !database.has_trimmed(*at) && at.number < database.last().number && database.contains(*at)? {
+                bases.push(*at);
+            }
+        }
+        Ok(bases)
+    }
+
+    /// The highest number of a frame that the database or the bucket shows.
+    pub(super) fn highest_number(&self) -> Result<i64, StoreError> {
+        let numbers = [
+            self.sign_names.last().map(|name| name.claim),
+            self.database.as_ref().map(|database| database.last().number),
+        ];
+        let highest = numbers.into_iter().flatten().fold(self.history.highest.number, i64::max);
+        Ok(self.bucket.highest_claim(highest)?)
     }
 }

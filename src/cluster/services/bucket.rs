@@ -26,6 +26,7 @@ use crate::{Setup, Sizes};
 
 const CHECKPOINTS: &str = "checkpoints";
 const RESCUES: &str = "rescues";
+const RECEIPTS: &str = "restores";
 
 /// `data` has its methods for pieces and pages, `unreadable` tells one failing object from an outage, and `usage` compares a
 /// manifest with the objects.
@@ -133,6 +134,20 @@ impl Bucket {
 
     pub(crate) fn forget_leaving(&self) -> Result<(), Unavailable> {
         self.objects.delete(&[self.left_name()])
+    }
+
+    /// Returns the receipt of the restore that has written this root.
+    pub(crate) fn receipt(&self, root: Position) -> Result<Option<Bytes>, Unavailable> {
+        self.objects.get(&self.manifest_name(RECEIPTS, &root), None)
+    }
+
+    pub(crate) fn put_receipt(&self, root: Position, bytes: Bytes) -> Result<(), Unavailable> {
+        self.objects.put(&self.manifest_name(RECEIPTS, &root), bytes)
+    }
+
+    pub(crate) fn delete_receipts_except(&self, roots: &[Position]) -> Result<(), Unavailable> {
+        let old = self.positions(RECEIPTS)?.into_iter().filter(|at| !roots.contains(at));
+        self.objects.delete(&old.map(|at| self.manifest_name(RECEIPTS, &at)).collect::<Vec<String>>())
     }
 
     fn copying_name(&self) -> String {

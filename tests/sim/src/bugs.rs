@@ -163,6 +163,14 @@ pub const OF_CLUSTER_SETBACKS: [(Bug, &str); 2] =
 /// The bugs with which the only copy of acknowledged records is deleted.
 pub const OF_CLUSTER_FORSAKEN: [(Bug, &str); 1] = [(Bug::ForsakenRescueCollected, "forsaken-rescue-collected")];
 
+/// The bugs that a restore shows from a database and a bucket of different ages, or when it is repeated.
+pub const OF_CLUSTER_LAGGING: [(Bug, &str); 4] = [
+    (Bug::AbsentObjectReplacesFrames, "absent-object-replaces-frames"),
+    (Bug::ManifestTakenForWhole, "manifest-taken-for-whole"),
+    (Bug::RootHidesLatestState, "root-hides-latest-state"),
+    (Bug::HaltedBeforeUploads, "halted-before-uploads"),
+];
+
 /// The bugs with which a restore takes a running cluster.
 pub const OF_CLUSTER_SIGNS: [(Bug, &str); 1] = [(Bug::CopyOfDatabaseTrusted, "copy-of-database-trusted")];
 

@@ -4,9 +4,9 @@
 //! [`Cluster::step`] between their own steps. `files.rs` tests the replicated disk alone, `answers.rs` a deposed leader,
 //! `losses.rs` a database that loses confirmed groups, `schedule.rs` when claims and checkpoints are due, and `members.rs`
 //! leases, warming and formats. `strictness.rs` tests mixed settings, and `making_way.rs` a leader that lacks the bucket or
-//! sends a large entry. `setbacks.rs` sets the database back, and `forsaken.rs` keeps the rescues that a cluster lacks.
-//! `ageing.rs` lets data grow old, and loses pages, and `objects.rs` loses records. Beside a harness, `reading.rs` runs
-//! consumers on followers, and appends go to the bucket.
+//! sends a large entry. `setbacks.rs` sets the database back, `forsaken.rs` keeps the rescues that a cluster lacks, and
+//! `lagging.rs` restores from copies of different ages. `ageing.rs` lets data grow old and loses pages, and `objects.rs`
+//! loses records. Beside a harness, `reading.rs` runs consumers on followers, and appends go to the bucket.
 
 pub mod ageing;
 pub mod answers;
@@ -15,6 +15,7 @@ mod copies;
 pub mod deletions;
 pub mod files;
 pub mod forsaken;
+pub mod lagging;
 pub mod losses;
 mod making_way;
 pub mod members;

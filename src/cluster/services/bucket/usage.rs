@@ -26,6 +26,8 @@ pub struct BucketUsage {
     pub stored_bytes: u64,
     /// The number of objects that the newest checkpoint names and the bucket lacks. One whose copy is there does not count.
     pub missing: usize,
+    /// The first of them that has pieces.
+    pub(crate) oldest_missing: Option<ObjectName>,
 }
 
 impl Bucket {
@@ -87,6 +89,7 @@ impl Bucket {
                 usage.stored_bytes += bytes;
             }
             usage.missing += missing.len();
+            usage.oldest_missing = usage.oldest_missing.or(missing.first().copied());
             next = window.next;
         }
         let absent = manifest.pages().filter(|it| unlisted.contains(&it.piece.object) && unlisted.contains(&it.copy));

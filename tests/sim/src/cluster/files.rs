@@ -205,7 +205,7 @@ impl Model {
             let replaced = self.state_at(undo_wall_ms);
             assert!(self.is_sent(&replaced), "a restore cannot be undone: {replaced:?}");
             self.sent = vec![self.cuts[&wall_ms].clone()];
-            self.now.wall_ms += 1;
+            self.now.wall_ms = self.history().pop().unwrap();
             self.cuts.extend([(undo_wall_ms, replaced), (self.now.wall_ms, self.state().clone())]);
             self.tick();
         }

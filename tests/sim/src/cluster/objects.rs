@@ -382,8 +382,7 @@ impl World<'_> {
         let chosen = self.true_outcomes(&repairs);
         if !chosen.is_empty() {
             self.totals.chosen_outcomes += chosen.len();
-            repairs.retain(|log| log.is_complete);
-            repairs.extend(self.restore(chosen));
+            repairs = self.restore(chosen);
         }
         assert!(repairs.iter().all(|log| log.is_complete), "{repairs:?}");
         self.go_on_after_restore();

@@ -3,12 +3,12 @@
 use oncelog_engine::known_bugs::Bug;
 use oncelog_sim::bugs::{
     OF_CLUSTER_AGEING, OF_CLUSTER_ANSWERS, OF_CLUSTER_BUCKETS, OF_CLUSTER_CAPACITY, OF_CLUSTER_DELETIONS,
-    OF_CLUSTER_FILES, OF_CLUSTER_FORSAKEN, OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS, OF_CLUSTER_OBJECTS,
-    OF_CLUSTER_RESCUES, OF_CLUSTER_RUNS, OF_CLUSTER_SETBACKS, OF_CLUSTER_SIGNS,
+    OF_CLUSTER_FILES, OF_CLUSTER_FORSAKEN, OF_CLUSTER_LAGGING, OF_CLUSTER_LOSSES, OF_CLUSTER_MEMBERS,
+    OF_CLUSTER_OBJECTS, OF_CLUSTER_RESCUES, OF_CLUSTER_RUNS, OF_CLUSTER_SETBACKS, OF_CLUSTER_SIGNS,
 };
 use oncelog_sim::cluster::setbacks::Sequel;
 use oncelog_sim::cluster::{
-    ageing, answers, buckets, deletions, files, forsaken, losses, members, objects, reading, schedule, signs,
+    ageing, answers, buckets, deletions, files, forsaken, lagging, losses, members, objects, reading, schedule, signs,
 };
 use oncelog_sim::dice::first_seed;
 use oncelog_sim::run::{Mode, setbacks};
@@ -38,6 +38,18 @@ fn a_rescue_has_exactly_what_was_confirmed() {
 #[test]
 fn a_restore_takes_no_cluster_whose_leader_lives() {
     play_seeds("cluster-signs", 3, signs::run);
+}
+
+#[test]
+fn every_pair_of_ages_can_be_restored() {
+    let mut totals = lagging::Totals::default();
+    if play_seeds("cluster-lagging", 10, |seed| lagging::run(seed, &mut totals)) {
+        assert!(
+            totals.from_journals > 0 && totals.offers > 0 && totals.repeated > 0 && totals.undone > 0,
+            "{totals:?}"
+        );
+    }
+    say(&format!("{totals:?}"));
 }
 
 #[test]
@@ -134,7 +146,7 @@ fn members_keep_their_leases_their_caches_and_their_format() {
 fn every_known_bug_of_the_cluster_is_seen() {
     type Play = fn(u64, Option<Bug>) -> Option<String>;
     type Bugs = &'static [(Bug, &'static str)];
-    let plays: [(Bugs, Play, u64); 14] = [
+    let plays: [(Bugs, Play, u64); 15] = [
         (
             &OF_CLUSTER_CAPACITY,
             |seed, bug| {
@@ -159,6 +171,7 @@ fn every_known_bug_of_the_cluster_is_seen() {
         (&OF_CLUSTER_FORSAKEN, |seed, bug| violation_of(seed, bug, forsaken::run), 1),
         (&OF_CLUSTER_BUCKETS, |seed, bug| violation_of(seed, bug, || buckets::run(seed)), 100),
         (&OF_CLUSTER_DELETIONS, |seed, bug| violation_of(seed, bug, || _ = deletions::run(seed)), 100),
+        (&OF_CLUSTER_LAGGING, |seed, bug| violation_of(seed, bug, || lagging::run(seed, &mut Default::default())), 20),
         (&OF_CLUSTER_MEMBERS, |seed, bug| violation_of(seed, bug, || _ = members::run(seed)), 100),
     ];
     let mut unseen = Vec::new();

@@ -1,0 +1,199 @@
+//! Finds the latest state that can still be had, in the journal, a rescue or a checkpoint, and what even that lacks.
+
+use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_store::StoreError;
+
+use super::RescueUse;
+use super::choice::{find_rescues, unless_damaged};
+use super::plan::FORKED;
+use super::receipt::{Earlier, Provenance, Receipt};
+use super::states::{Source, State, States};
+use crate::journal::format::Retained;
+use crate::services::backend::Position;
+
+const OTHER_HISTORY: &str = "the database's frames, which do not continue the bucket's newest checkpoint";
+
+/// What keeps a restore from a later state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Damage {
+    /// No broker can apply the journal, as the text explains.
+    Journal(String),
+    /// The journal begins after the bucket's newest checkpoint.
+    StaleBucket,
+    Checkpoint,
+    Rescue(String),
+}
+
+impl Damage {
+    pub(super) fn text(&self) -> String {
+        match self {
+            Self::Journal(why) => why.clone(),
+            Self::StaleBucket => crate::journal::follower::STALE_BUCKET.to_owned(),
+            Self::Checkpoint => "the newest checkpoint's manifest or meta.db is damaged or incomplete".to_owned(),
+            Self::Rescue(why) => format!("the last leader's rescue is {why}"),
+        }
+    }
+}
+
+pub(super) struct Latest {
+    pub(super) state: State,
+    pub(super) provenance: Provenance,
+    /// What no earlier restore has given up already.
+    pub(super) damage: Vec<Damage>,
+    /// The root of an earlier restore, if nothing shows that a broker has run since.
+    pub(super) unused_root: Option<UnusedRoot>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct UnusedRoot {
+    pub(super) own: Retained,
+    pub(super) earlier: Option<Earlier>,
+}
+
+/// The state of the search.
+struct Search<'a, 'b> {
+    states: &'a mut States<'b>,
+    rescue: RescueUse,
+    damage: Vec<Damage>,
+}
+
+impl Latest {
+    pub(super) fn find(states: &mut States<'_>) -> Result<Self, StoreError> {
+        let mut search = Search { states, rescue: RescueUse::None, damage: Vec::new() };
+        let (state, at) = search.run()?;
+        let Search { states, rescue, damage } = search;
+        let mut given_up: Vec<String> = damage.iter().map(Damage::text).collect();
+        if states.survey.is_forked {
+            given_up.push(OTHER_HISTORY.to_owned());
+        }
+        let has_journal = states.survey.database.as_ref().is_some_and(|database| database.last() == at);
+        let provenance = Provenance { has_journal, rescue, led_until_wall_ms: led_beyond(states, at)?, given_up };
+        let mut latest = Self { state, provenance, damage, unused_root: None };
+        if !is_in(Bug::RootHidesLatestState) {
+            latest.look_behind_root(states)?;
+        }
+        Ok(latest)
+    }
+
+    /// If the latest state is only the root of an earlier restore, this takes over what that restore has found.
+    fn look_behind_root(&mut self, states: &mut States<'_>) -> Result<(), StoreError> {
+        let survey = &states.survey;
+        let root = survey.history.newest;
+        let found = &self.provenance;
+        let has_run = survey.sign_names.last().is_some_and(|sign| sign.claim > root.at.number)
+            || !survey.bucket.times_before_deletions(&[root])?.is_empty();
+        let is_alone = found.rescue == RescueUse::None && found.given_up.is_empty() && !has_run;
+        if !(root.is_root && is_alone && self.state.source == Source::checkpoint(root)) {
+            return Ok(());
+        }
+        let Some(bytes) = survey.bucket.receipt(root.at)? else { return Ok(()) };
+        let Some(receipt) = unless_damaged(Receipt::decode(&bytes, root.at))? else { return Ok(()) };
+        let Some(checkpoint) = survey.history.listed(receipt.latest) else { return Ok(()) };
+        // Without that restore's database, brokers may have run whose signs have not reached the bucket.
+        let has_database = found.has_journal || survey.database.as_ref().is_some_and(|it| it.halted.is_some());
+        if checkpoint != root {
+            let Some(state) = unless_damaged(states.examine(Source::checkpoint(checkpoint)))? else { return Ok(()) };
+            self.state = state;
+        }
+        self.provenance =
+            Provenance { has_journal: receipt.provenance.has_journal && has_database, ..receipt.provenance };
+        self.unused_root = Some(UnusedRoot { own: root, earlier: receipt.earlier });
+        Ok(())
+    }
+}
+
+impl Search<'_, '_> {
+    /// Returns the state with the position of its last frame.
+    fn run(&mut self) -> Result<(State, Position), StoreError> {
+        let newest = self.states.survey.history.newest;
+        let rescues = find_rescues(&self.states.survey.bucket, newest)?;
+        let mut rescued = rescues.newest_whole;
+        if rescued.take_if(|it| !it.goes_beyond(newest.at) && !is_in(Bug::StaleRescueRestored)).is_some() {
+            self.rescue = RescueUse::PassedOver(FORKED);
+        }
+        let mut found = None;
+        if let Some(database) = &mut self.states.survey.database
+            && database.contains(newest.at)?
+            && !rescued.as_ref().is_some_and(|it| it.goes_beyond(database.last()))
+        {
+            let last = database.last();
+            let is_forked = rescued.as_ref().map_or(Ok(false), |it| database.contains(it.own.at).map(|has| !has))?;
+            found = self.end_of_journal(last)?.map(|state| (state, last));
+            if found.is_some() && is_forked {
+                self.rescue = RescueUse::PassedOver(FORKED);
+            }
+        }
+        let (state, at) = match (found, rescued) {
+            (Some(found), _) => found,
+            (None, Some(rescued)) => {
+                self.rescue = RescueUse::Used;
+                (self.states.examine(Source::Rescue(rescued.own))?, rescued.own.at)
+            }
+            (None, None) => (self.states.examine(Source::checkpoint(newest))?, newest.at),
+        };
+        self.note_damage(at, rescues.damage)?;
+        Ok((state, at))
+    }
+
+    /// Returns `None` if the journal is damaged.
+    fn end_of_journal(&mut self, last: Position) -> Result<Option<State>, StoreError> {
+        let newest = self.states.survey.history.newest;
+        match self.states.follow_journal(i64::MAX) {
+            // The frames after an earlier checkpoint can lead to the newest one, and have what its objects lack.
+            Ok(Some(found)) if last != newest.at || self.lacks_objects(newest)? => {
+                // Leaders' clocks differ, and `--at` needs times in the order of the states.
+                Ok(Some(State { wall_ms: found.state.wall_ms.max(newest.wall_ms + 1), ..found.state }))
+            }
+            Ok(_) => self.states.examine(Source::checkpoint(newest)).map(Some),
+            Err(error @ StoreError::Damaged(_)) => {
+                self.damage.push(Damage::Journal(error.to_string()));
+                Ok(None)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    fn lacks_objects(&mut self, checkpoint: Retained) -> Result<bool, StoreError> {
+        Ok(self.states.examine(Source::checkpoint(checkpoint))?.missing_objects > 0)
+    }
+
+    /// A damaged checkpoint or rescue does not matter if the state at `latest` goes as far.
+    fn note_damage(&mut self, latest: Position, of_rescue: Option<String>) -> Result<(), StoreError> {
+        let survey = &mut self.states.survey;
+        let highest = survey.history.highest;
+        let mut is_passed = highest.number <= latest.number;
+        if let Some(database) = &mut survey.database {
+            if database.has_trimmed(highest) && database.last() != latest {
+                self.damage.push(Damage::StaleBucket);
+            }
+            is_passed &= database.last() != latest || database.contains(highest)?;
+        }
+        if !is_passed {
+            self.damage.push(Damage::Checkpoint);
+        }
+        if let Some(why) = of_rescue
+            && survey.bucket.rescues()?.last().is_some_and(|at| at.number > latest.number)
+        {
+            self.damage.push(Damage::Rescue(why));
+        }
+        Ok(())
+    }
+}
+
+/// Returns the time of the last sign or frame that shows more than the state at `latest` has.
+fn led_beyond(states: &mut States<'_>, latest: Position) -> Result<Option<i64>, StoreError> {
+    let survey = &mut states.survey;
+    let mut wall_ms = None;
+    if let Some(sign) = survey.sign {
+        let is_lost = match &mut survey.database {
+            _ if sign.at.number > latest.number => true,
+            Some(database) if database.last() == latest => !database.has_passed(sign.at)?,
+            Some(_) | None => false,
+        };
+        wall_ms = is_lost.then_some(sign.wall_ms);
+    }
+    if let Some(database) = survey.database.as_mut().filter(|database| database.last().number > latest.number) {
+        wall_ms = wall_ms.max(database.last_wall_ms()?);
+    }
+    Ok(wall_ms)
+}
