@@ -50,6 +50,7 @@ pub use journal::writer::{DEPOSED, Writer};
 pub use restore::adopt::{Adopted, Adoption, adopt};
 pub use restore::export::{Exported, export};
 pub use restore::listing::{Reachable, ReachableKind, Reachables, reachable_states};
+pub use restore::replica::{ReplicaState, WholeState, inspect_replica};
 pub use restore::rescue::Rescue;
 pub use restore::signs::{Pace, Sign, Signer};
 pub use restore::{

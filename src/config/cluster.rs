@@ -56,6 +56,10 @@ pub(super) fn resolve(config: &mut Config, values: &Values, environment: &Enviro
         }
         (inline, None) => inline.map(Secret::new),
     };
+    // `cluster replica` reads a bucket without a database.
+    let is_wanted = |name: &str| name.starts_with("AWS_") || name.starts_with("PG") || OTHER_VARIABLES.contains(&name);
+    let wanted = environment.vars.iter().filter(|(name, _)| is_wanted(name));
+    cluster.variables = ServiceVariables(wanted.map(|(name, value)| (name.clone(), value.clone())).collect());
     cluster.is_enabled = cluster.database.is_some();
     match (cluster.is_enabled, &cluster.bucket) {
         (false, None) => return Ok(()),
@@ -86,9 +90,6 @@ pub(super) fn resolve(config: &mut Config, values: &Values, environment: &Enviro
              dev-certs`, and set tls.cert_file and tls.key_file",
         );
     }
-    let is_wanted = |name: &str| name.starts_with("AWS_") || name.starts_with("PG") || OTHER_VARIABLES.contains(&name);
-    let wanted = environment.vars.iter().filter(|(name, _)| is_wanted(name));
-    cluster.variables = ServiceVariables(wanted.map(|(name, value)| (name.clone(), value.clone())).collect());
     Ok(())
 }
 

@@ -3,15 +3,19 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use oncelog_clock::Clock;
 use oncelog_cluster::backend::Objects;
 use oncelog_cluster::memory::{BucketFault, MemJournal, MemObjects};
-use oncelog_cluster::{ReachableKind, RestoreRequest, Restored, leave, reachable_states, timestamp};
+use oncelog_cluster::{
+    Pace, ReachableKind, RestoreRequest, Restored, Signer, inspect_replica, leave, reachable_states, timestamp,
+};
+use oncelog_test_support::child::eventually;
 
 use crate::broker::TestBroker;
 use crate::cluster::{MemBackEnds, commit, large, leader};
 use crate::cluster_restore::{
-    FORCED, HOUR_MS, PLAIN, assert_refused, await_rescue, bucket, checkpoint, command, dry_run, fork, newest_wall_ms,
-    run, transactions_in, with_empty_database, with_three_commits,
+    FORCED, HOUR_MS, PLAIN, ReadOnly, assert_refused, await_rescue, bucket, checkpoint, command, dry_run, fork,
+    newest_wall_ms, run, transactions_in, with_empty_database, with_three_commits,
 };
 use crate::raw::batch::Batch;
 
@@ -35,9 +39,7 @@ impl Aged {
         for id in ["first", "second", "third"] {
             if has_large_append && id == "third" {
                 let saved_wall_ms = newest_wall_ms(&broker.back_ends);
-                oncelog_test_support::child::eventually("a later time", || {
-                    (oncelog_clock::Clock::system().wall_ms() > saved_wall_ms + 1).then_some(())
-                });
+                eventually("a later time", || (Clock::system().wall_ms() > saved_wall_ms + 1).then_some(()));
                 assert_eq!(client.produce("other", 0, None, &large()).code, 0);
             }
             commit(&mut client, id);
@@ -201,4 +203,28 @@ fn every_listed_state_can_be_restored() {
         let restored = run(&fork(&back_ends), RestoreRequest { at_wall_ms: Some(wall_ms), ..FORCED }).unwrap();
         assert_eq!((restored.wall_ms, restored.missing_objects), (wall_ms, 0), "{state:?}");
     }
+}
+
+#[test]
+fn an_idle_leaders_replica_stays_current_until_something_changes() {
+    let (broker, mut client) = leader(|config| config.cluster.checkpoint_interval_ms = HOUR_MS);
+    let writer = &broker.running().broker.leadership().unwrap().writer;
+    let objects: Arc<dyn Objects> = Arc::new(ReadOnly(broker.back_ends.objects.clone()));
+    let mut signer = Signer::new(Pace { checkpoint_interval_ms: HOUR_MS, lease_ms: 1_000 });
+    let mut idle_ms = |is_cut_off| {
+        let saved_wall_ms = newest_wall_ms(&broker.back_ends);
+        eventually("a later time", || (Clock::system().wall_ms() > saved_wall_ms).then_some(()));
+        broker.back_ends.objects.with(|all| all.retain(|name, _| !name.contains("/signs/")));
+        signer.sign(writer, is_cut_off).unwrap();
+        let whole = inspect_replica(&objects).unwrap().whole.unwrap();
+        assert_eq!(whole.wall_ms, saved_wall_ms);
+        whole.current_wall_ms - whole.wall_ms
+    };
+    eventually("an idle leader", || {
+        checkpoint(&broker);
+        (idle_ms(false) > 0).then_some(())
+    });
+    assert_eq!(idle_ms(true), 0, "another broker may have taken over from one that is cut off");
+    commit(&mut client, "later");
+    assert_eq!(idle_ms(false), 0);
 }

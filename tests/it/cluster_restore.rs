@@ -36,7 +36,7 @@ pub(crate) const FORCED: RestoreRequest = RestoreRequest { force: true, ..PLAIN 
 const FINAL: RestoreRequest = RestoreRequest { is_final: true, ..FORCED };
 
 /// A bucket that a command must not change.
-struct ReadOnly(MemObjects);
+pub(crate) struct ReadOnly(pub(crate) MemObjects);
 
 impl Objects for ReadOnly {
     fn put(&self, name: &str, _: Bytes) -> Result<(), Unavailable> {

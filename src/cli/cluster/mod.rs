@@ -7,6 +7,7 @@ mod history;
 pub(crate) mod lead;
 mod moving;
 mod patience;
+mod replica;
 mod restore;
 mod status;
 
@@ -58,6 +59,8 @@ pub(crate) enum ClusterCommand {
         #[arg(long)]
         json: bool,
     },
+    /// Say how old the newest whole state in a replica of the bucket is; exit 1 if it is too old
+    Replica(replica::Replica),
     /// Start a new journal from the bucket, after the database was lost or the cluster was halted
     Restore(Restore),
     /// Halt the cluster and move all that its database has to the bucket, before a restore into another database
@@ -98,6 +101,7 @@ impl Cluster {
             None => status::show(config, false),
             Some(ClusterCommand::Status { json }) => status::show(config, *json),
             Some(ClusterCommand::History { json }) => history::show(config, *json),
+            Some(ClusterCommand::Replica(args)) => return args.run(config, out),
             Some(ClusterCommand::Restore(args)) => return args.run(config, out),
             Some(ClusterCommand::Leave { force }) => run_leave(config, *force),
             Some(ClusterCommand::Adopt(args)) => args.run(config),

@@ -36,6 +36,8 @@ pub(crate) struct Queue {
     frames: u64,
     /// How many of the entries changed a file or a row.
     changes: u64,
+    /// The number of the last frame with such an entry, or 0.
+    pub(crate) last_change: i64,
     /// The value of `pushed` after each waiting commit that changes ACLs or credentials.
     rules: VecDeque<u64>,
     /// The waiting commits that delete a topic.
@@ -60,6 +62,10 @@ struct Taken {
     ends_at_cut: bool,
 }
 
+fn is_change(entry: &Entry) -> bool {
+    !matches!(entry, Entry::Stored { .. } | Entry::Paged { .. } | Entry::Checkpoints(_))
+}
+
 fn later_than(deletion_ms: Option<i64>, wall_ms: i64) -> i64 {
     deletion_ms.map_or(wall_ms, |deletion_ms| wall_ms.max(deletion_ms + 1))
 }
@@ -68,10 +74,7 @@ impl Queue {
     pub(crate) fn push(&mut self, entry: Option<Entry>) {
         self.bytes += entry.as_ref().map_or(0, Entry::size);
         self.pushed += 1;
-        self.changes += u64::from(!matches!(
-            entry,
-            None | Some(Entry::Stored { .. } | Entry::Paged { .. } | Entry::Checkpoints(_))
-        ));
+        self.changes += u64::from(entry.as_ref().is_some_and(is_change));
         let overtakes = is_in(Bug::MarkerSentBeforeDecision) && matches!(entry, Some(Entry::Write { .. }));
         let overtaken = self.entries.pop_back_if(|last| overtakes && matches!(last, Some(Entry::Rows(_))));
         self.entries.push_back(entry);
@@ -368,6 +371,9 @@ impl Writer {
             drop(queue.take(setup.sizes.frame_bytes));
         }
         queue.frames += 1;
+        if entries.iter().any(is_change) {
+            queue.last_change = end.number + 1;
+        }
         appender.formed = Counted { entries: queue.taken(), frames: queue.frames };
         while queue.rules.pop_front_if(|pushed| *pushed <= appender.formed.entries).is_some() {
             self.rules_frame.store(end.number + 1, Ordering::Relaxed);

@@ -94,7 +94,7 @@ fn usable_rescue(survey: &Survey) -> Result<Option<Retained>, StoreError> {
 }
 
 /// Returns the newest rescue or checkpoint of which the bucket has all objects.
-fn newest_whole(survey: &Survey) -> Result<Option<Retained>, StoreError> {
+pub(super) fn newest_whole(survey: &Survey) -> Result<Option<Retained>, StoreError> {
     let bucket = &survey.bucket;
     if let Some(own) = usable_rescue(survey)?
         && let Some(manifest) = unless_damaged(bucket.rescue(own.at))?

@@ -12,7 +12,7 @@
 //! | `plan`, `losses`, `access` | Which state is restored, what that loses, and whether it fences |
 //! | `roots` | Writing what the plan has decided |
 //! | `copy` | A restore into another bucket |
-//! | `listing` | The states that there are, for commands that only read |
+//! | `listing`, `replica` | The states that there are, and the age of the newest whole one, for commands that only read |
 
 mod access;
 pub(crate) mod adopt;
@@ -26,6 +26,7 @@ mod losses;
 mod plan;
 mod receipt;
 pub(crate) mod replay;
+pub(crate) mod replica;
 pub(crate) mod rescue;
 mod roots;
 pub(crate) mod signs;

@@ -49,6 +49,8 @@ pub struct Sign {
     pub pace: Pace,
     /// Whether it has not reached its database for a lease.
     pub is_cut_off: bool,
+    /// The number of its last frame that has changed a file or a row. Earlier releases do not say it.
+    last_change: Option<i64>,
 }
 
 /// The checksum covers the name.
@@ -57,10 +59,19 @@ fn place(name: ObjectName) -> Position {
 }
 
 impl Sign {
+    /// Whether the state at this position had all that was acknowledged when the sign was given. A leader that is cut off
+    /// cannot know that, because another may have taken over.
+    pub(crate) fn is_unchanged_since(&self, at: Position) -> bool {
+        !self.is_cut_off && at.writer == self.at.writer && self.last_change.is_some_and(|number| number <= at.number)
+    }
+
     fn encode(&self, name: ObjectName) -> Bytes {
         let mut out = fields::Writer::versioned(VERSION);
         out.i32(self.node).i64(self.at.number).i64(self.at.writer).i64(self.at.lap).i64(self.wall_ms);
         out.i64(self.pace.checkpoint_interval_ms).i64(self.pace.lease_ms).u8(self.is_cut_off.into());
+        if let Some(number) = self.last_change {
+            out.i64(number);
+        }
         seal(out, place(name))
     }
 
@@ -72,6 +83,7 @@ impl Sign {
                 wall_ms: from.i64()?,
                 pace: Pace { checkpoint_interval_ms: from.i64()?, lease_ms: from.i64()? },
                 is_cut_off: from.u8()? != 0,
+                last_change: from.i64(),
             })
         })
     }
@@ -99,8 +111,12 @@ impl Signer {
         let mirror = &writer.mirror;
         let name = ObjectName { counter: self.next_counter, ..writer.floor() };
         self.next_counter += 1;
-        let at = mirror.state.lock().unconfirmed.last_confirmed();
-        let sign = Sign { node: mirror.setup.node, at, wall_ms: mirror.now().wall_ms, pace: self.pace, is_cut_off };
+        let wall_ms = mirror.now().wall_ms;
+        let state = mirror.state.lock();
+        let at = state.unconfirmed.last_confirmed();
+        let last_change = Some(state.queue.last_change);
+        drop(state);
+        let sign = Sign { node: mirror.setup.node, at, wall_ms, pace: self.pace, is_cut_off, last_change };
         mirror.bucket.put_sign(name, sign.encode(name))?;
         mirror.counters.sign_wall_ms.store(sign.wall_ms, Ordering::Relaxed);
         mirror.bucket.delete_signs(self.last.replace(name).as_slice())

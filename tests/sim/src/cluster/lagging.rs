@@ -12,7 +12,7 @@ use oncelog_cluster::backend::Objects;
 use oncelog_cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
 use oncelog_cluster::{
     Bucket, ClusterDisk, ClusterRows, Fenced, Pace, Preview, Reachable, ReachableKind, Rescue, RestoreRequest,
-    Restored, Signer, Writer, preview, reachable_states, restore, timestamp,
+    Restored, Signer, Writer, inspect_replica, preview, reachable_states, restore, timestamp,
 };
 use oncelog_engine::access::{Acl, Operation, PatternType, Permission, ResourceType};
 use oncelog_engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
@@ -142,6 +142,7 @@ pub fn run(seed: u64, totals: &mut Totals) {
         world.pass();
         let remains = world.disaster();
         world.try_restores(&remains, totals);
+        world.check_age(&remains.objects);
     }
 }
 
@@ -282,6 +283,18 @@ impl World {
         let listed = self.listed_time(remains, latest.wall_ms);
         request = self.cluster.dice.pick(&[request, RestoreRequest { at_wall_ms: Some(listed), ..FORCED }]);
         self.interrupt_and_repeat(remains, request, &latest, totals);
+    }
+
+    /// A restore from the replica alone must lose no more than its check has said.
+    fn check_age(&self, replica: &MemObjects) {
+        let objects: Arc<dyn Objects> = Arc::new(replica.fork());
+        let Some(whole) = inspect_replica(&objects).ok().and_then(|state| state.whole) else { return };
+        let mut site = self.site(&MemJournal::default(), replica);
+        let request = RestoreRequest { at_wall_ms: Some(whole.wall_ms), ..FORCED };
+        let restored = restore(&site.process().setup(), request, &|_| {}).expect("the replica's whole state");
+        assert_eq!(restored.missing_objects, 0, "the replica's state is not whole");
+        let transfers = self.check_state(&mut site, &restored);
+        assert!(transfers >= self.confirmed_before(whole.current_wall_ms), "the replica is older than its check says");
     }
 
     /// Returns a time that the list of states has.
