@@ -182,7 +182,9 @@ def together(where, objects):
                 wrong(f"{where}: Service {service['metadata']['name']} leads to the test's Pod")
     for test in (d for d in documents if d["kind"] == "Pod"):
         restricted(where, test["spec"])
-    for job in (d["spec"]["template"] for d in documents if d["kind"] == "Job"):
+    jobs = [d for d in documents if d["kind"] == "Job"]
+    jobs += [d["spec"]["jobTemplate"] for d in documents if d["kind"] == "CronJob"]
+    for job in (each["spec"]["template"] for each in jobs):
         restricted(where, job["spec"])
         if matches(workload["spec"]["selector"]["matchLabels"], job["metadata"]["labels"]):
             wrong(f"{where}: the Job's Pod looks like a broker")
@@ -322,6 +324,9 @@ REFUSED = [
     ({"replicaCount": 3}, "replicaCount"),
     ({"job": {"args": ["leave"]}}, "job.args needs cluster.enabled"),
     (clustered() | {"job": {"args": ["export", "/claim/a"]}}, "export needs job.claim"),
+    ({"cluster": {"replica": {"url": "s3://replica/orders"}}}, "cluster.replica needs cluster.enabled"),
+    (clustered(replica={"url": KEYS["url"]}), "the cluster's own bucket"),
+    (clustered(replica={"url": "s3://replica/orders", "maxAge": "soon"}), "maxAge"),
     ({"replicas": 2}, "replicas above 1 needs cluster.enabled"),
     ({"persistance": {"size": "1Gi"}}, "persistance"),
     ({"config": {"durabilty": "strict"}}, "durabilty"),

@@ -33,6 +33,11 @@ MONITORING = ROOT / "docs" / "reference" / "metrics.md"
 TABLE = ("<!-- metrics: written by conformance/observe/check --write -->", "<!-- end of metrics -->")
 # Metrics that Prometheus adds for each target.
 OWN = {"up": exposition.Family("up", "gauge", "", {})}
+# Those of kube-state-metrics about the chart's CronJob.
+OWN |= {
+    name: exposition.Family(name, "gauge", "", {"namespace": None, "cronjob": None})
+    for name in ("kube_cronjob_status_last_schedule_time", "kube_cronjob_status_last_successful_time")
+}
 SECTIONS = ("Meaning", "Impact", "Diagnosis", "Mitigation")
 # Labels and metrics whose label values are unbounded or too many to list.
 OPEN_LABELS = {"topic", "group", "api", "client_id"}

@@ -2,11 +2,14 @@
 
 import collections
 import contextlib
+import http.server
 import json
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
+import threading
 import time
 from collections.abc import Iterable
 
@@ -445,6 +448,58 @@ def checkpoint_old(stage: Stage) -> None:
     stage.clears()
 
 
+class CronJob(http.server.BaseHTTPRequestHandler):
+    """Stands in for kube-state-metrics."""
+
+    times: dict[str, float]
+
+    def do_GET(self) -> None:
+        labels = '{namespace="shop",cronjob="orders-oncelog-replica"}'
+        lines = [f"kube_cronjob_status_last_{name}_time{labels} {at}\n" for name, at in dict(self.times).items()]
+        self.send_response(200)
+        self.send_header("Content-Type", "text/plain; version=0.0.4")
+        self.end_headers()
+        self.wfile.write("".join(lines).encode())
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+def replica_old(stage: Stage) -> None:
+    """The replication stops, while the chart's check goes on."""
+    cluster = Cluster(stage, [OFTEN])
+    replica, max_age = stage.folder / "replica", "20s"
+    check = [stage.run.program, "cluster", "replica", f"file://{replica}", "--max-age", max_age]
+    times = CronJob.times = {}
+
+    def replicate() -> None:
+        # The leader deletes signs and checkpoints during the copy.
+        with contextlib.suppress(shutil.Error):
+            shutil.copytree(cluster.bucket, replica, dirs_exist_ok=True)
+
+    def passes() -> bool:
+        began = time.time()
+        has_passed = not subprocess.run(check, env=ENVIRONMENT, capture_output=True, timeout=60, check=False).returncode
+        times.update({"schedule": began, "successful": time.time()} if has_passed else {"schedule": began})
+        return has_passed
+
+    def resume() -> None:
+        stage.work(replicate, 2)
+        until("the replica has caught up", passes, 60)
+
+    replicate()
+    server = stage.enter_context(http.server.HTTPServer(("127.0.0.1", reserve_port()), CronJob))
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    stage.callback(server.shutdown)
+    stage.run.scrape(f"127.0.0.1:{server.server_port}", stage.job)
+    stage.work(passes, 2)
+    stage.begins()
+    stage.fires()
+    finds = {"REPLICA": f"file://{replica}", "MAX_AGE": max_age}
+    stage.follow({"Get the replication going again": resume}, finds=finds)
+    stage.clears()
+
+
 def topic_deleted(stage: Stage) -> None:
     """Two topics are deleted long before the next checkpoint, while a third is being written."""
     service = Cluster(stage, ["cluster.checkpoint_interval_ms=3600000"]).service
@@ -504,5 +559,6 @@ SCENES = {
     "OncelogClusterBucketFailing": bucket_failing,
     "OncelogClusterJournalFilling": journal_filling,
     "OncelogClusterCheckpointOld": checkpoint_old,
+    "OncelogClusterReplicaOld": replica_old,
     "TopicDeleted": topic_deleted,
 }

@@ -224,6 +224,17 @@ cluster:
     # The Secret and key that hold the CA of the endpoint's certificate, unless that is a public one.
     caSecret: ""
     caKey: ca.crt
+  # A CronJob checks the age of the bucket's replica in a second region. The chart does not replicate anything.
+  replica:
+    # s3://NAME/PREFIX. Without it, there is no check.
+    url: ""
+    # These are the bucket's unless set. The Secret has the same keys as the bucket's, and needs only the rights to read and list.
+    endpoint: ""
+    region: ""
+    existingSecret: ""
+    schedule: "*/5 * * * *"
+    # A check fails if the replica's newest whole state is older.
+    maxAge: 15m
   # Consumers with a broker's rack as their client.rack read from it. Each broker takes this name, or else the value of this
   # label of its Pod, which Kubernetes 1.35 and later copy from the node.
   # The label is not used if config or extraEnv has a rack. The default label is not used with extraEnvFrom, which may have one.

@@ -2024,6 +2024,48 @@ tests:
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/OncelogClusterCheckpointOld.md
 
+  - name: "OncelogClusterReplicaOld: a fails from 5m to 30m; b succeeds; c has never succeeded; d is another program's"
+    interval: 5m
+    input_series:
+      - series: 'kube_cronjob_status_last_schedule_time{job="kube",namespace="a",cronjob="a-oncelog-replica"}'
+        values: '1+300x8'
+      - series: 'kube_cronjob_status_last_successful_time{job="kube",namespace="a",cronjob="a-oncelog-replica"}'
+        values: '9x5 1809+300x2'
+      - series: 'kube_cronjob_status_last_schedule_time{job="kube",namespace="b",cronjob="b-oncelog-replica"}'
+        values: '1+300x8'
+      - series: 'kube_cronjob_status_last_successful_time{job="kube",namespace="b",cronjob="b-oncelog-replica"}'
+        values: '9+300x8'
+      - series: 'kube_cronjob_status_last_schedule_time{job="kube",namespace="c",cronjob="c-oncelog-replica"}'
+        values: '_x3 901+300x5'
+      - series: 'kube_cronjob_status_last_schedule_time{job="kube",namespace="d",cronjob="d-replica"}'
+        values: '1+300x8'
+    alert_rule_test:
+      - alertname: OncelogClusterReplicaOld
+        eval_time: 19m
+        exp_alerts: []
+      - alertname: OncelogClusterReplicaOld
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kube, namespace: a, cronjob: a-oncelog-replica}
+            exp_annotations:
+              summary: The replica in the second region is too old
+              description: >-
+                The checks of a-oncelog-replica fail. The loss of this region could cost more than
+                cluster.replica.maxAge.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterReplicaOld.md
+      - alertname: OncelogClusterReplicaOld
+        eval_time: 36m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: kube, namespace: c, cronjob: c-oncelog-replica}
+            exp_annotations:
+              summary: The replica in the second region is too old
+              description: >-
+                The checks of c-oncelog-replica fail. The loss of this region could cost more than
+                cluster.replica.maxAge.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterReplicaOld.md
+
   - name: >-
       OncelogClusterNoWarmFollower: shop loses both followers, and gets one back; bank has one broker; in lab, a
       second process replaces the only broker; in old, a standby with the same node id ends after 20 minutes

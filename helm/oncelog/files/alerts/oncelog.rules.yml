@@ -895,3 +895,22 @@ groups:
             records since then.
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterCheckpointOld.md
+
+      # The series come from kube-state-metrics, and describe the CronJob of the chart's cluster.replica.
+      - alert: OncelogClusterReplicaOld
+        expr: |-
+          max by (job, namespace, cronjob) (
+            kube_cronjob_status_last_schedule_time{cronjob=~".+-oncelog-replica"}
+            unless
+            kube_cronjob_status_last_successful_time >= kube_cronjob_status_last_schedule_time
+          ) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The replica in the second region is too old
+          description: >-
+            The checks of {{ $labels.cronjob }} fail. The loss of this region could cost more than
+            cluster.replica.maxAge.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterReplicaOld.md
