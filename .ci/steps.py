@@ -211,6 +211,7 @@ STEPS = [
     Step("observe", FULL, 1, f"{SUITE} observe --debug", SERVERS, ignores=SOURCES),
     suite("isolation", FULL, 1, f"{SUITE} isolation --debug", SERVERS),
     Step("restores", FULL, 1, f"{SUITE} restores", SERVERS, ignores=SOURCES),
+    Step("regions", FULL, 1, f"{SUITE} regions", SERVERS, ignores=SOURCES),
     suite("queues", FULL, 1, f"{ON_DIST} queues", SHIPPED),
     Step("flips", FULL, 1, flips(250, DIST), (*TESTS, "dist"), ignores=PAGES),
     suite("kill9-consumer", FULL, 1, f"{SUITE} kill9 --debug --group-protocol consumer"),
