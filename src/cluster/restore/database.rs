@@ -10,7 +10,7 @@ use super::refused;
 use super::replay::Replay;
 use crate::checkpoints::tails::{Deletion, Saved, successor};
 use crate::journal::format::{Entry, Frame, Retained};
-use crate::services::backend::{Bounds, Halt, Objects, Position, Row, SharedJournal};
+use crate::services::backend::{Bounds, Halt, Objects, Position, Row, SharedJournal, Timeline};
 use crate::services::bucket::Bucket;
 use crate::state::mirror::Mirror;
 use crate::{FIRST_RETRY_MS, Progress, Setup};
@@ -140,6 +140,11 @@ impl Database {
             }
         }
         Ok(false)
+    }
+
+    /// Whether the last leader has vanished with another database, on which it had noted this timeline.
+    pub(super) fn is_in_doubt(&mut self, noted: Timeline) -> Result<bool, StoreError> {
+        Ok(self.halted.is_none() && self.journal.announce(None, false)?.timeline != noted && !self.is_vacant()?)
     }
 
     /// A frame is in the table of its predecessor's lap, which is its own or the one before.

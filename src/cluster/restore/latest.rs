@@ -40,6 +40,8 @@ pub(super) struct Latest {
     pub(super) provenance: Provenance,
     /// What no earlier restore has given up already.
     pub(super) damage: Vec<Damage>,
+    /// Whether it is the end of a journal that may have lost its last frames without a trace.
+    pub(super) is_in_doubt: bool,
     /// The root of an earlier restore, if nothing shows that a broker has run since.
     pub(super) unused_root: Option<UnusedRoot>,
 }
@@ -68,7 +70,11 @@ impl Latest {
         }
         let has_journal = states.survey.database.as_ref().is_some_and(|database| database.last() == at);
         let provenance = Provenance { has_journal, rescue, led_until_wall_ms: led_beyond(states, at)?, given_up };
-        let mut latest = Self { state, provenance, damage, unused_root: None };
+        let is_in_doubt = match (&mut states.survey.database, state.timeline) {
+            (Some(database), Some(noted)) if has_journal => database.is_in_doubt(noted)?,
+            _ => false,
+        };
+        let mut latest = Self { state, provenance, damage, is_in_doubt, unused_root: None };
         if !is_in(Bug::RootHidesLatestState) {
             latest.look_behind_root(states)?;
         }

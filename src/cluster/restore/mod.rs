@@ -49,7 +49,7 @@ use crate::restore::signs::Pace;
 use crate::services::backend::{Halt, Objects};
 use crate::{Progress, Setup};
 use database::{LEADING, find_cluster};
-use plan::{Objections, Plan};
+use plan::{IN_DOUBT, Objections, Plan};
 use survey::Survey;
 use watch::{Leader, find_leader};
 
@@ -206,6 +206,11 @@ pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(Progress<
     // The losses of a restore after which no broker has run are not those of this move.
     if !is_whole && plan.latest.unused_root.is_none() {
         return refused(LOST_FRAMES);
+    }
+    if plan.latest.is_in_doubt {
+        return refused(format!(
+            "{IN_DOUBT}, so its last commits may be lost: start a broker and stop it again, or run `oncelog cluster restore`"
+        ));
     }
     let highest = plan.begin_uploads()?;
     let root = plan.prepare_latest(highest, false)?;

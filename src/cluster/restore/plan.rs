@@ -15,6 +15,8 @@ use crate::services::backend::Halt;
 use crate::{Progress, Setup};
 
 pub(super) const FORKED: &str = "another leader has gone on without it";
+pub(super) const IN_DOUBT: &str =
+    "the database is a promoted replica or another server, and the last leader has not resigned";
 
 /// The reasons not to go on. A restore ends at the first, and a dry run collects them.
 pub(super) enum Objections {
@@ -246,6 +248,8 @@ impl Planner<'_> {
             Some("a leader has gone on after the state that is restored")
         } else if matches!(halted, Some(Halt::Loss(_))) {
             Some("the cluster was halted over a loss")
+        } else if self.latest.is_in_doubt {
+            Some(IN_DOUBT)
         } else {
             None
         }

@@ -17,7 +17,7 @@ use crate::checkpoints::cut::{outline, upload_state};
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::tails::{Moment, empty_cache};
 use crate::journal::format::{ObjectName, Retained};
-use crate::services::backend::Position;
+use crate::services::backend::{Position, Timeline};
 use crate::services::bucket::Bucket;
 use crate::state::mirror::Mirror;
 use crate::{Progress, Setup};
@@ -43,6 +43,8 @@ pub(super) struct State {
     pub(super) missing_objects: usize,
     pub(super) segments: Arc<Segments>,
     pub(super) access: Arc<Access>,
+    /// That of the database to which its last leader has written. Earlier releases note none.
+    pub(super) timeline: Option<Timeline>,
     /// What the database's frames have shown, if it is built from them.
     pub(super) reached: Option<Reached>,
 }
@@ -148,6 +150,7 @@ impl<'a> States<'a> {
             Source::Rescue(own) => own.wall_ms,
             Source::Journal { base, .. } => loaded.reached.map_or(base.wall_ms, |reached| reached.wall_ms),
         };
+        let timeline = loaded.mirror.state.lock().directory.timeline();
         let state = State {
             source,
             wall_ms,
@@ -155,6 +158,7 @@ impl<'a> States<'a> {
             missing_objects: self.survey.bucket.usage_of(&manifest)?.missing,
             segments: Arc::new(losses::of_mirror(&loaded.mirror)),
             access: loaded.mirror.with_replica(Replica::client_rules)?.access,
+            timeline,
             reached: loaded.reached,
         };
         self.loaded = Some(loaded);

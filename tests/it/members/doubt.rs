@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use oncelog_cluster::backend::Objects;
-use oncelog_cluster::{Bucket, ClusterDisk};
+use oncelog_cluster::{Bucket, ClusterDisk, RestoreRequest, leave};
 use oncelog_config::{Config, DatabaseReplication};
 use oncelog_server::BackEnds;
 use oncelog_store::disk::Disk;
@@ -13,6 +13,7 @@ use oncelog_test_support::child::eventually;
 use super::{follower_on, metric};
 use crate::broker::TestBroker;
 use crate::cluster::{begin, counts, crash, leader, long_lease, stop};
+use crate::cluster_restore::{FORCED, assert_refused, command, dry_run};
 use crate::raw::Client;
 
 const INVALID_PRODUCER_ID_MAPPING: i16 = 49;
@@ -151,4 +152,34 @@ fn a_leader_that_lives_without_the_new_database_leaves_no_doubt() {
     let mut client = Client::connect(follower.kafka);
     assert_eq!((client.end_txn("open", open, true), counts(&mut client)), (0, [1, 1]));
     assert_eq!(metric(follower.admin, DOUBT), 0.0);
+}
+
+#[test]
+fn no_move_is_final_while_a_loss_is_in_doubt() {
+    type End = fn(&mut TestBroker);
+    let cases: [(&str, End, bool); 4] = [
+        ("killed with the database", killed_with_the_database, true),
+        ("killed alone", killed_alone, false),
+        ("resigned before", resigned_before, false),
+        ("killed after the fail-over", killed_after_the_fail_over, false),
+    ];
+    for (what, end, is_in_doubt) in cases {
+        let (mut broker, mut client) = leader(|_| {});
+        begin(&mut client, "open");
+        eventually("a sign", || signed(&broker));
+        end(&mut broker);
+        let objections = dry_run(&broker.back_ends, RestoreRequest { is_final: true, ..FORCED }).objections;
+        assert_eq!(
+            objections.iter().any(|why| why.contains("has not resigned")),
+            is_in_doubt,
+            "{what}: {objections:?}"
+        );
+        let left = command(&broker.back_ends, |setup| leave(&setup, FORCED, &|_| {}));
+        if is_in_doubt {
+            assert_refused(left, "has not resigned");
+            assert_eq!(broker.back_ends.journal.halted(), None);
+        } else {
+            left.expect(what);
+        }
+    }
 }
