@@ -30,7 +30,7 @@ pub(super) fn disagreements(bucket: &Bucket, journal: &mut dyn SharedJournal) ->
         None => {}
     }
     let mut found = Vec::new();
-    for (frame, fate) in passed_rescues(bucket, journal)? {
+    for (frame, fate) in passed_rescues(bucket, Some(journal))? {
         let kind = if fate == RescueFate::Waiting { Disagreement::DatabaseBehind } else { Disagreement::KeptRescue };
         found.extend(fate.sentence(frame).map(kind));
     }

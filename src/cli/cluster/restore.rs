@@ -158,7 +158,7 @@ impl Restore {
         }
         if let RescueUse::PassedOver(why) = restored.rescue {
             lines.push(format!(
-                "A leader has saved other changes without its database. That rescue {lost}, because {why}."
+                "A leader has saved other changes without its database. That rescue {lost}, because {why}. `oncelog cluster history` has its time for --at."
             ));
         }
         lines.extend(restored.given_up.iter().map(|damage| format!("Given up: {damage}.")));

@@ -83,7 +83,10 @@ impl Lineage<'_> {
 }
 
 /// Returns the last frame and the fate of each rescue up to the newest checkpoint. It only reads.
-pub fn passed_rescues(bucket: &Bucket, journal: &mut dyn SharedJournal) -> Result<Vec<(i64, RescueFate)>, StoreError> {
+pub fn passed_rescues(
+    bucket: &Bucket,
+    mut journal: Option<&mut dyn SharedJournal>,
+) -> Result<Vec<(i64, RescueFate)>, StoreError> {
     let mut rescues = bucket.rescues()?;
     let manifests = bucket.manifests()?;
     let newest = manifests.last().copied().unwrap_or_default();
@@ -94,9 +97,10 @@ pub fn passed_rescues(bucket: &Bucket, journal: &mut dyn SharedJournal) -> Resul
     let manifest = bucket.manifest(newest)?;
     let terms: Vec<Term> = manifest.dirs.iter().filter_map(|dir| Term::named(dir)).collect();
     let lineage = Lineage { checkpoints: &manifest.checkpoints, terms: &terms, manifests: &manifests };
+    let mut is_in_journal = |at| journal.as_mut().map_or(Ok(false), |journal| journal.contains(at));
     let mut fates = Vec::new();
     for at in rescues {
-        fates.push((at.number, lineage.fate_of(bucket, at, &mut |at| journal.contains(at))?));
+        fates.push((at.number, lineage.fate_of(bucket, at, &mut is_in_journal)?));
     }
     Ok(fates)
 }

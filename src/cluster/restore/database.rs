@@ -23,7 +23,7 @@ const WATCHES: usize = 5;
 
 /// A database that holds the bucket's cluster.
 pub(super) struct Database {
-    journal: Box<dyn SharedJournal>,
+    pub(super) journal: Box<dyn SharedJournal>,
     bounds: Bounds,
     known_format: u8,
     pub(super) halted: Option<Halt>,

@@ -137,6 +137,9 @@ impl Search<'_, '_> {
             }
             (None, None) => (self.states.examine(Source::checkpoint(newest))?, newest.at),
         };
+        if self.rescue == RescueUse::None && self.states.survey.has_waiting_rescue()? {
+            self.rescue = RescueUse::PassedOver(FORKED);
+        }
         self.note_damage(at, rescues.damage)?;
         Ok((state, at))
     }

@@ -65,7 +65,11 @@ pub fn reachable_states(
             states.push(Reachable { first_wall_ms: checkpoint.wall_ms, last_wall_ms, kind: ReachableKind::Tail });
         }
     }
-    states.extend(usable_rescue(&survey)?.map(|own| Reachable::at(own.wall_ms, ReachableKind::Rescue)));
+    let usable = usable_rescue(&survey)?;
+    for own in survey.rescues()? {
+        let own = usable.filter(|usable| usable.at == own.at).unwrap_or(own);
+        states.push(Reachable::at(own.wall_ms, ReachableKind::Rescue));
+    }
     let whole_wall_ms = newest_whole(&survey)?.map(|whole| whole.wall_ms);
     let is_unlisted = |wall_ms: &i64| !states.iter().any(|state| state.first_wall_ms == *wall_ms);
     states.extend(whole_wall_ms.filter(is_unlisted).map(|wall_ms| Reachable::at(wall_ms, ReachableKind::Checkpoint)));

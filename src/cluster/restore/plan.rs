@@ -11,6 +11,7 @@ use super::receipt::Earlier;
 use super::states::{Source, State, States};
 use super::survey::Survey;
 use super::{Fenced, RescueUse, RestoreRequest, Restored, refused, timestamp};
+use crate::journal::format::Retained;
 use crate::services::backend::Halt;
 use crate::{Progress, Setup};
 
@@ -127,6 +128,11 @@ impl Planner<'_> {
         let moment = survey.history.moment(&survey.bucket, at_wall_ms)?;
         let saved_wall_ms = moment.as_ref().map(|moment| moment.wall_ms);
         let latest = &self.latest.state;
+        let is_taken = latest.wall_ms == at_wall_ms || saved_wall_ms == Some(at_wall_ms);
+        if !is_taken && let Some(own) = self.rescue_at(at_wall_ms)? {
+            let state = self.states.examine(Source::Rescue(own))?;
+            return Ok(Some(Chosen { state, earlier: Some(Earlier { at_wall_ms, wall_ms: at_wall_ms }) }));
+        }
         if latest.wall_ms <= at_wall_ms && saved_wall_ms <= Some(latest.wall_ms) {
             return Ok(Some(Chosen { state: latest.clone(), earlier: None }));
         }
@@ -143,6 +149,10 @@ impl Planner<'_> {
             }
         }
         Ok(best?.map(|state| Chosen { earlier: Some(Earlier { at_wall_ms, wall_ms: state.wall_ms }), state }))
+    }
+
+    fn rescue_at(&self, wall_ms: i64) -> Result<Option<Retained>, StoreError> {
+        Ok(self.states.survey.rescues()?.into_iter().rfind(|own| own.wall_ms == wall_ms))
     }
 
     fn is_whole_at(&mut self, wall_ms: i64) -> Result<bool, StoreError> {
@@ -180,12 +190,18 @@ impl Planner<'_> {
         let Latest { state: latest, provenance, .. } = &self.latest;
         // The state before a deletion can be later than what a restore takes for the latest.
         let replaced = Some(latest).filter(|latest| chosen.earlier.is_some() && state.wall_ms <= latest.wall_ms);
-        let is_left_out = provenance.rescue == RescueUse::Used && chosen.earlier.is_some();
+        let rescue = match provenance.rescue {
+            RescueUse::Used if chosen.earlier.is_some() => RescueUse::None,
+            RescueUse::PassedOver(_) if chosen.earlier.is_some() && self.rescue_at(state.wall_ms)?.is_some() => {
+                RescueUse::Used
+            }
+            RescueUse::None | RescueUse::Used | RescueUse::PassedOver(_) => provenance.rescue,
+        };
         Ok(Restored {
             cluster_id: self.states.survey.bucket.id().to_owned(),
             wall_ms: state.wall_ms,
             has_journal: provenance.has_journal && chosen.earlier.is_none(),
-            rescue: if is_left_out { RescueUse::None } else { provenance.rescue },
+            rescue,
             undo_wall_ms: replaced.map(|latest| latest.wall_ms),
             later_wall_ms: self.later_wall_ms()?,
             whole_wall_ms,

@@ -2,9 +2,10 @@
 
 use oncelog_store::StoreError;
 
-use super::choice::History;
+use super::choice::{History, unless_damaged};
 use super::database::Database;
-use crate::journal::format::ObjectName;
+use crate::checkpoints::rescues::{RescueFate, passed_rescues};
+use crate::journal::format::{ObjectName, Retained};
 use crate::restore::signs::Sign;
 use crate::services::backend::Position;
 use crate::services::bucket::Bucket;
@@ -52,6 +53,22 @@ impl Survey {
             }
         }
         Ok(bases)
+    }
+
+    /// Whether the cluster has gone on without a rescue, which no restore has given up since.
+    pub(super) fn has_waiting_rescue(&mut self) -> Result<bool, StoreError> {
+        let journal = self.database.as_mut().map(|database| &mut *database.journal as _);
+        let passed = unless_damaged(passed_rescues(&self.bucket, journal))?.unwrap_or_default();
+        Ok(passed.iter().any(|(_, fate)| *fate == RescueFate::Waiting))
+    }
+
+    /// Returns all rescues, also those that the cluster has gone on without. Only its exact time chooses one of those.
+    pub(super) fn rescues(&self) -> Result<Vec<Retained>, StoreError> {
+        let mut rescues = Vec::new();
+        for at in self.bucket.rescues()? {
+            rescues.extend(unless_damaged(self.bucket.rescue(at))?.and_then(|mut manifest| manifest.checkpoints.pop()));
+        }
+        Ok(rescues)
     }
 
     /// The highest number of a frame that the database or the bucket shows.

@@ -5,12 +5,14 @@ use std::io::IoSlice;
 use std::path::Path;
 use std::sync::Arc;
 
+use oncelog_cluster::backend::Objects;
 use oncelog_cluster::{
-    BEHIND, Bucket, Checkpoint, ClusterDisk, Collection, Rescue, RescueFate, Writer, passed_rescues,
+    BEHIND, Bucket, Checkpoint, ClusterDisk, Collection, ReachableKind, Rescue, RescueFate, RescueUse, Writer,
+    passed_rescues, reachable_states,
 };
 use oncelog_engine::Now;
 use oncelog_store::StoreError;
-use oncelog_store::disk::Disk;
+use oncelog_store::disk::{Disk, read_file};
 
 use super::{Cluster, ID, Rates};
 
@@ -29,6 +31,7 @@ struct World {
 /// Panics at a wrong outcome.
 pub fn run() {
     a_leader_has_gone_on_without_it();
+    an_operator_goes_back_to_it();
     a_restore_has_left_it_out();
     it_is_damaged();
     it_arrives_after_its_frame_is_trimmed();
@@ -102,7 +105,7 @@ impl World {
     }
 
     fn fates(&self) -> Vec<RescueFate> {
-        let passed = passed_rescues(&self.bucket(), &mut self.cluster.journal.fork()).unwrap();
+        let passed = passed_rescues(&self.bucket(), Some(&mut self.cluster.journal.fork())).unwrap();
         passed.into_iter().map(|(_, fate)| fate).collect()
     }
 
@@ -125,7 +128,8 @@ impl World {
     }
 
     fn restore_and_outlast_the_history(&mut self, at_wall_ms: Option<i64>) {
-        self.cluster.restore(at_wall_ms).unwrap();
+        let restored = self.cluster.restore(at_wall_ms).unwrap();
+        assert!(at_wall_ms.is_some() || matches!(restored.rescue, RescueUse::PassedOver(_)), "a loss is not named");
         self.lead();
         self.run_for(HISTORY_MS);
         self.assert_kept(RescueFate::Replaced);
@@ -143,6 +147,20 @@ fn a_leader_has_gone_on_without_it() {
     world.run_for(STEP_MS);
     world.assert_kept(RescueFate::Waiting);
     world.restore_and_outlast_the_history(None);
+}
+
+fn an_operator_goes_back_to_it() {
+    let (mut world, rescue, old) = World::after_a_take_over(true);
+    upload(rescue, &old);
+    world.run_for(3 * HISTORY_MS);
+    let objects: Arc<dyn Objects> = Arc::new(world.cluster.objects.clone());
+    let states = reachable_states(&objects, None).unwrap().states;
+    let listed = states.iter().find(|state| state.kind == ReachableKind::Rescue).expect("a kept rescue is listed");
+    assert_eq!(world.cluster.restore(Some(listed.last_wall_ms)).unwrap().rescue, RescueUse::Used);
+    let disk = ClusterDisk::new(world.cluster.take_over().0);
+    for (path, byte) in FILES {
+        assert_eq!(read_file(&disk, Path::new(path), u64::MAX).unwrap(), [byte; FILE_BYTES]);
+    }
 }
 
 fn a_restore_has_left_it_out() {
