@@ -230,6 +230,7 @@ STEPS = [
     Step("first-run", FULL, 1, README_RUN, TOOLS, background=True, always=True),
     Step("oldest-rust", FULL, 1, ".ci/tool oldest-rust cargo check --locked", TOOLS, background=True, ignores=PAGES),
     simulation("cluster-turns", FULL, f"{SIMULATOR} --cluster --turns 2000000"),
+    simulation("setbacks", FULL, "SIM_SEEDS=1000 cargo sim-test copies_that_lag"),
     simulation("turns", FULL, f"{SIMULATOR} --turns 2000000"),
     simulation("known-bugs", FULL, "cargo sim-test known_bug"),
     simulation("write-points", FULL, "SIM_POINTS_EVERY=1 cargo sim-test write_points"),

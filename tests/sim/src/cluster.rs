@@ -103,6 +103,7 @@ pub struct Leader {
     uncollected: Option<Finished>,
     collection: Option<(Collection, Finished)>,
     claimed_at: i64,
+    has_lagged: bool,
 }
 
 /// What a step has done, as far as a model must know.
@@ -128,6 +129,9 @@ pub struct Cluster {
     pub next_dies_after: Option<usize>,
     /// Whether no fault strikes a cache, so that upkeep cannot end a leader.
     has_sound_caches: bool,
+    /// Whether the bucket was set back. A manifest of the history may then lack its pages, and no garbage is collected while
+    /// it is the oldest.
+    has_lagged: bool,
     timing: Arc<SimTiming>,
     limits: Limits,
     followers: Vec<(Box<Follower>, Process)>,
@@ -149,7 +153,10 @@ impl Leader {
         } else if let Some(finished) = self.untrimmed.take() {
             self.writer.trim(finished.at)?;
         } else if let Some(finished) = self.uncollected.take() {
-            self.collection = Some((Collection::begin(&self.writer, &finished)?, finished));
+            match Collection::begin(&self.writer, &finished) {
+                Err(StoreError::Damaged(_)) if self.has_lagged => {}
+                begun => self.collection = Some((begun?, finished)),
+            }
         } else if let Some((collection, _)) = &mut self.collection {
             if let Some(collected) = (0..4).find_map(|_| collection.step(&self.writer).transpose()).transpose()? {
                 return Ok(Did::Collect(self.collection.take().unwrap().1, collected));
@@ -177,6 +184,7 @@ impl Cluster {
             restores: 0,
             next_dies_after: None,
             has_sound_caches: false,
+            has_lagged: false,
             timing: Arc::default(),
             limits: Limits {
                 cache_bytes,
@@ -489,6 +497,7 @@ impl Cluster {
             uncollected: None,
             collection: None,
             claimed_at,
+            has_lagged: self.has_lagged,
         }
     }
 }

@@ -185,7 +185,7 @@ impl Run {
                     self.trim();
                 }
                 self.back_up_or_restore();
-                self.copy_database_or_set_it_back();
+                self.copy_or_set_back();
                 self.trouble();
             }
             self.restart_if_failed();

@@ -9,7 +9,7 @@ use super::{Cluster, Did, KILLED};
 /// A checkpoint that takes more steps than this, because of faults, is no backup.
 const STEPS_MAX: usize = 400;
 
-pub struct BucketCopy(MemObjects);
+pub struct BucketCopy(pub(super) MemObjects);
 
 impl Cluster {
     /// Takes a checkpoint of the present, and copies the bucket. Returns `None` if a fault prevents that.

@@ -1,10 +1,15 @@
-//! Sets the database back to an earlier copy, for `run/setbacks.rs`. The server's own [`Candidate`] and [`Signing`] then
-//! decide how the cluster goes on, and an operator restores it only if they say so.
+//! Sets the database, the bucket or both back to earlier copies, for `run/setbacks.rs`. The server's own [`Candidate`] and
+//! [`Signing`] then decide how the cluster goes on. After a setback of the database alone, an operator restores only if they
+//! say so. After one of the bucket, the operator follows the advice of `cluster restore`.
 
 use std::sync::Arc;
 
+use oncelog_cluster::backend::Outage;
 use oncelog_cluster::memory::MemJournal;
-use oncelog_cluster::{BEHIND, ClusterDisk, Follower, JoinError, Pace, REPAIR_MS, Rescue, Writer};
+use oncelog_cluster::{
+    BEHIND, Bucket, ClusterDisk, Fenced, Follower, JoinError, Pace, REPAIR_MS, Rescue, RestoreRequest, Restored,
+    Writer, preview, restore,
+};
 use oncelog_config::{Config, DatabaseReplication};
 use oncelog_engine::Now;
 use oncelog_metrics::Metrics;
@@ -13,7 +18,7 @@ use oncelog_runtime::harness::Harness;
 use oncelog_store::{StoreError, restored};
 
 use super::process::{LEASE_MS, Process};
-use super::{Cluster, KILLED, Leader};
+use super::{BucketCopy, Cluster, KILLED, Leader};
 
 const TICK_MS: i64 = 500;
 const PACE: Pace = Pace { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS };
@@ -27,6 +32,24 @@ pub struct DatabaseCopy {
     writer: i64,
     position: i64,
     appended_bytes: u64,
+}
+
+impl DatabaseCopy {
+    /// Whether the writer can append all later frames again.
+    fn is_repaired_by(&self, writer: &Writer) -> bool {
+        if writer.mirror().writer_id() != self.writer || writer.check().is_err() {
+            return false;
+        }
+        let frames = (writer.position() - self.position).unsigned_abs();
+        let bytes = writer.appended_bytes() - self.appended_bytes + 200 * frames;
+        bytes < writer.mirror().limits().copies_bytes as u64 / 2
+    }
+}
+
+/// What takes the place of the cluster's own database and bucket.
+pub enum Copies<'a> {
+    Database(&'a DatabaseCopy),
+    Bucket(&'a BucketCopy, Option<&'a DatabaseCopy>),
 }
 
 /// What becomes of the leader.
@@ -54,6 +77,10 @@ pub enum Sequel {
     HaltedLate,
     /// A new leader has found another timeline, and has fenced the clients.
     Fenced,
+    /// The bucket has lagged, and a restore has taken all that it lacked from the journal.
+    Bridged,
+    /// The bucket has lagged, and a restore has given an earlier state, which it has named.
+    Earlier,
 }
 
 struct Setback<'a> {
@@ -92,7 +119,7 @@ impl Cluster {
     }
 
     /// Returns how the cluster has gone on, and how long that has taken. The next take-over continues from there.
-    pub(crate) fn set_database_back(&mut self, copy: &DatabaseCopy, now: Now) -> (Sequel, i64) {
+    pub(crate) fn set_back(&mut self, copies: &Copies<'_>, now: Now) -> (Sequel, i64) {
         self.set_time(now);
         self.journal.clear_faults();
         self.zombies.drain(..).for_each(|zombie| zombie.writer.end(KILLED));
@@ -102,8 +129,20 @@ impl Cluster {
         let metrics = Arc::new(Metrics::new(&config, &[]).unwrap());
         let mut setback =
             Setback { cluster: self, config: Arc::new(config), metrics, now, candidates: Vec::new(), is_told: false };
-        let sequel = setback.play(copy);
+        let sequel = match *copies {
+            Copies::Database(database) => setback.play(database),
+            Copies::Bucket(bucket, database) => setback.play_with_bucket(bucket, database),
+        };
         (sequel, setback.now.mono_ms - now.mono_ms)
+    }
+}
+
+impl Leader {
+    /// Goes as far as it can, but collects no garbage.
+    fn try_checkpoint(&mut self) {
+        self.collection = None;
+        self.uncollected = None;
+        while self.uncollected.is_none() && self.upkeep(true).is_ok() {}
     }
 }
 
@@ -180,20 +219,82 @@ impl Setback<'_> {
         if is_marked && fate == Fate::Vanished { Sequel::Fenced } else { Sequel::Silent }
     }
 
+    fn play_with_bucket(&mut self, bucket: &BucketCopy, database: Option<&DatabaseCopy>) -> Sequel {
+        let mut leader = self.cluster.leader.take().expect("a leader");
+        leader.process.die_after(None);
+        leader.process.cache.faults().clear();
+        self.cluster.objects.clear_faults();
+        self.cluster.has_lagged = true;
+        let unreadable = self.let_bucket_lag(bucket);
+        if let Some(copy) = database {
+            self.cluster.journal.go_back_to(&copy.journal);
+        }
+        let followers = std::mem::take(&mut self.cluster.followers);
+        match self.cluster.dice.roll(3) {
+            0 if database.is_none_or(|copy| copy.is_repaired_by(&leader.writer)) => leader.try_checkpoint(),
+            1 => {
+                leader.writer.end(KILLED);
+                for (follower, process) in followers {
+                    self.add(*follower, process, false);
+                }
+                if let Some((writer, process)) = self.await_leader() {
+                    self.sign(&writer);
+                    leader = self.cluster.won(writer, process);
+                    leader.try_checkpoint();
+                }
+            }
+            _ => {}
+        }
+        leader.writer.end(KILLED);
+
+        // The operator has the object mended if a command names it.
+        let restored = self.restore_as_advised().or_else(|error| {
+            let name = unreadable.as_ref().filter(|name| error.why().contains(*name)).ok_or(error)?;
+            self.cluster.objects.set_unreadable(name, None);
+            self.restore_as_advised()
+        });
+        let restored = restored.unwrap_or_else(|error| panic!("a restore fails: {error}"));
+        assert_eq!((restored.missing_objects, restored.fenced), (0, Fenced::Everybody), "{restored:?}");
+        if let Some(name) = unreadable {
+            self.cluster.objects.set_unreadable(&name, None);
+        }
+        if restored.has_journal && database.is_none() { Sequel::Bridged } else { Sequel::Earlier }
+    }
+
+    /// Of the objects that have come after the copy, any have arrived. Returns an object that always fails, if one does.
+    fn let_bucket_lag(&mut self, copy: &BucketCopy) -> Option<String> {
+        let Cluster { dice, objects, .. } = &mut *self.cluster;
+        let absent = dice.pick(&[1, 2, 8]);
+        let copied = copy.0.with(|all| all.clone());
+        let names = objects.with(|all| {
+            all.retain(|_, _| !dice.once_in(absent));
+            all.extend(copied);
+            all.keys().filter(|name| Bucket::is_data(name)).cloned().collect::<Vec<_>>()
+        });
+        let unreadable = (!names.is_empty() && dice.once_in(3)).then(|| names[dice.index(names.len())].clone())?;
+        objects.set_unreadable(&unreadable, Some(Outage::Failed));
+        Some(unreadable)
+    }
+
+    /// It needs `force` to skip the watch for a leader, but takes the whole state that is offered.
+    fn restore_as_advised(&mut self) -> Result<Restored, StoreError> {
+        let mut request = RestoreRequest { force: true, ..RestoreRequest::default() };
+        self.cluster.journal.clear_faults();
+        let said = preview(&self.cluster.process().setup(), request, None, &|_| {})?.outcome;
+        if said.missing_objects > 0 {
+            request.at_wall_ms = Some(said.whole_wall_ms.expect("no whole state is offered"));
+        }
+        restore(&self.cluster.process().setup(), request, &|_| {})
+    }
+
     fn choose_fate(&mut self, old: &Leader, copy: &DatabaseCopy) -> Fate {
         let writer = &old.writer;
         old.process.die_after(None);
         old.process.cache.faults().clear();
-        let has_copies = || {
-            let frames = (writer.position() - copy.position).unsigned_abs();
-            let bytes = writer.appended_bytes() - copy.appended_bytes + 200 * frames;
-            bytes < writer.mirror().limits().copies_bytes as u64 / 2
-        };
-        let can_repair = writer.mirror().writer_id() == copy.writer && has_copies() && writer.check().is_ok();
         let fate = match self.cluster.dice.pick(&[Fate::Survives, Fate::Rescued, Fate::Signed, Fate::Vanished]) {
             // A later leader would have given a sign at its claim.
             Fate::Vanished if writer.mirror().writer_id() == copy.writer => return Fate::Vanished,
-            Fate::Survives if can_repair => Fate::Survives,
+            Fate::Survives if copy.is_repaired_by(writer) => Fate::Survives,
             Fate::Rescued if is_rescued(writer) => return Fate::Rescued,
             Fate::Survives | Fate::Rescued | Fate::Signed | Fate::Vanished => Fate::Signed,
         };
@@ -221,6 +322,9 @@ impl Setback<'_> {
                 return false;
             }
             Err(JoinError::Store(StoreError::Busy(why))) if why.contains("does not answer") => return false,
+            Err(JoinError::NeedsRestore(_) | JoinError::Store(StoreError::Busy(_))) if self.cluster.has_lagged => {
+                return false;
+            }
             Err(error) => panic!("a broker cannot start: {error:?}"),
         }
         true

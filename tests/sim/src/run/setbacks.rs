@@ -1,10 +1,11 @@
-//! Sets the database back behind the bucket at random points, while the clients live on.
+//! Sets the database and the bucket back independently, at random points, while the clients live on.
 //!
 //! The model takes promises back only if the cluster has said that something is lost.
 
 use super::restores::Restores;
 use super::{Mode, Run};
-use crate::cluster::setbacks::{DatabaseCopy, Sequel};
+use crate::cluster::BucketCopy;
+use crate::cluster::setbacks::{Copies, DatabaseCopy, Sequel};
 use crate::dice::Dice;
 use crate::history::Promises;
 use crate::reader::Readers;
@@ -12,47 +13,73 @@ use crate::sizes::small_disk;
 
 pub(super) struct Setbacks {
     dice: Dice,
-    /// The database is copied once in so many turns, and set back once in so many afterwards.
-    copy_rate: u64,
+    /// Each side is copied once in so many turns, and a setback comes once in so many afterwards.
+    database_rate: u64,
+    bucket_rate: u64,
     setback_rate: u64,
-    copy: Option<(DatabaseCopy, Promises, Readers)>,
+    database: Option<(DatabaseCopy, Known)>,
+    bucket: Option<(BucketCopy, Known)>,
     sequels: Vec<Sequel>,
 }
 
-/// Plays one seed, and returns how the cluster has gone on after each setback.
-pub fn run(seed: u64) -> Vec<Sequel> {
+/// What the clients had been told when a copy was made.
+struct Known {
+    promises: Promises,
+    readers: Readers,
+}
+
+/// Plays one seed. Returns how the cluster has gone on after each setback, and the number of turns.
+pub fn run(seed: u64) -> (Vec<Sequel>, u64) {
     let mut run = Run::new(seed, Mode::Cluster, false);
     let mut dice = Dice::new(!seed);
-    let (copy_rate, setback_rate) = (dice.pick(&[30, 100]), dice.pick(&[5, 30, 100]));
-    // A restore of an older bucket would leave the copy of the database in another history.
+    // A restore of an older bucket would leave the copies in another history.
     run.restores = Restores::never();
-    run.setbacks = Some(Setbacks { dice, copy_rate, setback_rate, copy: None, sequels: Vec::new() });
+    run.setbacks = Some(Setbacks {
+        database_rate: dice.pick(&[30, 100]),
+        bucket_rate: dice.pick(&[0, 30, 100]),
+        setback_rate: dice.pick(&[5, 30, 100]),
+        dice,
+        database: None,
+        bucket: None,
+        sequels: Vec::new(),
+    });
     run.go();
-    run.setbacks.map(|setbacks| setbacks.sequels).unwrap_or_default()
+    (run.setbacks.map(|setbacks| setbacks.sequels).unwrap_or_default(), run.turns)
 }
 
 impl Run {
-    pub(super) fn copy_database_or_set_it_back(&mut self) {
+    pub(super) fn copy_or_set_back(&mut self) {
         let (Some(setbacks), Some(cluster)) = (&mut self.setbacks, &self.cluster) else { return };
         if self.harness.lost_power() || self.harness.broken.is_some() {
             return;
         }
-        if setbacks.copy.is_none() && setbacks.dice.once_in(setbacks.copy_rate) {
-            let copy = cluster.borrow_mut().copy_database(&mut self.harness);
-            setbacks.copy = copy.map(|copy| (copy, self.history.promises(), self.readers.clone()));
-            return;
+        let known = || Known { promises: self.history.promises(), readers: self.readers.clone() };
+        if setbacks.database.is_none() && setbacks.dice.once_in(setbacks.database_rate) {
+            setbacks.database = cluster.borrow_mut().copy_database(&mut self.harness).map(|copy| (copy, known()));
+        } else if setbacks.bucket.is_none() && setbacks.dice.once_in(setbacks.bucket_rate) {
+            setbacks.bucket = cluster.borrow_mut().copy_bucket(&mut self.harness).map(|copy| (copy, known()));
+        } else if setbacks.dice.once_in(setbacks.setback_rate) {
+            self.set_back();
         }
-        let Some((copy, promises, readers)) = setbacks.copy.take_if(|_| setbacks.dice.once_in(setbacks.setback_rate))
-        else {
-            return;
+    }
+
+    fn set_back(&mut self) {
+        let (Some(setbacks), Some(cluster)) = (&mut self.setbacks, &self.cluster) else { return };
+        let (database, bucket) = (setbacks.database.take(), setbacks.bucket.take());
+        let (copies, known) = match (&database, &bucket) {
+            (database, Some((bucket, known))) => {
+                (Copies::Bucket(bucket, database.as_ref().map(|(database, _)| database)), known)
+            }
+            (Some((database, known)), None) => (Copies::Database(database), known),
+            (None, None) => return,
         };
-        let (sequel, took_ms) = cluster.borrow_mut().set_database_back(&copy, self.harness.now);
+        let (sequel, took_ms) = cluster.borrow_mut().set_back(&copies, self.harness.now);
         setbacks.sequels.push(sequel);
         match sequel {
-            Sequel::Silent | Sequel::Rescued => {}
-            Sequel::Restored | Sequel::HaltedLate | Sequel::Fenced => {
-                self.history.go_back_to(&promises);
-                self.readers = readers;
+            Sequel::Silent | Sequel::Rescued | Sequel::Bridged => {}
+            Sequel::Restored | Sequel::HaltedLate | Sequel::Fenced | Sequel::Earlier => {
+                self.history.go_back_to(&known.promises);
+                self.readers = known.readers.clone();
                 self.plains.iter_mut().for_each(|plain| plain.has_seen_restore = true);
             }
         }

@@ -86,12 +86,25 @@ fn only_a_loss_that_nobody_can_repair_halts_the_cluster() {
 }
 
 #[test]
-fn a_database_that_is_set_back_loses_nothing_in_silence() {
+fn copies_that_lag_lose_nothing_in_silence() {
     let mut sequels = Vec::new();
-    let is_enough = play_seeds("cluster-setbacks", 40, |seed| sequels.extend(setbacks::run(seed)));
-    let all = [Sequel::Silent, Sequel::Rescued, Sequel::Restored, Sequel::HaltedLate, Sequel::Fenced];
+    let mut turns = 0;
+    let is_enough = play_seeds("cluster-setbacks", 40, |seed| {
+        let (seen, played) = setbacks::run(seed);
+        sequels.extend(seen);
+        turns += played;
+    });
+    let all = [
+        Sequel::Silent,
+        Sequel::Rescued,
+        Sequel::Restored,
+        Sequel::HaltedLate,
+        Sequel::Fenced,
+        Sequel::Bridged,
+        Sequel::Earlier,
+    ];
     let counts = all.map(|sequel| (sequel, sequels.iter().filter(|seen| **seen == sequel).count()));
-    say(&format!("setbacks: {counts:?}"));
+    say(&format!("setbacks in {turns} turns: {counts:?}"));
     assert!(!is_enough || counts.iter().all(|(_, count)| *count > 0));
 }
 
