@@ -1,5 +1,6 @@
 //! A database that has lost confirmed groups for good, and `oncelog cluster restore`.
 
+use std::path::Path;
 use std::time::Duration;
 
 use oncelog_test_support::servers::Postgres;
@@ -145,6 +146,28 @@ pub(super) fn old(cluster: &mut Cluster<'_>) {
     cluster.nodes[0].await_unready(ADVICE);
     assert_stays_down(cluster);
     cluster.nodes[1].output(FORCE, 0);
+    cluster.await_lead_of(0);
+    assert_goes_on(cluster);
+}
+
+/// A leader of an earlier release loses its database. This release then meets its rescue and a copy that lacks those commits.
+pub(super) fn rescue_of(cluster: &mut Cluster<'_>, earlier: &Path) {
+    cluster.nodes[0].process.terminate().unwrap();
+    let copy = format!("{}-copy", cluster.name);
+    cluster.administer(&format!("CREATE DATABASE \"{copy}\" OWNER oncelog TEMPLATE \"{}\"", cluster.name));
+    cluster.set("CLUSTER__CHECKPOINT_INTERVAL_MS", "3600000");
+    cluster.nodes[0].process.set_program(earlier);
+    cluster.lead(0);
+    (0..3).for_each(|_| cluster.pairs.commit_one());
+    replace_database(cluster, "template0");
+    cluster.nodes[0].await_unready("is saved in the bucket");
+    cluster.nodes[0].destroy();
+    replace_database(cluster, &copy);
+
+    cluster.nodes[0].process.set_program(&cluster.options.broker);
+    cluster.nodes[0].process.spawn();
+    cluster.nodes[0].await_unready("the rescue of frame");
+    assert_says(&cluster.nodes[1].output(FORCE, 0), "with all that its leader had saved");
     cluster.await_lead_of(0);
     assert_goes_on(cluster);
 }

@@ -7,7 +7,7 @@ use super::fixture::Cluster;
 use super::load::Load;
 use super::node::Node;
 use super::records::Bulk;
-use super::restore::assert_says;
+use super::restore::{assert_says, rescue_of};
 use super::three::ALL;
 use super::wait;
 
@@ -112,6 +112,8 @@ pub(super) fn from_latest_release(cluster: &mut Cluster<'_>) {
     bulk.check();
     cluster.say(&format!("upgraded again: {}", load.finish()));
     of_latest.restore(cluster);
+    cluster.pairs.committed = cluster.pairs.shown();
+    rescue_of(cluster, &latest);
     bulk.check();
 }
 
