@@ -108,6 +108,11 @@ impl Traces {
         self.sign
     }
 
+    /// Whether the last sign is unreadable or damaged, so that it may hide a loss.
+    pub fn has_unread_sign(&self) -> bool {
+        self.sign.is_none() && self.signed.is_some()
+    }
+
     /// Whether a journal that had these bounds before the bucket was read builds on a checkpoint that the bucket lacks. A lap
     /// begins only after a checkpoint in the lap before. A restore begins the laps again, so ask this only of a journal that is
     /// not behind.

@@ -81,7 +81,9 @@ impl Scrutiny {
         let mut is_fresh = false;
         if !is_held || now.mono_ms >= self.look_mono_ms {
             self.look_mono_ms = now.mono_ms + LOOK_MS;
-            if let Some(traces) = (self.read)(follower.mirror()) {
+            let hides_loss =
+                |traces: &Traces| self.behind.is_some() && self.traces.sign().is_some() && traces.has_unread_sign();
+            if let Some(traces) = (self.read)(follower.mirror()).filter(|traces| !hides_loss(traces)) {
                 self.traces = traces;
                 is_fresh = true;
             }
@@ -113,7 +115,8 @@ impl Scrutiny {
         }
         let checkpoint_wall_ms = follower.mirror().counts().last_checkpoint.map_or(0, |last| last.wall_ms);
         let since_wall_ms = sign.map_or(checkpoint_wall_ms, |sign| sign.wall_ms);
-        self.doubt = Some(Doubt { since_wall_ms, fences: self.fences });
+        // A sign that cannot be read may be the one that shows a loss.
+        self.doubt = Some(Doubt { since_wall_ms, fences: self.fences || self.traces.has_unread_sign() });
         Ok(None)
     }
 

@@ -50,6 +50,13 @@ fn killed_with_the_database(broker: &mut TestBroker) {
     broker.back_ends.journal.fail_over(0);
 }
 
+fn killed_with_an_unreadable_sign(broker: &mut TestBroker) {
+    killed_with_the_database(broker);
+    broker.back_ends.objects.with(|objects| {
+        objects.iter_mut().filter(|(name, _)| name.contains("/signs/")).for_each(|(_, bytes)| *bytes = "wrong".into());
+    });
+}
+
 fn killed_alone(broker: &mut TestBroker) {
     crash(broker);
     broker.back_ends.journal = broker.back_ends.journal.fork();
@@ -97,11 +104,12 @@ fn a_new_leader_on_another_timeline_acts_by_the_settings() {
         unreplicated(config);
         long_lease(config);
     };
-    let cases: [(&str, Settings, End, Outcome); 8] = [
+    let cases: [(&str, Settings, End, Outcome); 9] = [
         ("none", unreplicated, killed_with_the_database, Outcome::Fenced),
         ("on request", |config| config.cluster.fence_in_doubt = true, killed_with_the_database, Outcome::Fenced),
         ("standby", |_| {}, killed_with_the_database, Outcome::Warned),
         ("storage", storage, killed_with_the_database, Outcome::Warned),
+        ("a sign that may hide a loss", storage, killed_with_an_unreadable_sign, Outcome::Fenced),
         ("a restart of the same database", unreplicated, killed_alone, Outcome::Nothing),
         ("a leader that has resigned", patient, resigned_before, Outcome::Nothing),
         ("a leader that has outlived the fail-over", unreplicated, killed_after_the_fail_over, Outcome::Nothing),
@@ -121,7 +129,7 @@ fn a_new_leader_on_another_timeline_acts_by_the_settings() {
         let mut client = broker.connect();
         let expected = if outcome == Outcome::Fenced { (INVALID_PRODUCER_ID_MAPPING, [0, 0]) } else { (0, [1, 1]) };
         assert_eq!((client.end_txn("open", open, true), counts(&mut client)), expected, "{what}");
-        let since = if outcome == Outcome::Nothing { 0.0 } else { last_sign.unwrap() };
+        let since = if outcome == Outcome::Nothing { 0.0 } else { last_sign.unwrap_or(1.0) };
         assert!(
             metric(broker.admin(), DOUBT) >= since && (metric(broker.admin(), DOUBT) > 0.0) == (since > 0.0),
             "{what}"
