@@ -131,10 +131,12 @@ impl Objects for Patient<Arc<dyn Objects>> {
         self.waiter.repeat(|| self.inner.put(name, bytes.clone()))
     }
 
-    /// A data object may fail for good. [`Bucket`] then reads a manifest, which waits if the whole bucket fails.
+    /// A data object or a sign may fail for good. [`Bucket`] then reads a manifest, which waits if the whole bucket fails.
     fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>, Unavailable> {
         self.waiter.repeat(|| match self.inner.get(name, range.clone()) {
-            Err(error) if error.outage == Outage::Failed && Bucket::is_data(name) => Ok(Err(error)),
+            Err(error) if error.outage == Outage::Failed && (Bucket::is_data(name) || Bucket::is_sign(name)) => {
+                Ok(Err(error))
+            }
             answer => answer.map(Ok),
         })?
     }

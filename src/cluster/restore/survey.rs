@@ -30,7 +30,7 @@ pub(super) struct Survey {
 impl Survey {
     pub(super) fn take(bucket: Bucket, mut database: Option<Database>) -> Result<Self, StoreError> {
         let sign_names = bucket.signs()?;
-        let sign = bucket.last_sign()?;
+        let sign = bucket.clone().passing_unreadable().last_sign()?;
         let history = History::read(&bucket)?;
         let mut is_continued = false;
         let mut is_forked = false;

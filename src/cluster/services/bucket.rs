@@ -87,6 +87,10 @@ impl Bucket {
         Self::data_in(name).is_some()
     }
 
+    pub fn is_sign(name: &str) -> bool {
+        name.contains("/signs/")
+    }
+
     pub(crate) fn checkpoint_name(&self, at: &Position) -> String {
         self.manifest_name(CHECKPOINTS, at)
     }

@@ -22,6 +22,7 @@ use super::settings::await_unready;
 use super::{Follower, follower_on, metric, spawn_follower};
 use crate::broker::TestBroker;
 use crate::cluster::{MemBackEnds, commit, counts, crash, enable, long_lease, readiness, stop};
+use crate::cluster_restore::{FORCED, run};
 use crate::raw::Client;
 
 const HOUR_MS: i64 = 3_600_000;
@@ -229,4 +230,5 @@ fn a_sign_that_cannot_be_read_is_judged_by_its_name() {
     join(&broker.back_ends.journal).unwrap();
     let refused = join(&before_the_claim);
     assert!(matches!(refused, Err(JoinError::Behind(Behind::Sign(_), _))), "{refused:?}");
+    assert!(run(&broker.back_ends, FORCED).unwrap().has_journal);
 }

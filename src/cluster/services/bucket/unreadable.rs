@@ -42,9 +42,13 @@ impl From<Unread> for Unavailable {
     fn from(unread: Unread) -> Self {
         match unread {
             Unread::BucketAway(error) => error,
-            Unread::Object(damage) => Self::lasting(damage.why),
+            Unread::Object(damage) => Self::lasting(with_advice(&damage)),
         }
     }
+}
+
+fn with_advice(damage: &Damage) -> String {
+    format!("{}. Make the object readable, or delete it to give it up", damage.why)
 }
 
 /// Silence and overload strike large reads first, so they say nothing about an object.
@@ -65,7 +69,7 @@ impl Bucket {
         match unread {
             Unread::BucketAway(error) => error.into(),
             Unread::Object(damage) if damage.is_failed_read() && self.if_unreadable == IfUnreadable::Busy => {
-                StoreError::Busy(damage.why)
+                StoreError::Busy(with_advice(&damage))
             }
             Unread::Object(damage) => StoreError::Damaged(damage),
         }
@@ -88,7 +92,7 @@ impl Bucket {
                 if is_in(Bug::UnreadableTakenForMissing) {
                     return Ok(None);
                 }
-                let why = format!("object {name} cannot be read, although others can: {error}");
+                let why = format!("object {name} cannot be read, although other objects can. For this one, {error}");
                 let damage = Damage { why, cause: DamageCause::FailedRead };
                 self.faulty.note(name, range.filter(|range| !range.is_empty()).unwrap_or(WHOLE), &damage);
                 return Err(Unread::Object(damage));
