@@ -70,7 +70,8 @@ impl Latest {
         }
         let has_journal = states.survey.database.as_ref().is_some_and(|database| database.last() == at);
         let provenance = Provenance { has_journal, rescue, led_until_wall_ms: led_beyond(states, at)?, given_up };
-        let is_in_doubt = match (&mut states.survey.database, state.timeline) {
+        let noted = state.timeline.filter(|_| !states.survey.sign.is_some_and(|sign| sign.is_of_earlier_release()));
+        let is_in_doubt = match (&mut states.survey.database, noted) {
             (Some(database), Some(noted)) if has_journal => database.is_in_doubt(noted)?,
             _ => false,
         };

@@ -65,6 +65,11 @@ impl Sign {
         !self.is_cut_off && at.writer == self.at.writer && self.last_change.is_some_and(|number| number <= at.number)
     }
 
+    /// Such a leader notes no timeline, so the one in its journal may be that of a database from long ago.
+    pub fn is_of_earlier_release(&self) -> bool {
+        self.last_change.is_none()
+    }
+
     fn encode(&self, name: ObjectName) -> Bytes {
         let mut out = fields::Writer::versioned(VERSION);
         out.i32(self.node).i64(self.at.number).i64(self.at.writer).i64(self.at.lap).i64(self.wall_ms);

@@ -94,11 +94,12 @@ impl Scrutiny {
         }
 
         self.doubt = None;
-        let is_replaced = follower.noted_timeline().is_some_and(|noted| noted != self.timeline);
+        let sign = self.traces.sign();
+        let noted = follower.noted_timeline().filter(|_| !sign.is_some_and(|sign| sign.is_of_earlier_release()));
+        let is_replaced = noted.is_some_and(|noted| noted != self.timeline);
         if !is_replaced || follower.is_vacant() || is_in(Bug::DoubtIgnored) {
             return Ok(None);
         }
-        let sign = self.traces.sign();
         if let Some(watch) = self.watch {
             // It has confirmed nothing for a lease, and the journal has all that it had confirmed before.
             let is_of_last_leader = |sign: &Sign| sign.is_cut_off && sign.at.writer == follower.last_read().writer;

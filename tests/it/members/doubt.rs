@@ -57,6 +57,20 @@ fn killed_with_an_unreadable_sign(broker: &mut TestBroker) {
     });
 }
 
+/// The signs of an earlier release end before the number of the last change.
+fn rolled_back(broker: &mut TestBroker) {
+    killed_with_the_database(broker);
+    broker.back_ends.objects.with(|objects| {
+        for (name, bytes) in objects.iter_mut() {
+            let Some((_, own)) = name.split_once("/signs/") else { continue };
+            let numbers: Vec<[u8; 8]> = own.split('-').map(|it| it.parse::<u64>().unwrap().to_be_bytes()).collect();
+            let body = &bytes[..bytes.len() - 12];
+            let sum = crc32c::crc32c(&[&numbers[0], &numbers[2], &numbers[1], body].concat());
+            *bytes = [body, &sum.to_be_bytes()].concat().into();
+        }
+    });
+}
+
 fn killed_alone(broker: &mut TestBroker) {
     crash(broker);
     broker.back_ends.journal = broker.back_ends.journal.fork();
@@ -104,7 +118,7 @@ fn a_new_leader_on_another_timeline_acts_by_the_settings() {
         unreplicated(config);
         long_lease(config);
     };
-    let cases: [(&str, Settings, End, Outcome); 9] = [
+    let cases: [(&str, Settings, End, Outcome); 10] = [
         ("none", unreplicated, killed_with_the_database, Outcome::Fenced),
         ("on request", |config| config.cluster.fence_in_doubt = true, killed_with_the_database, Outcome::Fenced),
         ("standby", |_| {}, killed_with_the_database, Outcome::Warned),
@@ -113,6 +127,7 @@ fn a_new_leader_on_another_timeline_acts_by_the_settings() {
         ("a restart of the same database", unreplicated, killed_alone, Outcome::Nothing),
         ("a leader that has resigned", patient, resigned_before, Outcome::Nothing),
         ("a leader that has outlived the fail-over", unreplicated, killed_after_the_fail_over, Outcome::Nothing),
+        ("an earlier release has led since the note", unreplicated, rolled_back, Outcome::Nothing),
         ("no timeline is noted", unreplicated, of_an_earlier_release, Outcome::Nothing),
     ];
     for (what, settings, end, outcome) in cases {
