@@ -224,6 +224,8 @@ fn an_idle_leaders_replica_stays_current_until_something_changes() {
         checkpoint(&broker);
         (idle_ms(false) > 0).then_some(())
     });
+    let said = dry_run(&with_empty_database(&broker.back_ends), FORCED).outcome;
+    assert_eq!(said.led_until_wall_ms, None, "an idle leader's signs are taken for lost work");
     assert_eq!(idle_ms(true), 0, "another broker may have taken over from one that is cut off");
     commit(&mut client, "later");
     assert_eq!(idle_ms(false), 0);

@@ -272,7 +272,10 @@ impl Manifest {
     /// The size of `meta.db` and of all files that have pieces.
     pub(crate) fn live_bytes(&self) -> u64 {
         let of_files = self.files.iter().flat_map(|file| file.pieces.all()).map(|span| length(&span.range));
-        let of_meta = self.meta.all().iter().map(|span| length(&span.range));
-        of_files.chain(of_meta).sum::<u64>() + self.meta_layers.bytes
+        of_files.sum::<u64>() + self.meta_bytes()
+    }
+
+    pub(crate) fn meta_bytes(&self) -> u64 {
+        self.meta.all().iter().map(|span| length(&span.range)).sum::<u64>() + self.meta_layers.bytes
     }
 }

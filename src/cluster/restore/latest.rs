@@ -196,6 +196,7 @@ fn led_beyond(states: &mut States<'_>, latest: Position) -> Result<Option<i64>, 
     let mut wall_ms = None;
     if let Some(sign) = survey.sign {
         let is_lost = match &mut survey.database {
+            None if sign.is_unchanged_since(latest) => false,
             _ if sign.at.number > latest.number => true,
             Some(database) if database.last() == latest => !database.has_passed(sign.at)?,
             Some(_) | None => false,

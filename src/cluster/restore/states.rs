@@ -139,7 +139,8 @@ impl<'a> States<'a> {
         let loaded = self.load(&source)?;
         (self.progress)(Progress::Stage("checking that the bucket has all objects"));
         let (manifest, live_bytes) = if source.has_frames() {
-            outline(&loaded.mirror)
+            let (manifest, bytes) = outline(&loaded.mirror);
+            (manifest, bytes + self.manifest(&source)?.meta_bytes())
         } else {
             let manifest = self.manifest(&source)?;
             let live_bytes = manifest.live_bytes();
