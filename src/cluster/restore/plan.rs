@@ -137,6 +137,11 @@ impl Planner<'_> {
             return Ok(Some(Chosen { state: latest.clone(), earlier: None }));
         }
         let mut best = moment.map(|moment| self.states.examine(Source::Saved(moment))).transpose();
+        // A tail that lacks a part must not hide the checkpoint of that very time, which may be the undo of a restore.
+        let exact = self.states.survey.history.checkpoints.iter().rfind(|it| it.wall_ms == at_wall_ms).copied();
+        if let (Err(StoreError::Damaged(_)), Some(exact)) = (&best, exact) {
+            best = self.states.examine(Source::checkpoint(exact)).map(Some);
+        }
         let has_all = matches!(&best, Ok(Some(state)) if state.wall_ms == at_wall_ms && state.missing_objects == 0);
         if !has_all
             && matches!(best, Ok(_) | Err(StoreError::Damaged(_)))
