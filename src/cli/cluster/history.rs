@@ -36,7 +36,9 @@ impl State {
             ReachableKind::Checkpoint => ("checkpoint", "a checkpoint".to_owned()),
             ReachableKind::Root => ("restore", "a checkpoint that a restore or a move has written".to_owned()),
             ReachableKind::Tail => ("deletion", format!("just before a topic's deletion, and any time since {first}")),
-            ReachableKind::Rescue => ("rescue", "all that a leader has saved without its database".to_owned()),
+            ReachableKind::Rescue => {
+                ("rescue", "a rescue: all that a leader has saved without its database".to_owned())
+            }
             ReachableKind::Journal => ("journal", format!("the end of the journal, and any time since {first}")),
         };
         let has_manifest = !matches!(state.kind, ReachableKind::Tail | ReachableKind::Journal);

@@ -96,7 +96,7 @@ impl Replica {
         let report = match objects.and_then(|objects| inspect_replica(&objects).map_err(|error| error.to_string())) {
             Ok(state) => Report::of(state, now_ms, max_age_ms),
             Err(why) => {
-                let problem = Some(format!("the replica, taken as cluster.bucket, cannot be restored: {why}"));
+                let problem = Some(format!("a restore with this replica as cluster.bucket would fail: {why}"));
                 Report { max_age_ms, problem, ..Report::default() }
             }
         };

@@ -142,7 +142,9 @@ impl Restore {
             (None, false) => "is lost",
         };
         if restored.fenced == Fenced::Everybody && restored.has_journal {
-            lines.push(format!("If the database was behind, whatever was acknowledged after that time {lost}."));
+            lines.push(format!(
+                "If anything was acknowledged after that time, which only a database that lags would lack, it {lost}."
+            ));
         } else if restored.fenced == Fenced::Everybody {
             lines.push(format!("Whatever was acknowledged after that time {lost}."));
         }
@@ -158,13 +160,14 @@ impl Restore {
         }
         if let RescueUse::PassedOver(why) = restored.rescue {
             lines.push(format!(
-                "A leader has saved other changes without its database. That rescue {lost}, because {why}. `oncelog cluster history` has its time for --at."
+                "A leader has saved other changes without its database, as a rescue. What only that has {lost}, because {why}. \
+                 `oncelog cluster history` lists the rescue's time, with which --at restores it instead."
             ));
         }
         lines.extend(restored.given_up.iter().map(|damage| format!("Given up: {damage}.")));
         if restored.missing_objects > 0 {
             let count = restored.missing_objects;
-            lines.push(format!("The bucket lacks {count} of its objects, whose records cannot be read."));
+            lines.push(format!("The bucket lacks {count} of its objects, whose records are lost."));
             let whole = restored.whole_wall_ms.map(timestamp);
             lines.extend(whole.map(|time| format!("An earlier state is whole. --at {time} restores it.")));
         }

@@ -32,7 +32,8 @@ impl RescueFate {
             }
             Self::Waiting => Some(format!(
                 "{BEHIND}: the rescue of frame {frame} has them, and the cluster has gone on without it. To fence all \
-                 clients and give the rescue up, stop the brokers and run `oncelog cluster restore`"
+                 clients and give the rescue up, stop the brokers and run `oncelog cluster restore`. With --at and the time \
+                 that `oncelog cluster history` lists for the rescue, that goes back to the rescue instead"
             )),
         }
     }
