@@ -126,17 +126,18 @@ impl Planner<'_> {
         }
         let survey = &self.states.survey;
         let moment = survey.history.moment(&survey.bucket, at_wall_ms)?;
-        let saved_wall_ms = moment.as_ref().map(|moment| moment.wall_ms);
+        let mut saved_wall_ms = moment.as_ref().map(|moment| moment.wall_ms);
+        let mut source = moment.map(Source::Saved);
         let latest = &self.latest.state;
         let is_taken = latest.wall_ms == at_wall_ms || saved_wall_ms == Some(at_wall_ms);
         if !is_taken && let Some(own) = self.rescue_at(at_wall_ms)? {
-            let state = self.states.examine(Source::Rescue(own))?;
-            return Ok(Some(Chosen { state, earlier: Some(Earlier { at_wall_ms, wall_ms: at_wall_ms }) }));
+            saved_wall_ms = Some(at_wall_ms);
+            source = Some(Source::Rescue(own));
         }
         if latest.wall_ms <= at_wall_ms && saved_wall_ms <= Some(latest.wall_ms) {
             return Ok(Some(Chosen { state: latest.clone(), earlier: None }));
         }
-        let mut best = moment.map(|moment| self.states.examine(Source::Saved(moment))).transpose();
+        let mut best = source.map(|source| self.states.examine(source)).transpose();
         // A tail that lacks a part must not hide the checkpoint of that very time, which may be the undo of a restore.
         let exact = self.states.survey.history.checkpoints.iter().rfind(|it| it.wall_ms == at_wall_ms).copied();
         if let (Err(StoreError::Damaged(_)), Some(exact)) = (&best, exact) {
