@@ -181,10 +181,15 @@ impl Search<'_, '_> {
         if !is_passed {
             self.damage.push(Damage::Checkpoint);
         }
-        if let Some(why) = of_rescue
-            && survey.bucket.rescues()?.last().is_some_and(|at| at.number > latest.number)
-        {
-            self.damage.push(Damage::Rescue(why));
+        if let Some((why, at)) = of_rescue.zip(survey.bucket.rescues()?.pop()) {
+            // The claim of an interrupted restore may have taken the number of the rescue's frame.
+            let is_passed = match &mut survey.database {
+                Some(database) if database.last() == latest => database.has_passed(at)?,
+                Some(_) | None => at.number <= latest.number,
+            };
+            if !is_passed {
+                self.damage.push(Damage::Rescue(why));
+            }
         }
         Ok(())
     }

@@ -120,6 +120,7 @@ impl Planner<'_> {
     /// Chooses the last state that is not newer than the time.
     fn choose_at(&mut self, at_wall_ms: i64) -> Result<Option<Chosen>, StoreError> {
         if let Some(root) = self.latest.unused_root
+            && self.latest.state.source != Source::checkpoint(root.own)
             && (at_wall_ms >= root.own.wall_ms || root.earlier.is_some_and(|it| it.at_wall_ms == at_wall_ms))
         {
             return self.choose_last().map(Some);
@@ -138,10 +139,18 @@ impl Planner<'_> {
             return Ok(Some(Chosen { state: latest.clone(), earlier: None }));
         }
         let mut best = source.map(|source| self.states.examine(source)).transpose();
-        // A tail that lacks a part must not hide the checkpoint of that very time, which may be the undo of a restore.
+        // A tail that lacks something must not hide the checkpoint of that very time, which may be the undo of a restore.
+        let lacking = match &best {
+            Ok(Some(state)) => state.missing_objects,
+            Err(StoreError::Damaged(_)) => usize::MAX,
+            Ok(None) | Err(_) => 0,
+        };
         let exact = self.states.survey.history.checkpoints.iter().rfind(|it| it.wall_ms == at_wall_ms).copied();
-        if let (Err(StoreError::Damaged(_)), Some(exact)) = (&best, exact) {
-            best = self.states.examine(Source::checkpoint(exact)).map(Some);
+        if let Some(exact) = exact.filter(|_| lacking > 0)
+            && let Some(state) = unless_damaged(self.states.examine(Source::checkpoint(exact)))?
+            && state.missing_objects < lacking
+        {
+            best = Ok(Some(state));
         }
         let has_all = matches!(&best, Ok(Some(state)) if state.wall_ms == at_wall_ms && state.missing_objects == 0);
         if !has_all
