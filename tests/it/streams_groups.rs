@@ -1,6 +1,6 @@
 //! Streams groups (KIP-1071) over the wire. `conformance/replay` compares each response with Kafka's.
 
-use oncelog_wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, TaskOffset};
+use oncelog_wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, TaskIds, TaskOffset};
 use serde_json::json;
 
 use crate::broker::TestBroker;
@@ -19,6 +19,7 @@ const INCONSISTENT_GROUP_PROTOCOL: i16 = 23;
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 const GROUP_AUTHORIZATION_FAILED: i16 = 30;
 const UNSUPPORTED_VERSION: i16 = 35;
+const INVALID_REQUEST: i16 = 42;
 const GROUP_ID_NOT_FOUND: i16 = 69;
 
 fn thread(client: &mut Client, name: &str) -> StreamThread {
@@ -51,6 +52,23 @@ fn the_answer_to_a_join_has_tasks_for_the_topics_that_it_has_created() {
     assert_eq!(thread(&mut client, "a").tasks(), "0_0 0_1 1_0 1_1");
     assert_eq!(client.given_to("changelog"), [("cleanup.policy".to_owned(), "compact".to_owned())]);
     assert_eq!(client.list_groups(5, &[], &["Streams"]), [["g", "streams", "Stable", "streams"].map(str::to_owned)]);
+}
+
+#[test]
+fn reported_tasks_are_refused_only_where_kafka_refuses_them() {
+    let (_broker, mut client, [first, _]) = running();
+    let epoch = first.request.member_epoch;
+    for (member_epoch, subtopology, partition, code) in [
+        (epoch, "1", 1, 0),
+        (epoch, "0", 0, 0),
+        (epoch, "7", 0, INVALID_REQUEST),
+        (epoch, "1", -1, INVALID_REQUEST),
+        (-1, "1", -1, 0),
+    ] {
+        let warmup_tasks = Some(vec![TaskIds { subtopology: subtopology.to_owned(), partitions: vec![partition] }]);
+        let request = StreamsGroupHeartbeatRequest { member_epoch, warmup_tasks, ..first.request.clone() };
+        assert_eq!(client.call(1, &request).error_code, code, "G-802: {subtopology}_{partition} at {member_epoch}");
+    }
 }
 
 #[test]

@@ -62,14 +62,12 @@ fn heartbeat(call: &Call, request: StreamsGroupHeartbeatRequest) -> Result<Strea
     let tasks = |all: Vec<wire::TaskIds>| {
         all.into_iter().map(|wire::TaskIds { subtopology, partitions }| TaskIds { subtopology, partitions }).collect()
     };
-    let reported = request.active_tasks.iter().chain(&request.standby_tasks).flatten();
-    if reported.flat_map(|tasks| &tasks.partitions).any(|partition| *partition < 0) {
-        return Err(invalid("A task cannot have a negative partition."));
-    }
     let owned = match (request.active_tasks, request.standby_tasks, request.warmup_tasks) {
         (None, None, None) => None,
-        (_, _, Some(warmup)) if !warmup.is_empty() => return Err(invalid("This broker assigns no warm-up tasks.")),
-        (Some(active), Some(standby), Some(_)) => Some(OwnedTasks { active: tasks(active), standby: tasks(standby) }),
+        (Some(active), Some(mut standby), Some(warmup)) => {
+            standby.extend(warmup);
+            Some(OwnedTasks { active: tasks(active), standby: tasks(standby) })
+        }
         (_, _, _) => return Err(invalid("A heartbeat must have all three lists of tasks, or none.")),
     };
     let offset = |wire::TaskOffset { subtopology, partition, offset }| TaskOffset { subtopology, partition, offset };

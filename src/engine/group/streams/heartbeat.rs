@@ -34,7 +34,7 @@ pub struct StreamsRequest {
     pub creation: Creation,
 }
 
-/// The tasks that a member is working on. It is never given a warm-up task, so it can have none.
+/// The tasks that a member is working on. It is never given a warm-up task, and one that it reports counts as a standby.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct OwnedTasks {
     pub active: Vec<TaskIds>,
@@ -305,6 +305,7 @@ fn duties(owned: &OwnedTasks, topology: &Topology) -> Result<SortedSet<Duty>, He
             let unknown =
                 || HeartbeatError::new(Refusal::InvalidRequest, format!("There is no subtopology {id:.255}."));
             let subtopology = topology.position_of(id).ok_or_else(unknown)?;
+            HeartbeatError::unless_any([(partitions.iter().any(|it| *it < 0), "A task has a negative partition.")])?;
             all.extend(partitions.iter().map(|partition| Task { subtopology, partition: *partition }.in_role(role)));
         }
     }
