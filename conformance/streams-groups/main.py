@@ -10,6 +10,7 @@ from application import NEWEST, STATEFUL, Application, ask, holders, offsets
 from brokers import kafka, oncelog, single_node, three_brokers
 from checks import until
 from frameworks.scenarios import WORK, check, same
+from recording import record
 from tools import tools
 
 STANDBYS = {"streams.num.standby.replicas": 1}
@@ -264,7 +265,7 @@ def runs(name):
     if servers := {"faults": single_node, "cluster": three_brokers}.get(name):
         return {f"{name}-{version}": partial(faults, servers, version) for version in os.environ["VERSIONS"].split()}
     others = {"static": static, "shutdown": shutdown, "tools": tools, "migration": migration, "import": import_}
-    return {name: {**others, "first-task": first_task}[name]}
+    return {name: {**others, "first-task": first_task, "record": record}[name]}
 
 
 def main():

@@ -1,5 +1,7 @@
 //! Streams groups (KIP-1071) over the wire. `conformance/replay` compares each response with Kafka's.
 
+mod topologies;
+
 use oncelog_wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, TaskIds, TaskOffset};
 use serde_json::json;
 

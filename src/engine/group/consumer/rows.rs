@@ -99,10 +99,15 @@ fn encode(member: &ConsumerMember) -> Vec<u8> {
     out.finish()
 }
 
-/// Wraps the row of a streams group so that earlier releases can read it.
-pub(in crate::group) fn wrapped(body: Vec<u8>) -> Vec<u8> {
+/// Wraps the row of a streams group so that earlier releases can read it. With `hides`, it gets a second protocol, so that
+/// release 0.3.0 takes it for a classic member too.
+pub(in crate::group) fn wrapped(body: Vec<u8>, hides: bool) -> Vec<u8> {
+    let mut protocols = vec![(String::new(), body.into())];
+    if hides {
+        protocols.push(Default::default());
+    }
     let mut out = Writer::versioned(VERSION);
-    put_protocols(out.u8(CLASSIC_MEMBER), &[(String::new(), body.into())]);
+    put_protocols(out.u8(CLASSIC_MEMBER), &protocols);
     out.raw(&EMPTY_FIELDS).finish()
 }
 
@@ -121,7 +126,7 @@ impl MemberRow {
             }
             (VERSION, CLASSIC_MEMBER, false) => {
                 let protocols = protocols(&mut reader)?;
-                if let ([(_, body)], true) = (protocols.as_slice(), reader.rest() == EMPTY_FIELDS) {
+                if let ([(_, body), ..], true) = (protocols.as_slice(), reader.rest() == EMPTY_FIELDS) {
                     return StreamsRow::decode(id.as_str(), body).map(|row| Self(Content::Streams(id, row)));
                 }
                 member(id, MemberProtocol::Classic { protocols }, &mut reader)?

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::fmt;
 
 use super::Task;
+use super::order::flexible_readers;
 use super::topology::{Copartitioned, InternalTopic, Subtopology, Topology, at_indexes};
 use crate::catalog::{Catalog, CreateTopic};
 use crate::{SortedMap, SortedSet, TopicName};
@@ -27,6 +28,15 @@ pub enum NotReady {
     MissingSources(SortedSet<TopicName>),
     WrongPartitions(String),
     MissingInternalTopics(SortedSet<TopicName>),
+}
+
+/// How the partitions of repartition topics are worked out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Rule {
+    /// The first writer decides. A co-partition group without a source adopts any count that the topology states.
+    Kafka,
+    /// That of release 0.3.0: the largest writer decides, and a stated count matters only in its own co-partition group.
+    Old,
 }
 
 impl NotReady {
@@ -70,8 +80,27 @@ impl fmt::Display for NotReady {
 }
 
 impl Layout {
+    /// An application goes on with the repartition topics that release 0.3.0 has created, even if Kafka's would differ.
     pub(super) fn of(topology: &Topology, catalog: &Catalog) -> Self {
-        let partitions = match wanted_partitions(topology, catalog) {
+        let layout = Self::by(Rule::Kafka, &topology.order, topology, catalog);
+        if layout.has_wrong_partitions()
+            && let Some(order) = &topology.old_order
+            && topology.repartition_topics().any(|topic| catalog.topic(topic.name.as_str()).is_some())
+        {
+            let old = Self::by(Rule::Old, order, topology, catalog);
+            if !old.has_wrong_partitions() {
+                return old;
+            }
+        }
+        layout
+    }
+
+    fn has_wrong_partitions(&self) -> bool {
+        matches!(self.not_ready, Some(NotReady::WrongPartitions(_)))
+    }
+
+    fn by(rule: Rule, order: &[usize], topology: &Topology, catalog: &Catalog) -> Self {
+        let partitions = match wanted_partitions(rule, order, topology, catalog) {
             Ok(partitions) => partitions,
             Err(why) => return Self { not_ready: Some(why), ..Self::default() },
         };
@@ -147,7 +176,12 @@ fn largest_input(subtopology: &Subtopology, partitions: &SortedMap<TopicName, i3
     subtopology.inputs().filter_map(|name| partitions.get(name)).copied().max().unwrap_or(0)
 }
 
-fn wanted_partitions(topology: &Topology, catalog: &Catalog) -> Result<SortedMap<TopicName, i32>, NotReady> {
+fn wanted_partitions(
+    rule: Rule,
+    order: &[usize],
+    topology: &Topology,
+    catalog: &Catalog,
+) -> Result<SortedMap<TopicName, i32>, NotReady> {
     let mut partitions = SortedMap::new();
     let mut missing = SortedSet::new();
     for name in topology.subtopologies.iter().flat_map(|subtopology| &subtopology.sources) {
@@ -159,28 +193,41 @@ fn wanted_partitions(topology: &Topology, catalog: &Catalog) -> Result<SortedMap
     if !missing.is_empty() {
         return Err(NotReady::MissingSources(missing));
     }
-    let mut written: SortedMap<&TopicName, i32> = SortedMap::new();
-    for subtopology in topology.order.iter().filter_map(|position| topology.subtopologies.get(*position)) {
-        for topic in &subtopology.repartition_sources {
-            let count = if topic.partitions > 0 { Some(&topic.partitions) } else { written.get(&topic.name) };
-            partitions.extend(count.map(|count| (topic.name.clone(), *count)));
-        }
+    let stated = topology.repartition_topics().filter(|topic| topic.partitions > 0);
+    partitions.extend(stated.clone().map(|topic| (topic.name.clone(), topic.partitions)));
+    let flexible = flexible_readers(&topology.subtopologies);
+    for subtopology in order.iter().filter_map(|position| topology.subtopologies.get(*position)) {
         let largest = largest_input(subtopology, &partitions);
-        for sink in &subtopology.repartition_sinks {
-            let count = written.entry(sink).or_default();
-            *count = largest.max(*count);
+        for sink in subtopology.repartition_sinks.iter().filter(|sink| flexible.contains_key(sink)) {
+            let count = partitions.entry(sink.clone()).or_insert(largest);
+            if rule == Rule::Old {
+                *count = largest.max(*count);
+            }
         }
     }
+    // The two extremes stand for all stated counts, so that the work does not grow with the groups times the topics.
+    let extremes = [stated.clone().min_by_key(|it| it.partitions), stated.max_by_key(|it| it.partitions)];
+    let binding: Vec<&InternalTopic> = extremes.into_iter().flatten().filter(|_| rule == Rule::Kafka).collect();
     // As in Kafka, what a co-partition group changes is not passed on to later topics.
     for subtopology in &topology.subtopologies {
-        subtopology.copartitioned.iter().try_for_each(|group| copartition(subtopology, group, &mut partitions))?;
+        for group in &subtopology.copartitioned {
+            copartition(subtopology, group, &binding, catalog, &mut partitions)?;
+        }
     }
     let mut changelogs: SortedMap<TopicName, i32> = SortedMap::new();
     for subtopology in &topology.subtopologies {
         let tasks = largest_input(subtopology, &partitions);
-        // A table's source can be its own changelog.
-        for changelog in subtopology.changelogs.iter().filter(|changelog| !partitions.contains_key(&changelog.name)) {
-            let count = changelogs.entry(changelog.name.clone()).or_default();
+        for InternalTopic { name, .. } in &subtopology.changelogs {
+            // A table's source can be its own changelog.
+            if let Some(count) = partitions.get(name) {
+                if *count < tasks {
+                    return Err(NotReady::WrongPartitions(format!(
+                        "The topic {name} is the changelog of {tasks} tasks, but has {count} partitions."
+                    )));
+                }
+                continue;
+            }
+            let count = changelogs.entry(name.clone()).or_default();
             *count = tasks.max(*count);
         }
     }
@@ -188,27 +235,34 @@ fn wanted_partitions(topology: &Topology, catalog: &Catalog) -> Result<SortedMap
     Ok(partitions)
 }
 
-/// Sources and stated counts must agree, and the other repartition topics adopt that. Otherwise the largest wins.
+/// Sources and stated counts must agree, and the other repartition topics adopt that. In a group without a source, so must
+/// the topics in `binding`. Without any of these the largest count wins, and a topic that exists counts as it is.
 fn copartition(
     subtopology: &Subtopology,
     group: &Copartitioned,
+    binding: &[&InternalTopic],
+    catalog: &Catalog,
     partitions: &mut SortedMap<TopicName, i32>,
 ) -> Result<(), NotReady> {
     let sources = at_indexes(&subtopology.sources, &group.sources);
     let internal = at_indexes(&subtopology.repartition_sources, &group.repartition_sources);
+    let binding = if group.sources.is_empty() && !group.repartition_sources.is_empty() { binding } else { &[] };
     let counted = |name| Some((name, *partitions.get(name)?));
-    let stated = internal.clone().filter(|topic| topic.partitions > 0).map(|topic| &topic.name);
-    let mut fixed = sources.chain(stated).filter_map(counted);
+    let stated = internal.clone().filter(|topic| topic.partitions > 0).chain(binding.iter().copied());
+    let mut fixed = sources.chain(stated.map(|topic| &topic.name)).filter_map(counted);
     let first = fixed.next();
     if let Some((one, count)) = first
         && let Some((other, differing)) = fixed.find(|(_, other)| *other != count)
     {
         return Err(NotReady::WrongPartitions(format!(
-            "The topics {one} and {other} are joined, but have {count} and {differing} partitions."
+            "A join needs the topics {one} and {other} to agree, but they have {count} and {differing} partitions."
         )));
     }
-    let largest = || internal.clone().filter_map(|topic| partitions.get(&topic.name)).copied().max();
-    if let Some(count) = first.map(|(_, count)| count).or_else(largest) {
+    let present = |topic: &InternalTopic| match catalog.topic(topic.name.as_str()) {
+        Some(existing) => Some(existing.partition_count()),
+        None => partitions.get(&topic.name).copied(),
+    };
+    if let Some(count) = first.map(|(_, count)| count).or_else(|| internal.clone().filter_map(present).max()) {
         partitions.extend(internal.map(|topic| (topic.name.clone(), count)));
     }
     Ok(())

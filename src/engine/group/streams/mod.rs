@@ -5,13 +5,14 @@
 //! rules of [`epochs`], with a task in one role as the item.
 //!
 //! - `heartbeat.rs`: StreamsGroupHeartbeat.
-//! - `topology.rs`, `layout.rs`: a valid topology, and its tasks with the topics of the moment.
+//! - `topology.rs`, `order.rs`, `layout.rs`: a valid topology, and its tasks with the topics of the moment.
 //! - `assignor.rs`, `reconcile.rs`: the targets, and what differs for tasks on the way there.
 //! - `views.rs`, `rows.rs`: endpoints and the views for operators, and the stored format.
 
 mod assignor;
 mod heartbeat;
 mod layout;
+mod order;
 mod reconcile;
 mod rows;
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //!
 //! Each row is wrapped like that of a classic member of a consumer group, with the body as the metadata of its one protocol.
 //! An earlier release reads that, finds no head of its own, deletes the rows, and keeps an empty group with its offsets.
+//! Release 0.3.0 would call a topology with a loop damaged. Such a topology and its head are hidden from it, with the same effect.
 //!
 //! ```text
 //! "h" head:      group epoch i32 · endpoint epoch i32 · standbys u8 · who asked to shut down text?
@@ -63,13 +64,14 @@ impl StreamsGroup {
     pub(crate) fn changed_rows(before: Option<&Self>, after: Option<&Self>) -> RowChanges {
         let members = Self::changed_members(before, after, encode_member).into_iter();
         let mut rows: RowChanges = members.map(|(id, body)| (format!("{MEMBER}{id}").into(), body)).collect();
-        let head = after.map(Self::head);
-        if before.map(Self::head) != head {
-            rows.push((HEAD.into(), head.as_ref().map(encode_head)));
-        }
         let [old, new] = [before, after].map(|group| group.map(|group| Arc::as_ptr(&group.common.topology)));
+        let hides = after.is_some_and(|group| group.topology().old_order.is_none());
+        let head = after.map(Self::head);
+        if before.map(Self::head) != head || old != new {
+            rows.push((HEAD.into(), head.map(|head| wrapped(encode_head(&head), hides))));
+        }
         if old != new {
-            rows.push((TOPOLOGY.into(), after.map(|group| encode_topology(group.topology()))));
+            rows.push((TOPOLOGY.into(), after.map(|group| wrapped(encode_topology(group.topology()), hides))));
         }
         rows
     }
@@ -118,7 +120,7 @@ fn pair(from: &mut Reader<'_>) -> Option<(String, String)> {
 fn encode_head(head: &Head) -> Vec<u8> {
     let mut out = Writer::versioned(VERSION);
     out.i32(head.epoch).i32(head.endpoint_epoch).u8(head.standbys);
-    wrapped(out.optional_text(head.shutdown_by.as_ref().map(MemberId::as_str)).finish())
+    out.optional_text(head.shutdown_by.as_ref().map(MemberId::as_str)).finish()
 }
 
 fn encode_topology(topology: &Topology) -> Vec<u8> {
@@ -139,7 +141,7 @@ fn encode_topology(topology: &Topology) -> Vec<u8> {
         put_list(out, subtopology.changelogs.iter(), put_topic);
         put_list(out, subtopology.copartitioned.iter(), put_group);
     });
-    wrapped(out.finish())
+    out.finish()
 }
 
 fn subtopology(from: &mut Reader<'_>) -> Option<Subtopology> {
@@ -191,7 +193,7 @@ fn encode_member(member: &StreamsMember) -> Vec<u8> {
         });
     }
     put_list(&mut out, member.target.iter(), put_duty);
-    wrapped(out.finish())
+    wrapped(out.finish(), false)
 }
 
 fn member(id: MemberId, from: &mut Reader<'_>) -> Option<StreamsMember> {

@@ -144,8 +144,8 @@ fn invalid_topologies_are_refused() {
     for (text, why) in [
         ("__consumer_offsets", "may not use"),
         ("t+c3", "its tasks decide"),
-        ("t; r", "Nothing writes"),
-        ("t r>s; s>r", "cycle"),
+        ("t; r", "No source leads to the repartition topic r"),
+        ("t; r>s; s>r", "No source leads to"),
         ("t; t", "read twice"),
         ("t; >r", "reads no topic"),
     ] {
@@ -167,13 +167,20 @@ fn partitions_and_tasks_follow_from_the_sources() {
         ("t u+c", "3 tasks, c3"),
         ("s+c; r>s; u>r", "6 tasks, c2 r2 s2"),
         ("t>r; u>r; r", "8 tasks, r3"),
+        ("u>r; t>r; r", "7 tasks, r2"),
+        ("t r>s =; u s>r =", "5 tasks, r3 s2"),
+        ("u r>r+c", "2 tasks, c2 r2"),
+        ("u r>s; s>q; t q>r", "8 tasks, q2 r3 s2"),
+        ("t>r>q; r =; q2", "7 tasks, q2 r2"),
         ("t>r; r5+c", "8 tasks, c5 r5"),
         ("t>r; u r =", "5 tasks, r2"),
         ("t>r; u>s; r s =", "8 tasks, r3 s3"),
         ("t>r; u>s; r s1 =", "6 tasks, r1 s1"),
         ("t+t", "3 tasks, "),
-        ("t u =", "The topics t and u are joined, but have 3 and 2 partitions."),
-        ("t>r; u r5 =", "The topics u and r are joined, but have 2 and 5 partitions."),
+        ("t u =", "A join needs the topics t and u to agree, but they have 3 and 2 partitions."),
+        ("t>r; u r5 =", "A join needs the topics u and r to agree, but they have 2 and 5 partitions."),
+        ("t>r>q; r1 =; q2", "A join needs the topics r and q to agree, but they have 1 and 2 partitions."),
+        ("t u+u", "The topic u is the changelog of 3 tasks, but has 2 partitions."),
         ("t+u", "The internal topic u has 2 partitions instead of 3. Reset the application."),
         ("t two three", "Source topics are missing: three, two."),
     ] {
@@ -184,6 +191,48 @@ fn partitions_and_tasks_follow_from_the_sources() {
         let created: Vec<String> = created.map(|topic| format!("{}{}", topic.name, topic.partition_count())).collect();
         let ready = format!("{} tasks, {}", bench.streams().counts().active, created.join(" "));
         assert_eq!(bench.streams().not_ready().map_or(ready, ToString::to_string), expected, "G-804 {text}");
+    }
+}
+
+#[test]
+fn repartition_topics_of_the_old_rule_stay_in_use() {
+    // `t` has three partitions, and `u` two. The middle column has the topics that exist.
+    for (text, topics, expected) in [
+        ("u>r; t>r; r", "r3", Some(8)),
+        ("u r>s; t>r; s+c", "r3 s3 c3", Some(9)),
+        ("u r>s; t>r; s+c", "s3", Some(9)),
+        ("t>r>q; r =; q2", "r3 q2", Some(8)),
+        ("t>r>q; r1 =; q2", "r1 q2", Some(6)),
+        ("u>r; t>r; r", "r4", None),
+    ] {
+        let mut bench = Bench::new(3);
+        bench.create("u", 2);
+        topics.split(' ').for_each(|word| bench.create(&word[..1], word[1..].parse().unwrap()));
+        bench.reply_to(joining("a", text)).unwrap();
+        let group = bench.streams();
+        assert_eq!(group.not_ready().is_none().then_some(group.counts().active), expected, "G-804 {text}: {topics}");
+    }
+}
+
+#[test]
+fn a_loop_survives_a_restart_and_is_hidden_from_the_release_that_refuses_it() {
+    let mut bench = Bench::new(1);
+    for (text, expected) in [("t r>r", "h t"), ("t r1>r", ""), ("t r>s; s>r", "h t"), ("t>r; r", "")] {
+        let epoch = bench.reply_to(joining("a", text)).unwrap().epoch;
+        let before = bench.streams();
+        bench.restart();
+        assert_eq!(bench.streams().topology(), before.topology(), "G-811 {text}");
+        let mut hidden = Vec::new();
+        for (key, value) in &bench.stored {
+            let (RowKey::Member(_, id), RowValue::Member(body)) = (key, value) else { continue };
+            // Release 0.3.0 unwraps a row only if its count of protocols, which follows the version and the kind, is 1.
+            if crate::fields::Reader::new(&body[2..]).count() != Some(1) {
+                hidden.push(id.as_str());
+            }
+        }
+        assert_eq!(hidden.join(" "), expected, "{text}");
+        assert_eq!(bench.tells(beat("a", epoch)), epoch.to_string());
+        bench.tells(beat("a", -1));
     }
 }
 

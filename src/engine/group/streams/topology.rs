@@ -1,5 +1,6 @@
 //! A topology as the client states it, and the checks that need no topics (G-803).
 
+use super::order;
 use crate::catalog::{check_name, is_internal};
 use crate::group::consumer::MAX_NAMES;
 use crate::{SortedMap, SortedSet, TopicName};
@@ -49,8 +50,10 @@ pub struct Topology {
     pub subtopologies: Vec<Subtopology>,
     /// The one subtopology that reads each input. So there are no more tasks than partitions.
     readers: SortedMap<TopicName, usize>,
-    /// The subtopologies, each after those that decide the partitions of its inputs.
+    /// The order in which the subtopologies decide the partitions of the repartition topics that they write.
     pub(super) order: Vec<usize>,
+    /// That order in release 0.3.0, which refuses a topology without one.
+    pub(super) old_order: Option<Vec<usize>>,
     bytes: usize,
 }
 
@@ -62,6 +65,11 @@ impl Subtopology {
 
     pub fn topics(&self) -> impl Iterator<Item = &TopicName> {
         self.inputs().chain(&self.repartition_sinks).chain(self.changelogs.iter().map(|topic| &topic.name))
+    }
+
+    /// Iterates over the repartition topics that it reads, and whose partitions their writers decide.
+    pub(super) fn flexible_inputs(&self) -> impl Iterator<Item = &TopicName> {
+        self.repartition_sources.iter().filter(|topic| topic.partitions == 0).map(|topic| &topic.name)
     }
 
     pub fn is_stateful(&self) -> bool {
@@ -151,9 +159,10 @@ impl Topology {
                 return Err(format!("The topic {name} is read twice."));
             }
         }
-        let order = order(&subtopologies)?;
+        let order = order::as_in_kafka(&subtopologies)?;
+        let old_order = order::writers_first(&subtopologies);
         let bytes = subtopologies.iter().map(Subtopology::bytes).fold(0, usize::saturating_add);
-        Ok(Self { epoch, subtopologies, readers, order, bytes })
+        Ok(Self { epoch, subtopologies, readers, order, old_order, bytes })
     }
 
     /// Estimates its memory.
@@ -167,6 +176,10 @@ impl Topology {
 
     pub fn topics(&self) -> impl Iterator<Item = &TopicName> {
         self.subtopologies.iter().flat_map(Subtopology::topics)
+    }
+
+    pub(super) fn repartition_topics(&self) -> impl Iterator<Item = &InternalTopic> + Clone {
+        self.subtopologies.iter().flat_map(|subtopology| &subtopology.repartition_sources)
     }
 
     pub(super) fn reader_of(&self, topic: &TopicName) -> Option<usize> {
@@ -189,42 +202,4 @@ impl Topology {
         };
         self.readers == other.readers && self.subtopologies.iter().map(facts).eq(other.subtopologies.iter().map(facts))
     }
-}
-
-/// Sorts the subtopologies so that each comes after all that write a repartition topic of it without a stated count.
-fn order(subtopologies: &[Subtopology]) -> Result<Vec<usize>, String> {
-    let mut writers: SortedMap<&TopicName, usize> = SortedMap::new();
-    for sink in subtopologies.iter().flat_map(|subtopology| &subtopology.repartition_sinks) {
-        let count = writers.entry(sink).or_default();
-        *count = count.saturating_add(1);
-    }
-    let mut flexible: SortedMap<&TopicName, usize> = SortedMap::new();
-    let mut awaited = Vec::with_capacity(subtopologies.len());
-    for (position, subtopology) in subtopologies.iter().enumerate() {
-        let mut count = 0_usize;
-        for topic in subtopology.repartition_sources.iter().filter(|topic| topic.partitions == 0) {
-            let written = writers.get(&topic.name);
-            let written = written.ok_or_else(|| format!("Nothing writes the repartition topic {}.", topic.name))?;
-            count = count.saturating_add(*written);
-            flexible.insert(&topic.name, position);
-        }
-        awaited.push(count);
-    }
-    let mut ready: Vec<usize> = (0..subtopologies.len()).filter(|at| awaited.get(*at) == Some(&0)).collect();
-    let mut order = Vec::with_capacity(subtopologies.len());
-    while let Some(position) = ready.pop() {
-        order.push(position);
-        let sinks = subtopologies.get(position).into_iter().flat_map(|subtopology| &subtopology.repartition_sinks);
-        for &reader in sinks.filter_map(|sink| flexible.get(sink)) {
-            let Some(count) = awaited.get_mut(reader) else { continue };
-            *count = count.saturating_sub(1);
-            if *count == 0 {
-                ready.push(reader);
-            }
-        }
-    }
-    if order.len() < subtopologies.len() {
-        return Err("The repartition topics form a cycle, so their numbers of partitions are unknown.".to_owned());
-    }
-    Ok(order)
 }
