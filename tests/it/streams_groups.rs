@@ -2,6 +2,9 @@
 
 mod topologies;
 
+use kafka_protocol::messages::CreateAclsRequest;
+use kafka_protocol::messages::create_acls_request::AclCreation;
+use oncelog_engine::access::{Operation, PatternType, Permission, ResourceType};
 use oncelog_wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, TaskIds, TaskOffset};
 use serde_json::json;
 
@@ -9,11 +12,11 @@ use crate::broker::TestBroker;
 use crate::commands::{told, told_json};
 use crate::console::fields;
 use crate::operators::series;
-use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::groups::reads;
 use crate::raw::streams::{StreamThread, counting, join, reading};
 use crate::raw::txn::Member;
+use crate::raw::{Client, text};
 
 const GROUP_RESOURCE: i8 = 32;
 const ILLEGAL_GENERATION: i16 = 22;
@@ -165,6 +168,33 @@ fn a_member_needs_its_group_and_topics_and_creates_with_its_own_rights() {
         assert!(detail.unwrap_or_default().contains(status.unwrap_or_default()), "{rules}");
         assert_eq!(client.call(1, &describe).groups[0].error_code == 0, code == 0, "{rules}");
     }
+}
+
+#[test]
+fn the_heartbeat_after_a_missing_right_is_granted_creates_all_topics() {
+    let broker = TestBroker::with(|config| {
+        config.acl.enabled = true;
+        let rules = ["Alter cluster", "Read group g", "All topic t", "Describe topic *"];
+        let rules = rules.map(|rule| format!("allow User:ANONYMOUS {rule}")).join("; ");
+        config.acls = oncelog_config::DeclaredAcl::read_all(&rules).unwrap();
+    });
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    let mut member = StreamThread { request: join("g", "a", counting("t")) };
+    for _ in 0..2 {
+        assert!(member.beat(&mut client).statuses.unwrap()[0].detail.contains("lacks the right Create on changelog"));
+    }
+    let right = AclCreation::default()
+        .with_resource_type(ResourceType::Topic.code())
+        .with_resource_pattern_type(PatternType::Literal.code())
+        .with_resource_name(text("*"))
+        .with_principal(text("User:ANONYMOUS"))
+        .with_host(text("*"))
+        .with_operation(Operation::Create.code())
+        .with_permission_type(Permission::Allow.code());
+    assert_eq!(client.call(3, &CreateAclsRequest::default().with_creations(vec![right])).results[0].error_code, 0);
+    member.beat(&mut client);
+    assert_eq!(member.tasks(), "0_0 1_0");
 }
 
 #[test]

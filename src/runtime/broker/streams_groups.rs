@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::group::epochs::HeartbeatError;
-use oncelog_engine::group::streams::{Creation, StreamsGroup, StreamsOutcome, StreamsReply, StreamsRequest};
+use oncelog_engine::group::streams::{
+    Creation, CreationFailure, StreamsGroup, StreamsOutcome, StreamsReply, StreamsRequest,
+};
 use oncelog_engine::{GroupId, Refusal};
 
 use crate::audit::Author;
@@ -21,6 +23,7 @@ impl Broker {
         may_create: impl Fn(&str) -> bool,
     ) -> Result<StreamsReply, HeartbeatError> {
         let mut request = Arc::new(request);
+        let mut has_tried = false;
         loop {
             let command = Command::StreamsHeartbeat(group.clone(), Arc::clone(&request));
             match *expect_reply!(Reply::StreamsHeartbeat, self.request(command).await?)? {
@@ -28,25 +31,30 @@ impl Broker {
                 StreamsOutcome::Refused(error) => return Err(error),
                 StreamsOutcome::NeedsTopics(topics) => {
                     let failure = self.create_internal_topics(topics, by, &may_create).await?;
-                    Arc::make_mut(&mut request).creation = Creation::Tried(failure);
+                    // The first attempt may have had only the topic that failed before, so a success earns a second.
+                    if failure.is_some() || has_tried {
+                        Arc::make_mut(&mut request).creation = Creation::Tried(failure);
+                    }
+                    has_tried = true;
                 }
             }
         }
     }
 
-    /// Returns the first failure. If one topic is denied, none is created.
+    /// Returns the first failure. If one of these topics is denied, none is created.
     async fn create_internal_topics(
         &self,
         topics: Vec<CreateTopic>,
         by: &Author,
         may_create: &impl Fn(&str) -> bool,
-    ) -> Result<Option<String>, Refusal> {
+    ) -> Result<Option<CreationFailure>, Refusal> {
         if let Some(denied) = topics.iter().find(|topic| !may_create(&topic.name)) {
-            return Ok(Some(format!("This client lacks the right Create on {}.", denied.name)));
+            let why = format!("This client lacks the right Create on {}.", denied.name);
+            return Ok(Some(CreationFailure { topic: denied.name.clone(), why }));
         }
         let failure = |(name, result): (String, Result<_, (Refusal, String)>)| {
             let (_, why) = result.err().filter(|(refusal, _)| *refusal != Refusal::TopicAlreadyExists)?;
-            Some(format!("{name} cannot be created: {why:.1000}"))
+            Some(CreationFailure { why: format!("{name} cannot be created: {why:.1000}"), topic: name })
         };
         Ok(self.create_topics(Some(by), topics).await?.into_iter().find_map(failure))
     }

@@ -53,7 +53,14 @@ pub struct TaskOffset {
 pub enum Creation {
     NotTried,
     /// With the first failure, if there was one.
-    Tried(Option<String>),
+    Tried(Option<CreationFailure>),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CreationFailure {
+    pub topic: String,
+    /// A sentence for the client's log.
+    pub why: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -123,6 +130,21 @@ impl StreamsGroup {
     }
 }
 
+impl Application {
+    /// Returns the internal topics to create now. After a failure that is only the topic that has failed, so that a
+    /// heartbeat costs the same however many are missing. The group needs that one anyway.
+    fn creations(&self) -> Vec<CreateTopic> {
+        match &self.failed_creation {
+            Some(failed) => vec![CreateTopic::clone(failed)],
+            None => self.layout.creations(&self.topology),
+        }
+    }
+
+    fn note_failure(&mut self, failure: &CreationFailure) {
+        self.failed_creation = self.creations().into_iter().find(|topic| topic.name == failure.topic).map(Arc::new);
+    }
+}
+
 type Handled = Result<(StreamsOutcome, Option<EpochStep>), HeartbeatError>;
 
 impl Draft<'_> {
@@ -149,11 +171,15 @@ impl Draft<'_> {
         let owned = request.owned.as_ref().map(|owned| duties(owned, &self.group.common.topology)).transpose()?;
         let known = self.identify(sender, owned.as_ref(), settings.max_size, "groups.streams_max_size")?;
         let lacks_targets = self.follow_topics();
-        if request.creation == Creation::NotTried {
-            let creations = self.group.common.layout.creations(&self.group.common.topology);
-            if !creations.is_empty() {
-                return Ok((StreamsOutcome::NeedsTopics(creations), None));
+        match &request.creation {
+            Creation::NotTried => {
+                let creations = self.group.common.creations();
+                if !creations.is_empty() {
+                    return Ok((StreamsOutcome::NeedsTopics(creations), None));
+                }
             }
+            Creation::Tried(Some(failure)) => self.group.common.note_failure(failure),
+            Creation::Tried(None) => {}
         }
         let before = known.clone().unwrap_or_else(|| Arc::new(StreamsMember::new(sender.member.clone())));
         let mut member = sender.updated(&before, self.stated(&before.own, request), settings.session_timeout_ms);
@@ -280,7 +306,9 @@ impl Draft<'_> {
         }
         if let Some(why) = &layout.not_ready {
             let detail = match (why, creation) {
-                (NotReady::MissingInternalTopics(_), Creation::Tried(Some(failure))) => format!("{why} {failure}"),
+                (NotReady::MissingInternalTopics(_), Creation::Tried(Some(failure))) => {
+                    format!("{why} {}", failure.why)
+                }
                 (_, _) => why.to_string(),
             };
             all.push(Status { code: why.number(), detail });

@@ -25,11 +25,13 @@ use std::sync::Arc;
 use super::epochs::{self, EpochGroup, EpochMember, EpochStep, Kind};
 use super::roster::member_bytes;
 use super::{AnyGroup, OffsetAge};
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, CreateTopic};
 use crate::known_bugs::{Bug, is_in};
 use crate::{InstanceId, MemberClaim, MemberId, Now, PartitionId, Refusal, SortedMap, SortedSet, TopicName};
 
-pub use heartbeat::{Creation, OwnedTasks, Status, StreamsOutcome, StreamsReply, StreamsRequest, TaskOffset};
+pub use heartbeat::{
+    Creation, CreationFailure, OwnedTasks, Status, StreamsOutcome, StreamsReply, StreamsRequest, TaskOffset,
+};
 pub use layout::{Layout, NotReady};
 pub use rows::StreamsRow;
 pub use topology::{Copartitioned, InternalTopic, StatedTopology, Subtopology, Topology};
@@ -90,6 +92,8 @@ pub struct Application {
     topology: Arc<Topology>,
     /// What follows from the topology and the topics. Not stored.
     layout: Arc<Layout>,
+    /// A missing topic of this layout that could not be created. Not stored.
+    failed_creation: Option<Arc<CreateTopic>>,
     /// How many standbys the targets were computed for.
     standbys: u8,
     /// It rises whenever the answer to "who serves which partition" may have changed.

@@ -57,6 +57,7 @@ impl Draft<'_> {
         let layout = Layout::of(&self.group.common.topology, self.context.catalog);
         if layout != *self.group.common.layout {
             self.group.common.layout = Arc::new(layout);
+            self.group.common.failed_creation = None;
             self.raise_endpoint_epoch();
         }
         !self.group.has_targets_for_layout()

@@ -237,6 +237,38 @@ fn a_loop_survives_a_restart_and_is_hidden_from_the_release_that_refuses_it() {
 }
 
 #[test]
+fn after_a_failed_creation_a_heartbeat_asks_for_one_topic() {
+    let wanted =
+        |bench: &mut Bench, request| match bench.state.streams_heartbeat(&group(), &request, &CONFIG, bench.now()).0 {
+            StreamsOutcome::NeedsTopics(topics) => topics,
+            other @ (StreamsOutcome::Answered(_) | StreamsOutcome::Refused(_)) => panic!("{other:?}"),
+        };
+    for (count, failing) in [(3_000, "c0"), (3_000, "c999"), (2, "c1")] {
+        let mut topology = stated("t+c");
+        let changelog = topology.subtopologies[0].changelogs[0].clone();
+        let named = |number| InternalTopic { name: format!("c{number}").into(), ..changelog.clone() };
+        topology.subtopologies[0].changelogs = (0..count).map(named).collect();
+        let topology = Some(Arc::new(Topology::checked(topology).unwrap()));
+        let failed = |request| {
+            let failure = CreationFailure { topic: failing.to_owned(), why: "No.".to_owned() };
+            StreamsRequest { creation: Creation::Tried(Some(failure)), ..request }
+        };
+        let mut bench = Bench::new(1);
+        assert_eq!(bench.tells(failed(StreamsRequest { topology, ..joining("a", "t") })), "2:  [3]");
+        for unrelated in ["u", "v"] {
+            bench.create(unrelated, 1);
+            let topics = wanted(&mut bench, beat("a", 2));
+            assert_eq!((topics.len(), topics[0].name.as_str()), (1, failing), "G-804");
+            assert_eq!(bench.tells(failed(beat("a", 2))), "2 [3]");
+        }
+        bench.grow("t");
+        assert!(wanted(&mut bench, beat("a", 2)).iter().all(|topic| topic.partitions == Some(2)));
+        bench.create(failing, 2);
+        assert_eq!(wanted(&mut bench, beat("a", 2)).len(), count - 1);
+    }
+}
+
+#[test]
 fn tasks_follow_their_topics() {
     let mut bench = Bench::new(1);
     assert_eq!(bench.tells(joining("a", "t u")), "2:  [1]");
