@@ -314,6 +314,9 @@ fn collect_visible(
             aborting.insert(producer);
         }
         read.next = read.next.max(header.next_offset());
+        if marker::is_placeholder(&header, &batch) {
+            continue;
+        }
         let marker = marker::read(&batch).filter(|_| header.is_control()).and_then(|marker| marker.outcome);
         if marker == Some(Outcome::Abort) {
             aborting.remove(&header.producer_id);

@@ -9,7 +9,7 @@ use crate::operators::series;
 use crate::process::child::{Said, eventually, run};
 use crate::process::{oncelog, serve};
 use crate::raw::Client;
-use crate::raw::batch::{Batch, Pid};
+use crate::raw::batch::{self, Batch, Pid, Stored};
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 use crate::raw::data::{Fetched, LATEST, fetch_request};
 
@@ -42,6 +42,10 @@ pub(crate) fn fill(client: &mut Client) -> Pid {
 pub(crate) fn offsets(fetched: &Fetched) -> Vec<i64> {
     assert_eq!(fetched.code, 0);
     fetched.batches().iter().map(|batch| batch.base_offset).collect()
+}
+
+pub(crate) fn is_placeholder(batch: &Stored) -> bool {
+    batch.marker == Some(false) && batch.producer.id == -1
 }
 
 fn command(broker: &TestBroker, line: &str) -> Said {
@@ -119,15 +123,14 @@ fn a_long_aborted_stretch_is_crossed_in_several_fetches() {
     write(&mut client, "a", &[large.as_str(); 2], Some(true));
     write(&mut client, "a", &[large.as_str(); 40], Some(false));
     write(&mut client, "a", &[large.as_str(); 2], Some(true));
-    let mut responses: Vec<Vec<i64>> = Vec::new();
-    let mut from = 0;
+    let (mut from, mut sent, mut placeholders) = (0, Vec::new(), 0);
     while from < 47 {
-        assert!(responses.len() < 20, "{responses:?}");
-        responses.push(offsets(&client.fetch("t", 0, from, ReadUncommitted)));
-        from = responses.iter().flatten().last().map_or(0, |last| last + 1);
+        let batches = client.fetch("t", 0, from, ReadUncommitted).batches();
+        from = batches.last().expect("every Fetch moves the consumer").last_offset + 1;
+        placeholders += batches.iter().filter(|batch| is_placeholder(batch)).count();
+        sent.extend(batches.iter().filter(|batch| !is_placeholder(batch)).map(|batch| batch.base_offset));
     }
-    assert_eq!(responses.concat(), [0, 1, 2, 43, 44, 45, 46]);
-    assert!(responses.iter().any(Vec::is_empty), "one Fetch has scanned all of it: {responses:?}");
+    assert_eq!((sent, placeholders), (vec![0, 1, 2, 43, 44, 45, 46], 2));
 }
 
 #[test]
@@ -147,8 +150,51 @@ fn one_fetch_has_one_budget_for_all_its_partitions() {
     let first = request.topics[0].partitions[0].clone();
     request.topics[0].partitions.extend([1, 2].map(|part| first.clone().with_partition(part)));
     let response = client.call(12, &request);
-    let has_marker = response.responses[0].partitions.iter().map(|it| it.records.iter().any(|it| !it.is_empty()));
-    assert_eq!(has_marker.collect::<Vec<_>>(), [true, false, false]);
+    let sent = response.responses[0].partitions.iter().map(|it| batch::read(it.records.clone().unwrap()));
+    let kinds: Vec<Vec<bool>> = sent.map(|batches| batches.iter().map(is_placeholder).collect()).collect();
+    assert_eq!(kinds, [&[false][..], &[true], &[]], "the marker, the end of the budget, and nothing");
+}
+
+/// The last batch below the last stable offset is aborted, and its marker lies behind the open transaction's record.
+#[test]
+fn a_reader_reaches_the_stable_offset_that_it_was_told() {
+    let large = "x".repeat(900_000);
+    for (kept, aborted, max_bytes, version, restarts) in [
+        (0, vec!["small"], 1 << 20, 4, false),
+        (2, vec!["small"; 5], 1, 12, false),
+        (1, vec![large.as_str(); 3], 1 << 20, 11, false),
+        (1, vec!["small"; 2], 0, 12, true),
+    ] {
+        let mut broker = TestBroker::start();
+        let mut client = broker.connect();
+        assert_eq!(client.create_topic_with("t", 1, &[HIDING, ("retention.ms", "-1")]), 0);
+        (0..kept).for_each(|_| _ = write(&mut client, "a", &["kept"], Some(true)));
+        let aborting = write(&mut client, "a", &aborted, None);
+        write(&mut client, "open", &["open"], None);
+        client.end_txn_surely("a", aborting, false);
+        if restarts {
+            broker.stop();
+            broker.start_again(|_| {});
+            client = broker.connect();
+        }
+        let end = client.list_offsets("t", 0, LATEST, ReadCommitted).1;
+        // The second reader meets the stretch that the log remembers.
+        for isolation in [ReadCommitted, ReadUncommitted] {
+            let mut request = fetch_request("t", 0, 0, isolation);
+            request.topics[0].partitions[0].partition_max_bytes = max_bytes;
+            let mut shown = 0;
+            loop {
+                let fetched = Fetched::of(&client.call(version, &request));
+                assert_eq!((fetched.code, fetched.last_stable), (0, end));
+                shown += fetched.batches().iter().filter(|batch| batch.marker.is_none()).count();
+                let Some(last) = fetched.batches().pop() else { break };
+                let position = &mut request.topics[0].partitions[0];
+                position.fetch_offset = last.last_offset + 1;
+                position.last_fetched_epoch = if version >= 12 { last.leader_epoch } else { -1 };
+            }
+            assert_eq!((request.topics[0].partitions[0].fetch_offset, shown), (end, kept), "version {version}");
+        }
+    }
 }
 
 #[test]
@@ -164,8 +210,10 @@ fn nothing_is_left_to_read_before_aborted_records_that_an_open_transaction_follo
         let said = command(&broker, &format!("consume t --isolation {isolation}"));
         assert_eq!((said.code, said.stdout.as_str()), (Some(0), "kept\n"), "{said:?}");
     }
+    let said = command(&broker, "consume t --by-transaction");
+    assert!(said.code == Some(0) && !said.stdout.contains("aborted"), "{said:?}");
     let fetched = client.fetch("t", 0, 2, ReadCommitted);
-    assert_eq!((offsets(&fetched), fetched.last_stable), (vec![], 2));
+    assert_eq!((offsets(&fetched), fetched.last_stable), (vec![2], 3));
 
     let waiting = fetch_request("t", 0, 2, ReadCommitted).with_max_wait_ms(3_600_000).with_min_bytes(1_000);
     let sent = consumer.send(12, &waiting);

@@ -124,6 +124,8 @@ fn a_topic_that_hides_aborted_records_is_copied_without_them() {
     assert_says(&said, 0, &["the aborted records of the topic t, which hides them"]);
     assert!(!said.stderr.contains("trying again"), "{said:?}");
     let copy = start(dir);
+    let stored = copy.connect().fetch("t", 0, 0, Isolation::ReadUncommitted).batches();
+    assert_eq!(stored[0].base_offset, 40, "no placeholder is copied");
     assert_eq!(copy.connect().read_all("t", 0, Isolation::ReadUncommitted).len(), 4);
     assert!(format!("{:?}", copy.connect().given_to("t")).contains("read_committed"), "the source's default is kept");
 }

@@ -139,7 +139,7 @@ impl<'a> Printer<'a> {
         // A partition that has become readable again gives its end only now.
         for read in reads.iter().filter(|read| read.next == read.from) {
             let end = self.bounds.ends.entry(read.part.clone()).or_insert(read.end);
-            // A topic that hides aborted records gives the position as its end if only those lie before an open transaction.
+            // Release 0.3.0 gives the position as the end if only hidden records lie before an open transaction.
             let is_early_end = read.end == read.from && read.end < *end;
             if is_early_end && self.cluster.hides_aborted(&read.part, read.from).await? {
                 *end = read.end;

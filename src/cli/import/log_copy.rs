@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use oncelog_engine::batch::remains::gap;
-use oncelog_engine::batch::{self, Header};
+use oncelog_engine::batch::{self, Header, marker};
 use oncelog_engine::coordinator::rows::{PartitionRow, RecoveryPoint};
 use oncelog_engine::log::scan::{Tail, check_shape, check_sum};
 use oncelog_engine::log::{Incarnations, SegmentSettings};
@@ -59,7 +59,13 @@ impl Fetched {
             let batch = bytes.split_to(size);
             check_sum(&header, &batch).ok().filter(|()| header.base_offset >= reached).ok_or_else(damaged)?;
             reached = header.next_offset();
-            batches.push((header, batch));
+            if marker::is_placeholder(&header, &batch) {
+                // The source's log does not have this marker, so the copy gets a gap.
+                let empty = gap(&(header.base_offset..reached), header.leader_epoch, -1);
+                batches.push((Header::read(&empty).ok_or_else(damaged)?, empty.into()));
+            } else {
+                batches.push((header, batch));
+            }
         }
         Ok(Self(batches))
     }

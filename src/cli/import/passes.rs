@@ -329,7 +329,7 @@ pub(super) async fn fetch(
     Ok(Fetched::default())
 }
 
-/// Fails unless an empty answer means that the source is crossing aborted batches, which the topic hides.
+/// Fails unless an empty answer means that the source is crossing hidden batches, for which release 0.3.0 sends no placeholder.
 async fn require_hidden_stretch(source: &mut Cluster, part: &PartitionName, offset: Offset) -> Result<(), Failure> {
     if !source.shows_only_committed(&part.topic).await? {
         return Err(Failure::Unread(part.clone(), offset));

@@ -69,6 +69,17 @@ pub fn write(
     bytes
 }
 
+/// Returns the marker that a topic sends in the place of hidden batches up to `offset`, when it has nothing else to send
+/// (T-519). It ends no transaction and is never stored. A batch without records would not do, because kafkajs stays before it.
+pub fn placeholder(offset: Offset, leader_epoch: i32) -> [u8; MARKER_BYTES] {
+    let marker = Marker { producer: Producer { id: -1, epoch: -1 }, outcome: Outcome::Abort, coordinator_epoch: -1 };
+    write(&marker, offset, leader_epoch, -1, false)
+}
+
+pub fn is_placeholder(header: &Header, batch: &[u8]) -> bool {
+    header.is_control() && batch == placeholder(header.base_offset, header.leader_epoch)
+}
+
 /// Decodes a control batch. Returns `None` for any other batch, for one that compaction emptied, and for an invalid key
 /// or value. A newer version is read as the newest known one (T-403).
 pub fn read(batch: &[u8]) -> Option<ReadMarker> {

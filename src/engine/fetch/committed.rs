@@ -67,8 +67,8 @@ impl AbortedSet {
 
 /// The stretches of a log in which recent reads found only hidden batches.
 ///
-/// A response without batches cannot move a consumer's position. Its next Fetch names the same offset, and continues
-/// where the scan had ended. What is hidden below the last stable offset stays so.
+/// A scan that a download has interrupted continues where it had ended, and later consumers need none. What is hidden
+/// below the last stable offset stays so.
 #[derive(Debug, Default)]
 pub struct HiddenStretches(VecDeque<Range<Offset>>);
 

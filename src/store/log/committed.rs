@@ -2,7 +2,10 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use bytes::Bytes;
+
 use oncelog_engine::Offset;
+use oncelog_engine::batch::marker::{MARKER_BYTES, placeholder};
 use oncelog_engine::fetch::committed::AbortedSet;
 use oncelog_engine::known_bugs::{Bug, is_in};
 
@@ -42,7 +45,8 @@ impl LogReader {
     /// Works like [`select_for`](Self::select_for), and leaves out the hidden batches. Those are verified too, so that
     /// damage cannot hide a committed one. The limit must not be above the last stable offset.
     ///
-    /// Once its request has skipped enough, it returns no batch, and the next request goes on from there.
+    /// If it has passed only hidden batches when it reaches the limit, or when its request has skipped enough, it returns a
+    /// placeholder, which carries the consumer's position over them.
     pub fn select_committed(
         &self,
         mut delivery: Delivery,
@@ -90,7 +94,18 @@ impl LogReader {
         if from > request.from {
             remember(from);
         }
-        Ok(empty_read(request.from).into())
+        Ok(self.pass_hidden(request, from.min(request.limit)).into())
+    }
+
+    /// Answers a request whose batches below `next_offset` are all hidden.
+    fn pass_hidden(&self, request: &LogRead, next_offset: Offset) -> ReadOutcome {
+        let has_room = request.at_least_one || request.max_bytes >= MARKER_BYTES;
+        if next_offset <= request.from || !has_room {
+            return empty_read(request.from);
+        }
+        let last = next_offset.saturating_sub(1);
+        let epoch = self.shared.epochs.read().at(last).map_or(-1, |(epoch, _)| epoch);
+        ReadOutcome::Bytes { bytes: Bytes::copy_from_slice(&placeholder(last, epoch)), next_offset }
     }
 
     /// Compaction removes aborted batches and their index entries together, so no swap may come between the two reads.

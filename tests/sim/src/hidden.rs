@@ -2,6 +2,8 @@
 //! filters would deliver, and the markers.
 
 use oncelog_engine::Offset;
+use oncelog_engine::batch::Header;
+use oncelog_engine::batch::marker::is_placeholder;
 use oncelog_runtime::harness::requests::{ReadBatch, committed_of, split, try_read_span};
 use oncelog_store::StoreError;
 use oncelog_store::log::{Delivery, LogRead, LogReader, ReadMode, ReadOutcome, Selection, SkippedBytes};
@@ -31,8 +33,9 @@ impl HiddenFetch {
         }
         let Selection::Read(ReadOutcome::Bytes { bytes, next_offset }) = selection else { panic!("nothing at {from}") };
         let mut batches = Vec::new();
-        split(&bytes, &mut batches);
-        let next_offset = if batches.is_empty() { reader.skip_hidden(from) } else { next_offset };
+        if !Header::read(&bytes).is_some_and(|header| is_placeholder(&header, &bytes)) {
+            split(&bytes, &mut batches);
+        }
         assert!(next_offset > from, "T-519: a consumer does not get beyond offset {from}");
         Ok(Self { from, limit, batches, next_offset })
     }

@@ -204,10 +204,7 @@ fn target_state(
     isolation: Isolation,
 ) -> Result<TargetState, Refusal> {
     let isolation = isolation.on_topic(open.topic);
-    let from = match open.topic {
-        Isolation::ReadUncommitted => open.position.offset,
-        Isolation::ReadCommitted => open.readable.skip_hidden(open.position.offset),
-    };
+    let from = open.position.offset;
     let bounds = bounds_at(view, from, isolation)?;
     let current = open.readable.leader_epoch();
     // A follower can serve confirmed records a moment before the leader has published them.
@@ -215,12 +212,6 @@ fn target_state(
     let end = if is_early { bounds.high_watermark.max(open.position.offset) } else { bounds.high_watermark };
     let epoch_end = |epoch| open.readable.epoch_end(epoch, current, end);
     Ok(match check_position(&open.position, &ReadBounds { high_watermark: end, ..bounds }, current, epoch_end)? {
-        // No marker can carry the position over hidden batches that lie just below an open transaction. Clients see from
-        // the last stable offset that nothing is left to read, so it is reported as the position (T-519).
-        PositionCheck::Valid if from > open.position.offset && from >= bounds.last_stable => {
-            let last_stable = bounds.last_stable.min(open.position.offset);
-            TargetState::Valid { bounds: ReadBounds { last_stable, ..bounds }, from, isolation }
-        }
         PositionCheck::Valid => TargetState::Valid { bounds, from, isolation },
         PositionCheck::Diverged { epoch, end } => TargetState::Diverged { bounds, epoch, end, isolation },
     })

@@ -70,8 +70,9 @@ pub(super) async fn count(
             continue;
         };
         // What is known to be hidden will not be sent.
-        if open.counted.to < *from {
-            open.counted = CountedBytes { bytes: 0, to: *from };
+        let shown_from = if open.topic == Isolation::ReadCommitted { open.readable.skip_hidden(*from) } else { *from };
+        if open.counted.to < shown_from {
+            open.counted = CountedBytes { bytes: 0, to: shown_from };
         }
         let limit = bounds.limit(*isolation);
         while open.counted.to < limit && open.counted.bytes < open.max_bytes.max(1) && total < enough {
