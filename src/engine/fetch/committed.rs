@@ -69,7 +69,7 @@ impl AbortedSet {
 ///
 /// A scan that a download has interrupted continues where it had ended, and later consumers need none. What is hidden
 /// below the last stable offset stays so.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct HiddenStretches(VecDeque<Range<Offset>>);
 
 impl HiddenStretches {

@@ -290,7 +290,8 @@ impl LogFollower {
             return;
         }
         // A reader takes the files before the view, so other files need another `SharedPartition`.
-        if followed.open.is_some() {
+        if let Some(earlier) = &followed.open {
+            open.log.reader().keep_hidden_of(&earlier.log.reader());
             followed.shared = Arc::new(SharedPartition::unloaded(shared.leader_epoch));
         }
         followed.shared.set_reader(open.log.reader());

@@ -42,6 +42,12 @@ impl LogReader {
         self.shared.hints.lock().hidden.end_from(from)
     }
 
+    /// Takes over the hidden stretches that an earlier reader of the same records has found.
+    pub fn keep_hidden_of(&self, earlier: &Self) {
+        let hidden = earlier.shared.hints.lock().hidden.clone();
+        self.shared.hints.lock().hidden = hidden;
+    }
+
     /// Works like [`select_for`](Self::select_for), and leaves out the hidden batches. Those are verified too, so that
     /// damage cannot hide a committed one. The limit must not be above the last stable offset.
     ///

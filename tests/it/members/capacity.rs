@@ -347,3 +347,27 @@ fn a_follower_forwards_a_replay() {
     assert!(done, "{said}");
     assert_eq!(client.read_all("t", 0, ReadCommitted).len(), 1);
 }
+
+/// The stretch is longer than one scan. Each new segment makes the follower open the log again.
+#[test]
+fn a_follower_remembers_a_hidden_stretch_when_it_opens_the_log_again() {
+    let leader = leader(|config| config.topics.isolation_level = IsolationLevel::ReadCommitted);
+    let follower = follower(&leader, 2);
+    let (mut client, mut reader) = (leader.connect(), Client::connect(follower.kafka));
+    assert_eq!(client.create_topic_with("t", 1, &[("retention.ms", "-1"), ("segment.bytes", "1048576")]), 0);
+    let value = "x".repeat(900_000);
+    let mut first = 0;
+    for (within, rolls, isolation) in [(0, 1, ReadCommitted), (1, 1, ReadUncommitted), (0, 3, ReadCommitted)] {
+        hidden_aborts::write(&mut client, "a", &[value.as_str(); 21], Some(false));
+        let marker = first + 21;
+        same_answer(&leader, &follower, marker + 1, isolation);
+        let request = in_rack("r2", "t", first + within, isolation);
+        let mut reaches_marker = || hidden_aborts::offsets(&Fetched::of(&reader.call(12, &request))).contains(&marker);
+        assert!(!reaches_marker());
+        for _ in 0..rolls {
+            first = client.produce("t", 0, None, &Batch::plain(1).values(&value, 1)).base_offset + 1;
+            same_answer(&leader, &follower, first, isolation);
+        }
+        assert!(reaches_marker(), "the scan began again");
+    }
+}
