@@ -15,7 +15,7 @@ use oncelog_engine::SortedMap;
 use super::connection::{Boxed, Connection, Stream, named};
 use super::{ClientError, Security, dial};
 
-const RETRY_BACKOFF: Duration = Duration::from_millis(20);
+pub(super) const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -59,7 +59,7 @@ pub struct Bootstrap {
 pub struct Cluster {
     bootstrap: Bootstrap,
     client_id: String,
-    request_timeout: Duration,
+    pub(super) request_timeout: Duration,
     nodes: SortedMap<i32, HostPort>,
     node_ids: SortedMap<Recipient, i32>,
     open: SortedMap<i32, Connection>,

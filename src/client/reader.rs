@@ -6,13 +6,14 @@ use bytes::Bytes;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
+use tokio::time::{Instant, sleep};
 
 use oncelog_engine::batch::contents::{Contents, StoredRecord};
 use oncelog_engine::batch::{RecordsError, marker};
 use oncelog_engine::log::outline::BatchHead;
 use oncelog_engine::{Outcome, SortedMap, SortedSet};
 
-use super::cluster::{Recipient, text};
+use super::cluster::{RETRY_BACKOFF, Recipient, text};
 use super::{ClientError, Cluster, PartitionName, records};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -133,6 +134,7 @@ impl ReadSessions {
 
 /// The session id and epoch of a full fetch without a session.
 const NO_SESSION: SessionEpoch = (0, -1);
+const NOT_LEADER_OR_FOLLOWER: i16 = 6;
 const FETCH_SESSION_ID_NOT_FOUND: i16 = 70;
 const INVALID_FETCH_SESSION_EPOCH: i16 = 71;
 
@@ -163,7 +165,25 @@ impl Cluster {
     }
 
     /// Fetches from these offsets. Each leader waits up to `wait` for new records. A throttled one omits its partitions.
+    /// One that cannot read the records yet is asked again, up to the timeout (F-738).
     pub async fn read(
+        &mut self,
+        from: &SortedMap<PartitionName, i64>,
+        isolation: Isolation,
+        wait: Duration,
+    ) -> Result<Vec<PartitionRead>, ClientError> {
+        let deadline = Instant::now() + self.request_timeout;
+        loop {
+            match self.read_once(from, isolation, wait).await {
+                Err(failure) if failure.code() == Some(NOT_LEADER_OR_FOLLOWER) && Instant::now() < deadline => {
+                    sleep(RETRY_BACKOFF).await;
+                }
+                result => return result,
+            }
+        }
+    }
+
+    async fn read_once(
         &mut self,
         from: &SortedMap<PartitionName, i64>,
         isolation: Isolation,

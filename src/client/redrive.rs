@@ -334,7 +334,7 @@ impl Run<'_> {
 
     /// Resolves the letters whose records this fetch has or would have. The next letter is the last in `letters`.
     async fn send_from(&mut self, read: &PartitionRead, letters: &mut Vec<Letter>) -> Result<(), RedriveError> {
-        // If it is empty below the end, the broker is crossing hidden records or downloading, and is asked again.
+        // Release 0.3.0 answers without records below the end while it scans or downloads, and is asked again.
         if read.next == read.from && read.from >= read.end {
             return Err(RedriveError::Undecided(read.part.topic.to_string(), read.part.index, read.from));
         }

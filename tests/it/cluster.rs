@@ -21,7 +21,7 @@ use crate::broker::{TestBroker, config};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::Isolation::ReadCommitted;
-use crate::raw::data::{LATEST, fetch_request, list_offsets_request, produce_request};
+use crate::raw::data::{Fetched, LATEST, fetch_request, list_offsets_request, produce_request};
 use crate::raw::http::request;
 
 /// The tests that keep their single node: why, and the beginnings of their names.
@@ -78,6 +78,7 @@ const LOCAL: &[(&str, &[&str])] = &[
 /// not resign, and leaves a rescue.
 pub(crate) const LONG_LEASE_MS: i64 = 30_000;
 
+const NOT_LEADER: i16 = 6;
 const INVALID_PRODUCER_ID_MAPPING: i16 = 49;
 const KAFKA_STORAGE_ERROR: i16 = 56;
 
@@ -299,12 +300,52 @@ fn without_the_bucket_commits_go_on_and_cold_reads_wait() {
     evict(&broker);
     broker.back_ends.objects.set_away(true);
     let cold = client.fetch("t", 0, 0, ReadCommitted);
-    assert_eq!((cold.code, cold.records.len(), cold.high_watermark), (0, 0, 1));
+    assert_eq!(cold.code, NOT_LEADER);
     commit(&mut client, "a");
     eventually("a warning", || readiness(&broker).contains("a checkpoint cannot go on").then_some(()));
     broker.back_ends.objects.set_away(false);
     eventually("the records", || (!client.fetch("t", 0, 0, ReadCommitted).records.is_empty()).then_some(()));
     assert_eq!(counts(&mut client), [2, 1]);
+}
+
+/// F-738. Partition 0 is only in the bucket, and the consumer is at the end of partition 1.
+#[test]
+fn a_response_without_records_refuses_the_partitions_that_have_some() {
+    for (level, version, session_epoch, max_wait_ms) in
+        [("read_uncommitted", 4, -1, 0), ("read_uncommitted", 12, 0, 250), ("read_committed", 11, -1, 50)]
+    {
+        let (broker, mut client) = leader(long_lease);
+        assert_eq!(client.set_topic("t", &[("isolation.level", level)]), 0);
+        assert_eq!([0, 1].map(|part| client.produce("t", part, None, &large()).code), [0, 0]);
+        evict(&broker);
+        assert_eq!(client.fetch("t", 1, 0, ReadCommitted).batches().len(), 1);
+        broker.back_ends.objects.set_away(true);
+        let mut request = fetch_request("t", 0, 0, ReadCommitted).with_min_bytes(1).with_max_wait_ms(max_wait_ms);
+        request.session_epoch = session_epoch;
+        let second = request.topics[0].partitions[0].clone().with_partition(1).with_fetch_offset(1);
+        request.topics[0].partitions.push(second);
+        let mut ask = |request: &FetchRequest| {
+            let partitions = client.call(version, request).responses.remove(0).partitions;
+            Vec::from_iter(partitions.into_iter().map(|it| (it.error_code, !it.records.unwrap_or_default().is_empty())))
+        };
+        assert_eq!(ask(&request), [(NOT_LEADER, false), (0, false)], "version {version}");
+        request.topics[0].partitions[1].fetch_offset = 0;
+        assert_eq!(ask(&request), [(0, false), (0, true)], "with other records, an empty partition is no gap");
+    }
+}
+
+#[test]
+fn a_waiting_fetch_gets_its_records_when_the_bucket_is_back() {
+    let (broker, mut client) = leader(long_lease);
+    assert_eq!(client.produce("t", 0, None, &large()).code, 0);
+    evict(&broker);
+    broker.back_ends.objects.set_away(true);
+    let mut waiting = broker.connect();
+    let sent = waiting.send(12, &fetch_request("t", 0, 0, ReadCommitted).with_max_wait_ms(3_600_000));
+    let hurried = fetch_request("t", 0, 0, ReadCommitted).with_max_wait_ms(500);
+    assert_eq!(Fetched::of(&client.call(12, &hurried)).code, NOT_LEADER);
+    broker.back_ends.objects.set_away(false);
+    assert_eq!(Fetched::of(&waiting.receive::<FetchRequest>(sent)).batches().len(), 1);
 }
 
 /// Keeps the name of the last upload that has begun, other than a sign.
@@ -348,7 +389,10 @@ fn a_bucket_without_the_last_checkpoint_is_reported_and_not_used() {
         eventually("an alert", || (metric(&broker, "oncelog_cluster_checkpoint_missing") == 1.0).then_some(()));
         let first = broker.back_ends.journal.positions()[0];
         assert!(readiness(&broker).contains("the journal is kept, because the bucket lacks"), "{kind}");
-        assert_eq!(client.fetch("t", 0, 0, ReadCommitted).code, 0, "{kind}");
+        assert!(
+            [0, NOT_LEADER].contains(&client.fetch("t", 0, 0, ReadCommitted).code),
+            "{kind}: no damage is reported"
+        );
         assert_eq!(client.produce("t", 1, None, &large()).code, 0);
         commit(&mut client, "meanwhile");
         assert_eq!(broker.back_ends.journal.positions()[0], first, "{kind}");

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use kafka_protocol::messages::FetchRequest;
 use kafka_protocol::messages::fetch_request::FetchPartition;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, sleep_until};
 
 use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::Catalog;
@@ -31,7 +31,7 @@ use super::topic_keys::Named;
 use open::{FetchTarget, TargetState};
 use read::{FetchData, count, read};
 
-/// A response that is empty only because its records are not downloaded yet waits this long, so that its client does not spin.
+/// A request whose records cannot be read yet, as during a download, waits this long before it tries again or is refused.
 pub(super) const DOWNLOAD_PAUSE: Duration = Duration::from_millis(100);
 
 pub(super) async fn handle(ctx: &FetchCtx<'_>, call: &Call) -> HandlerResult {
@@ -188,7 +188,8 @@ fn isolation(request: &FetchRequest) -> Result<Isolation, Refusal> {
     Isolation::of(request.isolation_level)
 }
 
-/// Waits for `min_bytes`, `max_wait` or shutdown, whichever comes first, and then reads (F-727, T-516).
+/// Waits for `min_bytes`, `max_wait` or shutdown, whichever comes first, and then reads (F-727, T-516). While none of the
+/// records can be read, it tries again for the same time.
 async fn fetch(
     ctx: &FetchCtx<'_>,
     call: &Call,
@@ -201,7 +202,8 @@ async fn fetch(
     if ctx.reader.followed().is_some() {
         Box::pin(replicas::catch_up(&mut targets)).await;
     }
-    let mut deadline = pin!(deadline(ctx, limits.max_wait));
+    let until = Instant::now() + limits.max_wait;
+    let mut deadline = pin!(deadline(ctx, until));
     let mut timed_out = limits.max_wait.is_zero();
     let mut catalog = ctx.reader.catalog();
     open::configure(ctx, &catalog, requested, &mut targets);
@@ -213,34 +215,49 @@ async fn fetch(
         let is_final = states.iter().any(TargetState::is_final) || targets.iter().any(FetchTarget::is_retired);
         let at_once = timed_out || states.is_empty() || is_final;
         if at_once || enough(ctx, call, &mut targets, &states, limits).await {
-            let (served, awaits_download) = read(ctx, call, &targets, states, limits).await;
-            if awaits_download && served.iter().all(|served| served.bytes() == 0) {
-                sleep(limits.max_wait.min(DOWNLOAD_PAUSE)).await;
+            let mut served = read(ctx, call, &targets, &states, limits).await;
+            let is_withheld = served.iter().all(|it| it.bytes() == 0) && refuse_unread(&states, &mut served);
+            if is_withheld {
+                sleep(DOWNLOAD_PAUSE).await;
             }
-            if isolation == Isolation::ReadUncommitted {
-                aborted_reads::count(ctx, call, &catalog, &targets, &served);
+            if !is_withheld || at_once || Instant::now() >= until {
+                if isolation == Isolation::ReadUncommitted {
+                    aborted_reads::count(ctx, call, &catalog, &targets, &served);
+                }
+                for (requested, served) in requested.iter().zip(&served) {
+                    record_metrics(ctx, &catalog, requested, served, isolation);
+                }
+                return entries(ctx, &targets, served);
             }
-            requested
-                .iter()
-                .zip(&served)
-                .for_each(|(requested, served)| record_metrics(ctx, &catalog, requested, served, isolation));
-            return targets
-                .iter()
-                .zip(
-                    served
-                        .into_iter()
-                        .map(|it| if ctx.reader.followed().is_some() { replicas::on_follower(it) } else { it }),
-                )
-                .map(|(target, served)| FetchEntry { part: target.part(), served })
-                .collect();
+            timed_out = !call.may_wait(limits.max_wait) || ctx.reader.is_stopping();
+        } else {
+            timed_out = !call.may_wait(limits.max_wait) || !changed(&mut targets, deadline.as_mut()).await;
         }
-        timed_out = !call.may_wait(limits.max_wait) || !changed(&mut targets, deadline.as_mut()).await;
         // Records that are written after a change of `isolation.level` must be read under it.
         let before = std::mem::replace(&mut catalog, ctx.reader.catalog());
         if !Arc::ptr_eq(&before, &catalog) {
             open::configure(ctx, &catalog, requested, &mut targets);
         }
     }
+}
+
+/// Refuses the partitions that have records and got neither them nor an error, and returns whether there are any. Some clients
+/// take such an answer for a gap, and skip an offset. They have no other code in common that they retry (F-738).
+fn refuse_unread(states: &[TargetState], served: &mut [FetchData]) -> bool {
+    let mut has_refused = false;
+    for (state, served) in states.iter().zip(served) {
+        if state.has_records() && matches!(served, FetchData::Records { .. }) {
+            *served = FetchData::Refused(Refusal::NotLeaderOrFollower);
+            has_refused = true;
+        }
+    }
+    has_refused
+}
+
+fn entries(ctx: &FetchCtx<'_>, targets: &[FetchTarget], served: Vec<FetchData>) -> Vec<FetchEntry> {
+    let is_follower = ctx.reader.followed().is_some();
+    let served = served.into_iter().map(|it| if is_follower { replicas::on_follower(it) } else { it });
+    targets.iter().zip(served).map(|(target, served)| FetchEntry { part: target.part(), served }).collect()
 }
 
 fn record_metrics(
@@ -283,10 +300,10 @@ async fn enough(
     count(ctx, call, targets, states, limits.min_bytes).await >= limits.min_bytes
 }
 
-/// Resolves after `max_wait` or at shutdown.
-async fn deadline(ctx: &FetchCtx<'_>, max_wait: Duration) {
+/// Resolves at `until` or at shutdown.
+async fn deadline(ctx: &FetchCtx<'_>, until: Instant) {
     tokio::select! {
-        () = sleep(max_wait) => {}
+        () = sleep_until(until) => {}
         () = ctx.reader.stopping() => {}
     }
 }

@@ -174,6 +174,10 @@ impl FetchReader {
         self.stopping.send_replace(true);
     }
 
+    pub fn is_stopping(&self) -> bool {
+        *self.stopping.borrow()
+    }
+
     /// Waits until shutdown begins.
     pub async fn stopping(&self) {
         // An error means that the broker is gone.

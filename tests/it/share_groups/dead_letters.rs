@@ -251,6 +251,29 @@ fn offsets_that_are_done_and_deleted_hide_no_later_ones_from_the_lag() {
 }
 
 #[test]
+fn a_redrive_waits_for_records_that_are_only_in_the_bucket() {
+    let broker = TestBroker::with(|config| {
+        cluster::enable(config);
+        cluster::long_lease(config);
+    });
+    let mut client = with_letters(broker.connect(), &[]);
+    reject_odd(&broker);
+    assert_eq!(client.produce("t", 0, None, &cluster::large()).code, 0);
+    cluster::evict(&broker);
+    assert_eq!(read(&broker, "dlq.t").len(), 2);
+    broker.back_ends.objects.set_away(true);
+    std::thread::scope(|scope| {
+        let redrive = scope.spawn(|| told_json(&broker, "group redrive g --dry-run --timeout-s 60"));
+        eventually("a refusal", || {
+            let metrics = page(&broker.admin().to_string(), "/metrics")?;
+            metrics.contains(r#"oncelog_request_errors_total{api="Fetch""#).then_some(())
+        });
+        broker.back_ends.objects.set_away(false);
+        assert_eq!(redrive.join().unwrap()["records"], 2);
+    });
+}
+
+#[test]
 fn an_aborted_record_is_never_sent_back_as_a_committed_one() {
     let broker = TestBroker::start();
     let mut client = with_letters(broker.connect(), &[COPIES]);

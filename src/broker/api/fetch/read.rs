@@ -107,15 +107,15 @@ pub(super) async fn count(
 const DOWNLOADS_TIME: Duration = Duration::from_secs(1);
 
 /// Reads the partitions in order until the reserved memory or the request's `max_bytes` is used up. A partition whose
-/// records must be downloaded first gets none and no error, and the flag tells whether there was one.
+/// records must be downloaded first gets none and no error.
 pub(super) async fn read(
     ctx: &FetchCtx<'_>,
     call: &Call,
     targets: &[FetchTarget],
-    states: Vec<TargetState>,
+    states: &[TargetState],
     limits: &FetchLimits,
-) -> (Vec<FetchData>, bool) {
-    let bytes_needed = bytes_needed(targets, &states, limits);
+) -> Vec<FetchData> {
+    let bytes_needed = bytes_needed(targets, states, limits);
     let mut reserved = match bytes_needed {
         0 => None,
         bytes_needed => Some(call.reserve_records(ctx.reader, bytes_needed).await),
@@ -125,9 +125,8 @@ pub(super) async fn read(
     let mut cold_turn = None;
     let mut skipped = None;
     let mut since_yield = 0_usize;
-    let mut awaits_download = false;
     let deadline = ctx.reader.is_in_cluster().then(|| Instant::now() + limits.max_wait.max(DOWNLOADS_TIME));
-    for (target, state) in targets.iter().zip(states) {
+    for (target, &state) in targets.iter().zip(states) {
         let has_time = deadline.is_none_or(|deadline| Instant::now() < deadline);
         let one = match (target, state, &mut reserved) {
             (FetchTarget::Open(open), TargetState::Valid { .. }, Some(reserved)) if state.has_records() && has_time => {
@@ -135,11 +134,11 @@ pub(super) async fn read(
                 let hides = open.topic == Isolation::ReadCommitted;
                 let skipped = hides.then(|| Arc::clone(skipped.get_or_insert_default()));
                 let mut reader = TargetReader { ctx, call, open, reserved, cold_turn: &mut cold_turn, skipped };
-                let one = reader.serve(state, allowance).await;
-                awaits_download |= matches!(one, Err(Refusal::RequestTimedOut));
-                one.unwrap_or_else(
-                    |why| if why == Refusal::RequestTimedOut { empty(state) } else { FetchData::Refused(why) },
-                )
+                match reader.serve(state, allowance).await {
+                    Ok(one) => one,
+                    Err(Refusal::RequestTimedOut) => empty(state),
+                    Err(refusal) => FetchData::Refused(refusal),
+                }
             }
             (_, state, _) => empty(state),
         };
@@ -152,7 +151,7 @@ pub(super) async fn read(
             tokio::task::yield_now().await;
         }
     }
-    (served, awaits_download)
+    served
 }
 
 /// Sums the limits of the partitions that have records, up to `max_bytes`. If any has, the sum is at least 1 (F-725).
@@ -231,7 +230,7 @@ impl TargetReader<'_> {
             Isolation::ReadUncommitted => None,
             Isolation::ReadCommitted => Some(self.ctx.reader.aborted(&self.open.readable, from, next_offset).await?),
         };
-        // The list may lack a transaction whose records were compacted away after they were read. The client asks again.
+        // The list may lack a transaction whose records were compacted away after they were read.
         if aborted.is_some() && self.open.readable.layout() != layout {
             return Ok(empty(state));
         }

@@ -124,6 +124,7 @@ impl Client {
             let fetched = self.fetch(topic, part, offset, isolation);
             assert_eq!(fetched.code, 0, "Fetch of {topic}-{part} at {offset}");
             let Some(last) = fetched.batches().last().map(|batch| batch.last_offset) else {
+                assert!(offset >= fetched.last_stable, "F-738: an empty answer for {topic}-{part} at {offset}");
                 return records;
             };
             records.extend(fetched.shown(isolation).into_iter().filter(|(at, _)| *at >= offset));
