@@ -6,6 +6,7 @@
 #[allow(dead_code, reason = "what every test may do with a broker, whichever of it they do")]
 mod broker;
 
+mod acknowledged;
 mod admin;
 mod audit;
 mod backup;

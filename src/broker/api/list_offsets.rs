@@ -123,7 +123,12 @@ impl OffsetTarget<'_> {
 
     async fn try_find(&self, query: OffsetQuery) -> Result<ListedOffset, Refusal> {
         let broker = &self.ctx.broker;
-        let readable = broker.reader().readable(self.part).await?;
+        let readable = match query {
+            OffsetQuery::Earliest | OffsetQuery::LatestTiered => broker.reader().readable(self.part).await?,
+            OffsetQuery::Latest | OffsetQuery::MaxTimestamp | OffsetQuery::AtOrAfter(_) => {
+                broker.reader().readable_with_acknowledged(self.part).await?
+            }
+        };
         check_leader_epoch(self.leader_epoch, readable.leader_epoch())?;
         let view = &readable.published;
         let bounds = match query {

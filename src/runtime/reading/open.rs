@@ -14,6 +14,8 @@ use std::time::Duration;
 const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The shortest wait. Most partitions open within it, which saves the client a retry.
 const MIN_OPEN_TIMEOUT: Duration = Duration::from_millis(200);
+/// How long a reader waits for the flush of acknowledged records before it gets a retriable error.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl FetchReader {
     /// Returns a handle for reading, and loads the partition if necessary.
@@ -22,6 +24,25 @@ impl FetchReader {
     /// Those of [`bounds`], and `NotLeaderOrFollower` if the partition does not open in time.
     pub async fn readable(&self, part: PartitionId) -> Result<Readable, Refusal> {
         self.readable_within(part, OPEN_TIMEOUT).await
+    }
+
+    /// Like [`readable`](Self::readable), with a view that has every record that was acknowledged before the call (T-532).
+    pub async fn readable_with_acknowledged(&self, part: PartitionId) -> Result<Readable, Refusal> {
+        if let Some(shared) = self.shared(part) {
+            let end = shared.acknowledged_end();
+            let mut watch = shared.watch();
+            let flushed = watch.wait_for(|now| now.availability != Availability::Open || now.high_watermark >= end);
+            let is_flushed = tokio::select! {
+                biased;
+                flushed = flushed => flushed.is_ok(),
+                () = tokio::time::sleep(FLUSH_TIMEOUT) => false,
+                () = self.stopping() => false,
+            };
+            if !is_flushed {
+                return Err(Refusal::NotLeaderOrFollower);
+            }
+        }
+        self.readable(part).await
     }
 
     /// Like [`readable`](Self::readable), but waits only until `timeout` or shutdown, so that one partition does not

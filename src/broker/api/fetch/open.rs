@@ -207,8 +207,12 @@ fn target_state(
     let from = open.position.offset;
     let bounds = bounds_at(view, from, isolation)?;
     let current = open.readable.leader_epoch();
-    // A follower can serve confirmed records a moment before the leader has published them.
-    let is_early = ctx.reader.leadership().is_some() && open.readable.has_written(open.position.offset);
+    // A follower can serve confirmed records a moment before the leader has published them, and a single node can
+    // acknowledge them (T-532).
+    let is_early = match ctx.reader.leadership() {
+        Some(_) => open.readable.has_written(from),
+        None => open.readable.has_acknowledged(from),
+    };
     let end = if is_early { bounds.high_watermark.max(open.position.offset) } else { bounds.high_watermark };
     let epoch_end = |epoch| open.readable.epoch_end(epoch, current, end);
     Ok(match check_position(&open.position, &ReadBounds { high_watermark: end, ..bounds }, current, epoch_end)? {

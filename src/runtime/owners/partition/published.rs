@@ -1,6 +1,6 @@
 //! The readers' view of a partition. It is replaced atomically and read once per fetch (T-503).
 
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -80,6 +80,7 @@ pub struct SharedPartition {
     pub(crate) flushes: Mutex<Flushes>,
     producers: AtomicUsize,
     appended_bytes: AtomicU64,
+    acknowledged_end: AtomicI64,
     is_retired: AtomicBool,
 }
 
@@ -93,6 +94,7 @@ impl SharedPartition {
             flushes: Mutex::default(),
             producers: AtomicUsize::new(0),
             appended_bytes: AtomicU64::new(0),
+            acknowledged_end: AtomicI64::new(0),
             is_retired: AtomicBool::new(false),
         }
     }
@@ -117,6 +119,16 @@ impl SharedPartition {
 
     pub(super) fn count_appended(&self, bytes: u64) {
         self.appended_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// The offset after the last batch that is acknowledged without waiting for its flush. The high watermark reaches it
+    /// with that flush (T-532).
+    pub(crate) fn acknowledged_end(&self) -> Offset {
+        self.acknowledged_end.load(Ordering::Acquire)
+    }
+
+    pub(super) fn acknowledge_up_to(&self, end: Offset) {
+        self.acknowledged_end.fetch_max(end, Ordering::Release);
     }
 
     pub fn is_unloaded(&self) -> bool {

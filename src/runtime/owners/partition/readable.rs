@@ -60,6 +60,11 @@ impl Readable {
         self.reader.as_ref().is_some_and(|reader| offset <= reader.written_end())
     }
 
+    /// Whether all records below `offset` are acknowledged with `acks=1`, although they may not be published yet.
+    pub fn has_acknowledged(&self, offset: Offset) -> bool {
+        offset <= self.shared.acknowledged_end()
+    }
+
     /// Returns the first offset from `from` on that is not known to be hidden, if the topic hides aborted batches.
     pub fn skip_hidden(&self, from: Offset) -> Offset {
         self.reader.as_ref().map_or(from, |reader| reader.skip_hidden(from))

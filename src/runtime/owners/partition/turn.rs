@@ -57,6 +57,8 @@ pub(super) struct TurnBuffer {
     seals: Few<(Sealed, Offset)>,
     /// The offset after the last marker in `batches`.
     marker_end: Option<Offset>,
+    /// The offset after the last batch whose reply does not wait for the flush.
+    acknowledged_end: Offset,
     counted: Few<Counted>,
     /// The headers of the idempotent and transactional batches, with their assigned offsets.
     sequenced: Few<Header>,
@@ -296,6 +298,9 @@ impl PartitionOwner {
                 // What is only written to a cluster's cache does not even survive a kill.
                 let is_durable =
                     append.durable || append.header.is_transactional() || self.settings.config.cluster.is_enabled;
+                if !is_durable {
+                    buffer.acknowledged_end = self.engine.log_end();
+                }
                 (produced, if is_durable { Until::Synced } else { Until::Written })
             }
             Ok(Admission::Duplicate { base_offset, .. }) => {
@@ -437,6 +442,7 @@ impl PartitionOwner {
             self.settings.events.emit(&Event::MarkerAppended { decision_id: *decision_id, part: self.part });
         }
         self.marker_end = buffer.marker_end.unwrap_or(self.marker_end);
+        self.shared.acknowledge_up_to(buffer.acknowledged_end);
         let view = self.view();
         if !self.settings.is_strict() {
             publish_flushed(&self.shared, view, &mut turn.at_once);
