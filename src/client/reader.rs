@@ -209,14 +209,31 @@ impl Cluster {
     /// Whether the partition's topic hides aborted records. Only such a topic answers `read_uncommitted` with a list of
     /// aborted transactions. Unlike [`Cluster::shows_only_committed`], it needs no right but Read.
     pub async fn hides_aborted(&mut self, part: &PartitionName, offset: i64) -> Result<bool, ClientError> {
-        let leader = self.find(&Recipient::Leader(part.clone())).await?;
-        let fetch = request(&[(part, offset)], Isolation::ReadUncommitted, Duration::ZERO, NO_SESSION);
+        Ok(self.probe(part, offset).await?.aborted_transactions.is_some())
+    }
+
+    /// Whether the record at this offset is aborted and hidden by its topic. It is not if compaction has removed it.
+    pub async fn is_hidden(&mut self, part: &PartitionName, offset: i64) -> Result<bool, ClientError> {
+        Ok(self.probe(part, offset).await?.aborted_transactions.is_some_and(|listed| !listed.is_empty()))
+    }
+
+    /// Fetches with `read_uncommitted` and a limit of 0 bytes (T-519).
+    async fn probe(&mut self, part: &PartitionName, offset: i64) -> Result<PartitionData, ClientError> {
+        let recipient = Recipient::Leader(part.clone());
+        let mut fetch = request(&[(part, offset)], Isolation::ReadUncommitted, Duration::ZERO, NO_SESSION);
+        for partition in fetch.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            partition.partition_max_bytes = 0;
+        }
+        let code = |response: &FetchResponse| {
+            let found = response.responses.iter().flat_map(|topic| &topic.partitions).next();
+            found.map_or(response.error_code, |partition| partition.error_code)
+        };
         loop {
-            let response = self.call_node(leader, 4..=LAST_VERSION, &fetch).await?;
-            check_code(response.error_code)?;
+            let response = self.call_with_retry(&recipient, 4..=LAST_VERSION, &fetch, code).await?;
+            let leader = self.find(&recipient).await?;
             self.mute(leader, response.throttle_time_ms);
-            match response.responses.iter().flat_map(|topic| &topic.partitions).next() {
-                Some(found) => return check_code(found.error_code).map(|()| found.aborted_transactions.is_some()),
+            match response.responses.into_iter().flat_map(|topic| topic.partitions).next() {
+                Some(found) => return Ok(found),
                 None if response.throttle_time_ms > 0 => {}
                 None => return Err(ClientError::protocol("Fetch", "the response omits a partition")),
             }

@@ -354,8 +354,8 @@ impl Run<'_> {
         self.resolve_below(read.next, read, letters).await
     }
 
-    /// The records of these letters are aborted, or compaction has removed them. A topic that hides aborted records does
-    /// not tell which, so none of them is sent.
+    /// The records of these letters are aborted, or compaction has removed them. A topic that hides aborted records is
+    /// asked which.
     async fn resolve_below(
         &mut self,
         end: i64,
@@ -367,7 +367,7 @@ impl Run<'_> {
             let batch = read.hidden.get(at).filter(|head| head.header.base_offset <= offset);
             let is_aborted = match batch {
                 Some(head) => !head.header.is_control(),
-                None => self.hides_aborted(read).await?,
+                None => self.is_hidden(&read.part, offset).await?,
             };
             if is_aborted {
                 letters.pop();
@@ -379,13 +379,14 @@ impl Run<'_> {
         Ok(())
     }
 
-    async fn hides_aborted(&mut self, read: &PartitionRead) -> Result<bool, ClientError> {
-        if let Some(known) = self.hiding.get(&read.part) {
-            return Ok(*known);
-        }
-        let hides = self.producer.cluster().hides_aborted(&read.part, read.next).await?;
-        self.hiding.insert(read.part.clone(), hides);
-        Ok(hides)
+    async fn is_hidden(&mut self, part: &PartitionName, offset: i64) -> Result<bool, ClientError> {
+        let cluster = self.producer.cluster();
+        let hides = match self.hiding.get(part) {
+            Some(known) => *known,
+            None => cluster.hides_aborted(part, offset).await?,
+        };
+        self.hiding.insert(part.clone(), hides);
+        Ok(hides && cluster.is_hidden(part, offset).await?)
     }
 
     /// Sends the record of the next letter. It prefers the original, because a copy has no headers.

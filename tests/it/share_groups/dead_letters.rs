@@ -7,6 +7,7 @@ use crate::broker::TestBroker;
 use crate::cluster;
 use crate::commands::{refused, told, told_json};
 use crate::console::fields;
+use crate::hidden_aborts::{self, HIDING};
 use crate::process::child::{eventually, page, run, series};
 use crate::process::{oncelog, serve_among};
 use crate::produce_consume::json_lines;
@@ -286,9 +287,59 @@ fn an_aborted_record_is_never_sent_back_as_a_committed_one() {
     refused(&broker, "group redrive g", &["offset 4 of t-0 waits for an open transaction"]);
     client.end_txn_surely("x", owner, false);
     assert_eq!(fields(&told_json(&broker, "group redrive g --dry-run"), "records aborted"), json!([1, 1]));
-    assert_eq!(client.set_topic("t", &[crate::hidden_aborts::HIDING]), 0);
+    assert_eq!(client.set_topic("t", &[HIDING]), 0);
     assert_eq!(fields(&told_json(&broker, "group redrive g"), "records aborted"), json!([1, 1]));
     assert_eq!(told(&broker, "consume t --from 4"), "value-3\n");
+}
+
+/// The first job is rejected, and then replaced by another with its key. The topic hides aborted records.
+#[test]
+fn a_job_that_compaction_has_removed_is_not_taken_for_an_aborted_one() {
+    let job = |batch: Batch, value: &str| Batch { records: vec![(Some(b"key".to_vec()), Some(value.into()))], ..batch };
+    for (is_transactional, is_within_aborted, copies, expected) in
+        [(true, false, true, [1, 1, 0, 0]), (false, true, true, [1, 1, 0, 0]), (false, false, false, [0, 0, 1, 0])]
+    {
+        let broker = TestBroker::with(|config| config.topics.compaction_check_interval_ms = 5);
+        let mut client = prepare(broker.connect(), &[(TOPIC, "dlq.t"), (COPIES.0, &copies.to_string())]);
+        assert_eq!(client.create_topic_with("dlq.t", 1, &[ENABLED]), 0);
+        assert_eq!(client.set_topic("t", &[HIDING, ("retention.ms", "-1")]), 0);
+        let (id, owner) = ("x", client.owner("x"));
+        assert_eq!(client.add_partitions(id, owner, &[("t", 0)]), [0]);
+        if is_transactional || is_within_aborted {
+            assert_eq!(client.produce("t", 0, Some(id), &job(Batch::transactional(owner, 0, 1), "first")).code, 0);
+        }
+        if !is_transactional {
+            assert_eq!(client.produce("t", 0, None, &job(Batch::plain(1), "first")).code, 0);
+        }
+        client.end_txn_surely(id, owner, is_transactional);
+        let at = i64::from(is_within_aborted);
+        let mut worker = Worker::join(broker.connect(), "a");
+        assert_eq!((worker.fetch(1), worker.ack(&[(at..=at, REJECT)])), (vec![(at..=at, 1)], 0));
+        eventually("the letter", || (read(&broker, "dlq.t").len() == 1).then_some(()));
+
+        assert_eq!(client.produce("t", 0, None, &job(Batch::plain(1), "later")).code, 0);
+        let compacts = [("cleanup.policy", "compact"), ("max.compaction.lag.ms", "1")];
+        assert_eq!(client.set_topic("t", &[&[HIDING][..], &compacts].concat()), 0);
+        eventually("compaction", || (told(&broker, "consume t") == "later\n").then_some(()));
+        let done = told_json(&broker, "group redrive g --skip-lost");
+        assert_eq!(fields(&done, "records from_copies lost aborted"), json!(expected));
+        assert_eq!(told(&broker, "consume t").ends_with("first\n"), copies);
+    }
+}
+
+/// The group has read the records before their topic began to hide them. The last lies just before an open transaction.
+#[test]
+fn every_aborted_record_that_a_topic_hides_stays_unsent() {
+    let broker = TestBroker::start();
+    let mut client = with_letters(broker.connect(), &[COPIES]);
+    let owner = hidden_aborts::write(&mut client, "x", &["secret"; 3], None);
+    hidden_aborts::write(&mut client, "open", &["open"], None);
+    let mut worker = Worker::join(broker.connect(), "a");
+    assert_eq!((worker.fetch(9), worker.ack(&[(0..=2, ACCEPT), (3..=6, REJECT)])), (vec![(0..=7, 1)], 0));
+    await_start(&broker, 7);
+    client.end_txn_surely("x", owner, false);
+    assert_eq!(client.set_topic("t", &[HIDING]), 0);
+    assert_eq!(fields(&told_json(&broker, "group redrive g"), "records aborted"), json!([1, 3]));
 }
 
 #[test]

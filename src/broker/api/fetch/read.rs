@@ -223,18 +223,36 @@ impl TargetReader<'_> {
             return Err(Refusal::UnsupportedCompressionType);
         }
         let sent = from..next_offset;
-        if self.open.topic == Isolation::ReadCommitted {
-            return Ok(FetchData::Records { bounds, aborted: Some(Vec::new()), records, sent });
-        }
-        let aborted = match isolation {
-            Isolation::ReadUncommitted => None,
-            Isolation::ReadCommitted => Some(self.ctx.reader.aborted(&self.open.readable, from, next_offset).await?),
+        let aborted = match (self.open.topic, isolation) {
+            (Isolation::ReadCommitted, _) if self.open.max_bytes == 0 => Some(self.aborted_at(from).await?),
+            (Isolation::ReadCommitted, _) => {
+                return Ok(FetchData::Records { bounds, aborted: Some(Vec::new()), records, sent });
+            }
+            (_, Isolation::ReadUncommitted) => None,
+            (_, Isolation::ReadCommitted) => {
+                Some(self.ctx.reader.aborted(&self.open.readable, from, next_offset).await?)
+            }
         };
         // The list may lack a transaction whose records were compacted away after they were read.
         if aborted.is_some() && self.open.readable.layout() != layout {
             return Ok(empty(state));
         }
         Ok(FetchData::Records { bounds, aborted, records, sent })
+    }
+
+    /// Lists the transaction of the batch that holds `offset`, if that is aborted. Nothing else tells a redrive a hidden record
+    /// from one that compaction has removed (T-519).
+    async fn aborted_at(&self, offset: Offset) -> Result<Vec<(i64, Offset)>, Refusal> {
+        let readable = &self.open.readable;
+        let until = offset.saturating_add(1);
+        let range = ReadRange { from: offset, limit: Offset::MAX, max_bytes: 0, at_least_one: true, reserved_bytes: 0 };
+        let Portion::Larger(header) = self.ctx.reader.read(readable, range).await? else { return Ok(Vec::new()) };
+        if header.base_offset >= until || !header.is_transactional() || header.is_control() {
+            return Ok(Vec::new());
+        }
+        let mut aborted = self.ctx.reader.aborted(readable, offset, until).await?;
+        aborted.retain(|(producer_id, _)| *producer_id == header.producer_id);
+        Ok(aborted)
     }
 
     /// Reads batches within `allowance`. If the first batch exceeds the reservation, the request releases its memory and
