@@ -45,6 +45,8 @@ pub enum Bug {
     OldGenerationRead,
     /// A new batch with the sequences of an aborted one is acknowledged as its duplicate.
     AbortedBatchRepeated,
+    /// DeleteRecords is answered before the new log start is stored.
+    LogStartToldEarly,
     /// After a restore, transactional ids keep their producers and their open transactions.
     RestoreKeepsProducers,
     /// After a restore, transactional ids get their next epoch instead of a new producer id.

@@ -3,7 +3,7 @@
 use oncelog_engine::known_bugs::Bug;
 
 /// The bugs that random seeds must find, each with its name on the command line.
-pub const ALL: [(Bug, &str); 20] = [
+pub const ALL: [(Bug, &str); 21] = [
     (Bug::MarkersBeforeDecision, "markers-before-decision"),
     (Bug::AnswerBeforeStore, "answer-before-store"),
     (Bug::SnapshotNewerThanLog, "snapshot-newer-than-log"),
@@ -24,6 +24,7 @@ pub const ALL: [(Bug, &str); 20] = [
     (Bug::OldRowsOverNew, "old-rows-over-new"),
     (Bug::OldGenerationRead, "old-generation-read"),
     (Bug::AbortedBatchRepeated, "aborted-batch-repeated"),
+    (Bug::LogStartToldEarly, "log-start-told-early"),
 ];
 
 /// The bugs that restores under living clients must show, on one node and in a cluster.

@@ -24,6 +24,7 @@ pub mod simulations;
 pub mod sizes;
 pub mod swarm;
 pub mod sweep;
+mod told;
 pub mod vfs;
 
 pub use oncelog_test_support::dice;

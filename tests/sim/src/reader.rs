@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use oncelog_engine::{Offset, Outcome, PartitionId};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::requests::ReadBatch;
-use oncelog_runtime::owners::partition::published::{Availability, Published};
+use oncelog_runtime::owners::partition::published::Availability;
 
 use crate::edge::number_in;
 use crate::history::{History, Origin};
+use crate::told::Told;
 
 /// The immutable content at an offset. A marker that recovery rewrites differs only in which startup it names.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,7 +33,7 @@ fn there(found: &ReadBatch) -> Content {
 
 #[derive(Debug, Clone, Default)]
 pub struct Readers {
-    views: BTreeMap<PartitionId, Published>,
+    pub(crate) told: Told,
     given: BTreeMap<PartitionId, BTreeMap<Offset, Content>>,
     read_to: BTreeMap<PartitionId, Offset>,
     /// What a read_committed consumer delivered, in order, and how far it has read.
@@ -50,7 +51,7 @@ impl Readers {
         if view.availability != Availability::Open {
             return;
         }
-        self.check_monotonic(part, view);
+        self.told.view(part, view);
         let from = self.read_to.get(&part).copied().unwrap_or(0).max(view.log_start);
         for found in harness.read_span(part, from, view.high_watermark) {
             let at = found.header.base_offset;
@@ -67,22 +68,6 @@ impl Readers {
                 }
             }
             self.committed_to.insert(part, view.last_stable);
-        }
-    }
-
-    /// T-1202 (1): last stable offset ≤ high watermark ≤ log end, and none of them decreases, even across a restart.
-    fn check_monotonic(&mut self, part: PartitionId, view: Published) {
-        assert!(view.last_stable <= view.high_watermark, "T-1202 (1): {part:?} {view:?}");
-        if let Some(before) = self.views.insert(part, view) {
-            assert!(
-                before.high_watermark <= view.high_watermark,
-                "P7, T-1202 (1): {part:?} back from {before:?} to {view:?}"
-            );
-            assert!(
-                before.last_stable <= view.last_stable,
-                "P7, T-1202 (1): {part:?} back from {before:?} to {view:?}"
-            );
-            assert!(before.log_start <= view.log_start, "{part:?}: log start back from {before:?} to {view:?}");
         }
     }
 
@@ -111,7 +96,7 @@ impl Readers {
         if view.availability != Availability::Open {
             return;
         }
-        self.check_monotonic(part, view);
+        self.told.view(part, view);
         let now: BTreeMap<Offset, Content> = harness
             .read_span(part, view.log_start, view.high_watermark)
             .iter()
@@ -141,7 +126,7 @@ impl Readers {
 
     /// Forgets a deleted partition.
     pub fn forget(&mut self, part: PartitionId) {
-        self.views.remove(&part);
+        self.told.forget(part);
         self.given.remove(&part);
         self.read_to.remove(&part);
         self.delivered.remove(&part);

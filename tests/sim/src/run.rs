@@ -11,9 +11,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::log::Retention;
 use oncelog_engine::partition::TxnProtocol;
-use oncelog_engine::{Outcome, PartitionId};
+use oncelog_engine::{Outcome, PartitionId, ReplyTo};
 use oncelog_runtime::harness::{Db, Harness};
-use oncelog_runtime::messages::{Outgoing, PartitionMessage};
+use oncelog_runtime::messages::{Outgoing, PartitionMessage, Reply};
 use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_store::mem_disk::MemDisk;
 
@@ -51,6 +51,8 @@ pub struct Run {
     edge: Edge,
     history: History,
     readers: Readers,
+    /// The partition of each DeleteRecords that this process has not answered.
+    deletions: Vec<(ReplyTo, PartitionId)>,
     unseen: Unseen,
     excuses: Excuses,
     coverage: steps::Coverage,
@@ -119,6 +121,7 @@ impl Run {
             edge: Edge::default(),
             history: History::default(),
             readers: Readers::default(),
+            deletions: Vec::new(),
             coverage: steps::Coverage::default(),
             unseen: Unseen::default(),
             processes: Vec::new(),
@@ -353,9 +356,24 @@ impl Run {
 
     /// Records the broker's replies in the history and sends them to the clients.
     fn collect(&mut self) {
+        self.note_offsets();
         for answered in self.edge.collect(&mut self.harness) {
             self.promise(&answered);
             self.edge.send_response(answered, self.now_ms, &self.swarm, &mut self.dice);
+        }
+    }
+
+    /// Any step may be the last before a crash, so the offsets are looked at after each.
+    fn note_offsets(&mut self) {
+        for (to, part) in self.deletions.extract_if(.., |(to, _)| self.harness.has_reply(*to)) {
+            if let Some(Reply::LogStart(start)) = self.harness.replies.get(&to) {
+                self.readers.told.start(part, *start);
+            }
+        }
+        if self.harness.broken.is_none() && !self.harness.disk.power().is_off() {
+            for part in self.harness.parts.keys() {
+                self.readers.told.view(*part, self.harness.published(*part));
+            }
         }
     }
 
@@ -414,8 +432,9 @@ impl Run {
             return;
         }
         let some = self.dice.ms(view.high_watermark - view.log_start + 1);
-        let message =
-            PartitionMessage::DeleteRecords { offset: view.log_start + some, to: self.harness.next_reply_to() };
+        let to = self.harness.next_reply_to();
+        self.deletions.push((to, part));
+        let message = PartitionMessage::DeleteRecords { offset: view.log_start + some, to };
         self.harness.deliver(Outgoing::Partition(part, message));
     }
 

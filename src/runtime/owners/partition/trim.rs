@@ -9,6 +9,7 @@
 //!
 //! Messages connect the steps, so appends do not wait for the whole sequence.
 
+use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::Retention;
 use oncelog_engine::{Now, Offset, Refusal, ReplyTo};
 use oncelog_store::StoreError;
@@ -86,6 +87,9 @@ impl PartitionOwner {
             turn.at_once.push(Outgoing::Reply(to, Reply::Refused(Refusal::OffsetOutOfRange)));
         } else if log_start <= self.engine.log_start() {
             turn.at_once.push(Outgoing::Reply(to, Reply::LogStart(self.engine.log_start())));
+        } else if is_in(Bug::LogStartToldEarly) {
+            turn.at_once.push(Outgoing::Reply(to, Reply::LogStart(log_start)));
+            self.move_log_start(log_start, None, buffer)?;
         } else {
             self.move_log_start(log_start, Some(to), buffer)?;
         }

@@ -17,6 +17,7 @@ use oncelog_store::log::ReadMode;
 use super::{Cluster, Rates};
 use crate::hidden::HiddenFetch;
 use crate::sizes::small_options;
+use crate::told::Told;
 
 /// How many offsets one read covers at most.
 const SPAN: i64 = 60;
@@ -26,6 +27,7 @@ struct Reader {
     logs: LogFollower,
     openings: Vec<Opening>,
     opened: Vec<Opened>,
+    told: Told,
 }
 
 /// One Fetch under both isolation levels.
@@ -71,8 +73,9 @@ impl Cluster {
             membership,
             openings: Vec::new(),
             opened: Vec::new(),
+            told: Told::default(),
         };
-        let Reader { membership, logs, openings, opened } =
+        let Reader { membership, logs, openings, opened, told } =
             self.reading.readers.entry(members[chosen]).or_insert_with(new);
         membership.logs.want(part);
         let follower = &mut self.followers[chosen].0;
@@ -87,6 +90,7 @@ impl Cluster {
         else {
             return;
         };
+        told.view(part, shared.published());
         check_position_of_leader(&shared, harness.published(part));
         let Published { log_start, high_watermark, .. } = shared.published();
         assert!(log_start <= high_watermark, "a follower's log starts at {log_start}, beyond its end");
@@ -128,9 +132,14 @@ fn serve(shared: &SharedPartition, part: PartitionId, from: Offset, leader: i64)
 }
 
 impl Reading {
-    /// A restore may take back what followers have served.
-    pub(super) fn forget(&mut self) {
+    /// Ends the consumers on followers. What they were served is still checked.
+    pub(super) fn disconnect(&mut self) {
         self.readers.clear();
+    }
+
+    /// A restore may take back what followers have served.
+    pub(crate) fn forget(&mut self) {
+        self.disconnect();
         self.unchecked.clear();
     }
 
@@ -139,7 +148,10 @@ impl Reading {
         {
             let (view, then) = (harness.published(served.part), served.view);
             let is_open = view.availability == Availability::Open;
-            if is_open && view.high_watermark >= then.high_watermark && view.last_stable >= then.last_stable {
+            let has_reached = view.log_start >= then.log_start
+                && view.last_stable >= then.last_stable
+                && view.high_watermark >= then.high_watermark;
+            if is_open && has_reached {
                 self.compare(harness, &served, view);
             } else {
                 assert!(

@@ -123,7 +123,7 @@ impl Cluster {
         self.set_time(now);
         self.journal.clear_faults();
         self.zombies.drain(..).for_each(|zombie| zombie.writer.end(KILLED));
-        self.reading.forget();
+        self.reading.disconnect();
         let mut config = Config::builtin();
         config.cluster.lease_ms = LEASE_MS;
         let metrics = Arc::new(Metrics::new(&config, &[]).unwrap());

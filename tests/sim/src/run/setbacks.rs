@@ -80,6 +80,7 @@ impl Run {
             Sequel::Restored | Sequel::HaltedLate | Sequel::Fenced | Sequel::Earlier => {
                 self.history.go_back_to(&known.promises);
                 self.readers = known.readers.clone();
+                cluster.borrow_mut().reading.forget();
                 self.plains.iter_mut().for_each(|plain| plain.has_seen_restore = true);
             }
         }

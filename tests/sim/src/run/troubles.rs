@@ -175,6 +175,7 @@ impl Run {
         }
         self.edge.broker_gone(&mut self.dice);
         self.harness.replies.clear();
+        self.deletions.clear();
         for process in &mut self.processes {
             process.disconnected(self.now_ms);
             // Some clients die with the broker, leaving their transactions to time out.
