@@ -11,6 +11,7 @@ class Commits(Enum):
     POSITION = "its lag goes to zero"
     LAST_RECORD = "its lag counts the offsets after its last record"
     NOTHING = "the lag of its share group goes to zero"
+    CHECKPOINT = "it has no group"
 
 
 @dataclass(frozen=True)
@@ -30,7 +31,7 @@ CLIENTS = [
     Client("console", Commits.POSITION, "console-consumer"),
     Client("console-share", Commits.NOTHING, "console-share-consumer", can_name_rack=False),
     Client("librdkafka", Commits.POSITION),
-    # The only reader that departs from its defaults, with which librdkafka would hide aborted records by itself.
+    # It departs from its defaults, with which librdkafka would hide aborted records by itself.
     Client("librdkafka-uncommitted", Commits.POSITION, "rdkafka"),
     Client("kcat", Commits.POSITION),
     Client("quix", Commits.LAST_RECORD),
@@ -41,6 +42,8 @@ CLIENTS = [
     Client("franz-go", Commits.LAST_RECORD, "kgo"),
     Client("sarama", Commits.LAST_RECORD, "sarama"),
     Client("kafka-go", Commits.POSITION, ".*kafka-go.*", can_name_rack=False, shows_markers=True),
+    # It departs from its defaults too, with read_committed.
+    Client("spark", Commits.CHECKPOINT),
 ]
 
 if __name__ == "__main__":

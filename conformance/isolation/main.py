@@ -14,10 +14,11 @@ from clients import CLIENTS, Client, Commits
 from confluent_kafka.admin import ResourceType
 from frameworks.process import Process
 from frameworks.scenarios import CACHE, WORK, check, each_once, same
-from launch import Broker
-from members import Cluster, Metrics
-from topic import STRETCH_BYTES, Topic, Transaction, keys, stored_batches
+from launch import ENVIRONMENT, Broker, reserve_port
+from members import Cluster, Member, Metrics, new_cluster
+from topic import LARGE_BYTES, STRETCH_BYTES, Topic, Transaction, keys, stored_batches
 
+SUITES = Path(__file__).parent.parent
 READERS = Path(__file__).with_name("readers")
 CHOSEN = [client for client in CLIENTS if client.name in os.environ["CLIENTS"].split()]
 HIDING = {"isolation.level": "read_committed"}
@@ -27,6 +28,9 @@ COMPACT_NO_MORE = dict.fromkeys(("segment.ms", "min.compaction.lag.ms", "max.com
 # The value of a marker is its version, which is zero, and the coordinator's epoch.
 MARKER = re.compile(r"\\x00\\x00.+")
 QUIET_S = 2
+# A client must be refused this often, and may meanwhile send so many requests of any kind in a second.
+REFUSALS = 3
+MAX_REQUEST_RATE = 30
 
 
 def reader_command(name: str, broker: str, topic: str, group: str, rack: str) -> list[str | Path]:
@@ -41,6 +45,9 @@ def reader_command(name: str, broker: str, topic: str, group: str, rack: str) ->
             return [*java, "org.apache.kafka.tools.consumer.ConsoleConsumer", *console, "--from-beginning"]
         case "console-share":
             return [*java, "org.apache.kafka.tools.consumer.ConsoleShareConsumer", *console]
+        case "spark":
+            job = [f"@{SUITES}/clients/spark/jvm.options", "conformance.Job", broker, topic, WORK / group, rack]
+            return ["env", "SPARK_LOCAL_IP=127.0.0.1", *java, *job]
         case "kcat":
             settings = ["-X", "auto.offset.reset=earliest", "-X", f"client.rack={rack}"]
             return ["kcat", "-b", broker, *settings, "-u", "-q", "-f", r"Offset:%o\t%s\n", "-G", group, topic]
@@ -69,7 +76,8 @@ class Reader:
             said = subprocess.check_output(["kcat", "-V"], text=True)
             return "kcat {} librdkafka {}".format(*re.findall(r"Version (\S+) .*librdkafka (\S+)", said)[0])
         if (jars := WORK / f"{self.client.name}-lib").exists():
-            found = (jar for name in ("spring-kafka", "kafka-clients") for jar in jars.glob(f"{name}-[0-9]*.jar"))
+            names = ("spring-kafka", "spark-sql_2.13", "kafka-clients")
+            found = (jar for name in names for jar in jars.glob(f"{name}-[0-9]*.jar"))
             return " ".join(" ".join(jar.stem.rsplit("-", 1)) for jar in found)
         return str(re.findall(r"^version (.*)$", self.process.output(), re.MULTILINE)[0].strip())
 
@@ -88,7 +96,9 @@ class Reader:
         """Compares all that it has shown."""
         shown = self.records()
         if self.client.shows_markers:
-            check(set(self.markers()) <= set(self.topic.markers), "it shows a marker that was not written")
+            # A placeholder has the offset of an aborted record.
+            known = {*self.topic.markers, *self.topic.aborted}
+            check(set(self.markers()) <= known, "it shows a marker that was not written")
             same("the markers, each once", sorted(set(self.markers())), self.markers())
             shown = [(offset, value) for offset, value in shown if not MARKER.fullmatch(value)]
         each_once("the records", sorted(expected.items()), shown)
@@ -173,7 +183,8 @@ def read_alone(verdicts: Verdicts, client: Client, topic: Topic, rack: str = "")
 def await_commits(verdicts: Verdicts, readers: list[Reader], stable_end: int) -> None:
     def has_committed(reader: Reader) -> bool:
         expected = stable_end if reader.client.commits is Commits.POSITION else max(reader.topic.committed) + 1
-        return reader.client.commits is Commits.NOTHING or reader.topic.offset_of(reader.group) == expected
+        has_offset = reader.client.commits not in (Commits.NOTHING, Commits.CHECKPOINT)
+        return not has_offset or reader.topic.offset_of(reader.group) == expected
 
     verdicts.eventually(readers, f"the group commits its offset, with the stable end at {stable_end}", has_committed)
 
@@ -195,12 +206,15 @@ def read_together(verdicts: Verdicts, brokers: Sequence[Broker], still_open: Tra
     await_commits(verdicts, readers, topic.end)
 
     def has_its_lag(reader: Reader) -> bool:
+        if reader.client.commits is Commits.CHECKPOINT:
+            return True
         is_behind = reader.client.commits is Commits.LAST_RECORD
         return lag(leader, reader.group) == (topic.end - max(topic.committed) - 1 if is_behind else 0)
 
     def conclude(reader: Reader) -> None:
         reader.verify(topic.committed)
-        same("the markers that it shows", topic.markers if reader.client.shows_markers else [], reader.markers())
+        stored = [offset for offset in reader.markers() if offset not in topic.aborted]
+        same("the markers that it shows", topic.markers if reader.client.shows_markers else [], stored)
         markers = f" and {len(reader.markers())} markers" if reader.markers() else ""
         summary = [reader.version(), f"{len(topic.committed)} records{markers}", reader.client.commits.value]
         verdicts.notes[reader.client][:0] = summary
@@ -222,10 +236,6 @@ def new_broker(name: str) -> Broker:
     return Broker([os.environ["BROKER_BIN"]], WORK / name, WORK / f"{name}.log", settings)
 
 
-def open_last(topic: Topic) -> Transaction:
-    return topic.begin("open").write(keys("e", 20))
-
-
 def start_until_end(topic: Topic, level: str) -> Process:
     """Starts a kcat that exits at the end of the partition, and waits for its last committed record."""
     command = ["kcat", "-C", "-b", topic.address, "-t", topic.name, "-e", "-u", "-q", "-X", f"isolation.level={level}"]
@@ -243,7 +253,7 @@ def aborts(verdicts: Verdicts) -> None:
     with new_broker("aborts") as broker:
         topic = Topic(broker.address, "aborts", HIDING)
         topic.fill(STRETCH_BYTES)
-        still_open = open_last(topic)
+        still_open = topic.open_behind_aborted()
         for client in CHOSEN:
             read_alone(verdicts, client, topic)
             # The broker remembers the stretch, and only the first client after a start has to wait for its scan.
@@ -267,7 +277,7 @@ def after_compaction(verdicts: Verdicts, name: str, expires_markers: bool) -> No
         topic.fill(STRETCH_BYTES)
         # The open transaction gets a segment of its own, so that everything before it can be compacted.
         topic.configure(ResourceType.TOPIC, name, {"segment.ms": "1"})
-        still_open = open_last(topic)
+        still_open = topic.begin("open").write(keys("e", 20))
         topic.forget_replaced()
         expiry = {"delete.retention.ms": "0"} if expires_markers else {}
         topic.configure(ResourceType.TOPIC, name, COMPACT_NOW | expiry)
@@ -298,7 +308,7 @@ def follower(verdicts: Verdicts) -> None:
     leader, near = cluster.leader(), cluster.followers()[0]
     topic = Topic(leader.address, "follower", HIDING)
     topic.fill(STRETCH_BYTES)
-    still_open = open_last(topic)
+    still_open = topic.open_behind_aborted()
     cluster.await_whole()
 
     def check_source(client: Client) -> None:
@@ -319,6 +329,71 @@ def follower(verdicts: Verdicts) -> None:
         check_source(client)
     read_together(verdicts, [leader, near], still_open, f"r{near.node}")
     cluster.kill()
+
+
+def await_checkpoint(broker: Member) -> None:
+    """An idle leader takes no checkpoints, so it is given changes. The time of the last one is rounded."""
+    topic, after_s = Topic(broker.address, "changes", {}), time.time() + 1
+
+    def is_taken() -> bool:
+        topic.begin("change").write(["change"]).commit()
+        return broker.metrics().sum("cluster_checkpoint_timestamp_seconds") > after_s
+
+    until("a checkpoint has all that was written", is_taken)
+
+
+def stalled(verdicts: Verdicts) -> None:
+    """Each client has a topic whose first segment is cached, and whose second one is only in the bucket."""
+    environment, port = new_cluster(), reserve_port()
+    bucket_port = environment["ONCELOG_CLUSTER__BUCKET_ENDPOINT"].rpartition(":")[2]
+    environment["ONCELOG_CLUSTER__BUCKET_ENDPOINT"] = f"http://127.0.0.1:{port}"
+    command = [sys.executable, f"{SUITES}/capacity/helpers.py", "relay", "127.0.0.1", str(port), bucket_port, "0"]
+    settings = ["cluster.lease_ms=30000", "cluster.checkpoint_interval_ms=1000"]
+    broker = Member(1, os.environ["BROKER_BIN"], WORK / "stalled", settings, environment)
+
+    def refusals() -> int:
+        return broker.metrics().sum("request_errors_total", 'api="Fetch"')
+
+    def read_through_stall(reader: Reader) -> None:
+        def is_through() -> bool:
+            return reader.has_reached(max(reader.topic.committed))
+
+        # ShareFetch only waits. Spark prints nothing until it has a whole batch.
+        is_refused, before = reader.client.commits is not Commits.NOTHING, refusals()
+        until("it needs the bucket", lambda: reader.has_reached(0) or refusals() > before)
+        began, requests = time.monotonic(), broker.metrics().sum("requests_total")
+        if is_refused:
+            until(f"it is refused {REFUSALS} times", lambda: refusals() >= before + REFUSALS or is_through())
+        time.sleep(QUIET_S)
+        rate = (broker.metrics().sum("requests_total") - requests) / (time.monotonic() - began)
+        check(rate < MAX_REQUEST_RATE, f"it sends {rate:.0f} requests a second")
+        check(not is_through(), "the last record needed no download")
+        verdicts.note(reader, f"{reader.version()}; {refusals() - before} refusals; {rate:.1f} requests a second")
+
+    with Process("bucket", command) as bucket:
+        until("the relay listens", lambda: "listening" in bucket.output())
+        with broker:
+            topics = {client: Topic(broker.address, f"stalled-{client.name}", {"segment.ms": "1"}) for client in CHOSEN}
+            for topic in topics.values():
+                for name in ("cached", "cold"):
+                    topic.begin(name).write(keys(name, 20)).commit()
+                # With this much, a log gets a recovery point, and a start downloads only its end.
+                topic.begin("last").write(keys("last", 3), LARGE_BYTES).commit()
+            until("every log has a recovery point", lambda: broker.metrics().sum("checkpoint_debt_bytes") < LARGE_BYTES)
+            await_checkpoint(broker)
+        # A start empties the cache.
+        with broker:
+            for client, topic in topics.items():
+                consume = ["consume", topic.name, "--max-records", "1", "--bootstrap", broker.address]
+                subprocess.run([*broker.program, *consume], env=ENVIRONMENT, check=True, capture_output=True)
+                bucket.pause()
+                try:
+                    reader = Reader(client, topic, "alone")
+                    verdicts.each([reader], read_through_stall)
+                finally:
+                    bucket.resume()
+                verdicts.expect([reader], lambda _, topic=topic: topic.committed)
+                reader.process.end()
 
 
 def ordinary(verdicts: Verdicts) -> None:
@@ -350,6 +425,7 @@ SCENARIOS: dict[str, Callable[[Verdicts], None]] = {
     "compacted": lambda verdicts: after_compaction(verdicts, "compacted", expires_markers=False),
     "expired": lambda verdicts: after_compaction(verdicts, "expired", expires_markers=True),
     "follower": follower,
+    "stalled": stalled,
     "ordinary": ordinary,
 }
 

@@ -115,6 +115,13 @@ class Topic:
         self.begin("after-stretch").write(keys("c", 10) + keys("d", 10)).commit()
         self.begin("aborted-last").write(keys("d", 20)).abort()
 
+    def open_behind_aborted(self) -> Transaction:
+        """The last batch below the last stable offset is aborted, and its marker lies above."""
+        dropped = Transaction(self, "aborted-before-open", self._new_producer("before-open")).write(keys("e", 20))
+        still_open = self.begin("open").write(keys("e", 20))
+        dropped.abort()
+        return still_open
+
     def forget_replaced(self) -> None:
         """Keeps the last committed record of each key, as compaction does."""
         last = {self.keys[offset]: offset for offset in sorted(self.committed)}
