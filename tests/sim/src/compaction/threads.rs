@@ -206,6 +206,10 @@ impl Threads {
         let thread = &mut self.threads[number];
         assert!(!thread.is_removed, "T-751: a thread goes on after a restore");
         assert!(reply.epoch >= thread.epoch, "P7: the epoch goes back to {}: {thread:?}", reply.epoch);
+        if thread.epoch == 0 {
+            // An empty group can expire, and its epochs begin again. No broker can then tell a commit of the earlier group.
+            self.delayed.retain(|(sender, epoch, _)| *sender != number || *epoch < reply.epoch);
+        }
         thread.epoch = reply.epoch;
         let Some(lists) = reply.tasks else { return };
         thread.assigned.clear();
