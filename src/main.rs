@@ -119,7 +119,7 @@ fn run() -> Result<(), Failure> {
             let data_dir = data_dir(args.data_dir.as_deref(), &flags)?;
             print(backup::restore(&args, &data_dir, &verify::read_all))
         }
-        Command::MarkRestored(args) => print(backup::mark_restored(&data_dir(args.dir.as_deref(), &flags)?)),
+        Command::MarkRestored(args) => print(backup::mark_restored(&args, &data_dir(args.dir.as_deref(), &flags)?)),
         Command::Import(args) => print(args.run(&load(&flags)?.config)),
         Command::Produce(args) => print(args.run()),
         Command::Consume(args) => args.run(args.registry(flags)?).map_err(Failure::System),

@@ -35,7 +35,7 @@ export type Topic = Guarded & {
 export type AbortedReader = Client & { records: number, last_unix_ms: number };
 
 /** The ends of a partition's log. */
-export type Bounds = { partition: number, log_start: number, last_stable_offset: number, high_watermark: number };
+export type Bounds = { partition: number, log_start: number, last_stable_offset: number, high_watermark: number, unused_offsets?: number };
 export type Item = Entry | Marker;
 export type Entry = {
   kind: 'record', partition: number, offset: number, timestamp_unix_ms: number, txn: string | null, timestamp_type: string, key: Bytes | null, value: Bytes | null, headers: Header[],

@@ -178,8 +178,9 @@ impl Consume {
                 offset_in_each(offset, &firsts, &look_up(Isolation::ReadUncommitted, OffsetSpec::End).await?)?
             }
             Start::Tail(back) => {
-                let first_of = |part| firsts.get(part).copied().unwrap_or(0);
-                ends.iter().map(|(part, end)| (part.clone(), end.saturating_sub(back).max(first_of(part)))).collect()
+                let unused = cluster.unused_offsets(parts).await.map_err(|failure| self.explain(&failure))?;
+                let start = |part, end| Some(unused.get(part)?.back_from(end, back).max(*firsts.get(part)?));
+                ends.iter().filter_map(|(part, end)| Some((part.clone(), start(part, *end)?))).collect()
             }
         };
         for part in parts {

@@ -229,11 +229,12 @@ async fn committed_offsets(
     let starts = cluster.readable_offsets(&found, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
     let stable = cluster.readable_offsets(&found, Isolation::ReadCommitted, OffsetSpec::End).await?;
     let ends = cluster.readable_offsets(&found, Isolation::ReadUncommitted, OffsetSpec::End).await?;
+    let unused = cluster.unused_offsets(&found).await?;
     let offset = |part: PartitionName| {
         let position = committed.get(&part).copied();
         // Lag counts from the log start offset if the committed offset is missing or below it.
         let from = position.max(starts.get(&part).copied());
-        let behind = |ends: &SortedMap<PartitionName, i64>| Some(ends.get(&part)?.saturating_sub(from?).max(0));
+        let behind = |ends: &SortedMap<PartitionName, i64>| Some(unused.get(&part)?.used_in(from?..*ends.get(&part)?));
         let lag = behind(&stable);
         let lag_to_end = behind(&ends);
         OffsetRow { topic: part.topic.to_string(), partition: part.index, committed: position, lag, lag_to_end }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::{
@@ -16,6 +17,7 @@ use oncelog_engine::SortedMap;
 use oncelog_engine::TopicId;
 use oncelog_engine::catalog::ISOLATION_CONFIG;
 use oncelog_engine::log::epochs::topic_id_text;
+use oncelog_engine::log::restore_gaps::UnusedOffsets;
 
 use super::cluster::{Recipient, text};
 use super::{ClientError, Cluster, Configured, Isolation, OffsetSpec, PartitionName};
@@ -181,6 +183,23 @@ impl Cluster {
         self.offsets_except(Some(KAFKA_STORAGE_ERROR), parts, isolation, at).await
     }
 
+    /// Returns the offsets that restores have left unused, for the partitions that can be read. Only oncelog has any.
+    pub async fn unused_offsets(
+        &mut self,
+        parts: &[PartitionName],
+    ) -> Result<SortedMap<PartitionName, UnusedOffsets>, ClientError> {
+        let ask = |led: &[&PartitionName]| {
+            let request = request(led, Isolation::ReadUncommitted, OffsetSpec::End);
+            request.with_unknown_tagged_field(UnusedOffsets::TAG, bytes::Bytes::new())
+        };
+        let mut unused = SortedMap::new();
+        for (part, found) in self.list_offsets(Some(KAFKA_STORAGE_ERROR), parts, &ask).await? {
+            let field = found.unknown_tagged_fields.get(&UnusedOffsets::TAG);
+            unused.insert(part, field.map(|bytes| UnusedOffsets::decode(bytes)).unwrap_or_default());
+        }
+        Ok(unused)
+    }
+
     /// Omits the partitions that return the error code `without`.
     async fn offsets_except(
         &mut self,
@@ -189,14 +208,24 @@ impl Cluster {
         isolation: Isolation,
         at: OffsetSpec,
     ) -> Result<SortedMap<PartitionName, i64>, ClientError> {
+        let found = self.list_offsets(without, parts, &|led| request(led, isolation, at)).await?;
+        Ok(found.into_iter().map(|(part, found)| (part, found.offset)).collect())
+    }
+
+    async fn list_offsets(
+        &mut self,
+        without: Option<i16>,
+        parts: &[PartitionName],
+        request: &(dyn Fn(&[&PartitionName]) -> ListOffsetsRequest + Sync),
+    ) -> Result<Vec<(PartitionName, ListOffsetsPartitionResponse)>, ClientError> {
         let mut by_leader: SortedMap<i32, Vec<&PartitionName>> = SortedMap::new();
         for part in parts {
             by_leader.entry(self.find(&Recipient::Leader(part.clone())).await?).or_default().push(part);
         }
-        let mut offsets = SortedMap::new();
+        let mut offsets = Vec::new();
         for led in by_leader.values() {
             let Some(first) = led.first() else { continue };
-            let request = request(led, isolation, at);
+            let request = request(led);
             let code = |response: &ListOffsetsResponse| {
                 let mut codes =
                     response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code);
@@ -208,10 +237,11 @@ impl Cluster {
                 .iter()
                 .flat_map(|topic| topic.partitions.iter().map(|partition| (&topic.name, partition)));
             let found = found.filter(|(_, partition)| partition.offset >= 0);
-            offsets
-                .extend(found.map(|(topic, partition)| {
-                    (PartitionName::new(topic, partition.partition_index), partition.offset)
-                }));
+            offsets.extend(
+                found.map(|(topic, partition)| {
+                    (PartitionName::new(topic, partition.partition_index), partition.clone())
+                }),
+            );
         }
         Ok(offsets)
     }

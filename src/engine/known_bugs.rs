@@ -53,6 +53,8 @@ pub enum Bug {
     RestoreOnlyRaisesEpoch,
     /// After a restore, groups keep their members.
     RestoreKeepsMembers,
+    /// After a restore, a partition in which no transaction is left to end goes on without a gap.
+    RestoreUsesOffsetsAgain,
     /// Producer ids continue from the stored end, although the rows may be an old copy.
     ProducerIdRepeated,
     /// A partition that cannot be opened reports every seal at offset 0, so its marker is skipped.

@@ -122,6 +122,7 @@ impl PartitionSources {
             retention,
             durable_end: 0,
             replay_error: None,
+            gap_order: None,
         })
     }
 

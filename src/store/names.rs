@@ -36,6 +36,8 @@ pub const RESTORE_UNFINISHED: &str = "restore.unfinished";
 pub const IMPORT_UNFINISHED: &str = "import.unfinished";
 /// An empty directory that marks data which a restore may have taken back in time. See [`super::restored`].
 pub const RESTORED: &str = "restored";
+/// The folder with what restores know about their losses, until every log has its gap. It is in no backup.
+pub const LOSS_NOTES: &str = "restored.losses";
 /// Empty directories with which a cluster remembers how strictly its members have enforced ACLs. No export has them.
 pub const ACLS_ENFORCED: &str = "acls.enforced";
 pub const ACLS_STRICT: &str = "acls.strict";
@@ -58,6 +60,9 @@ pub(crate) const TORN_SUFFIX: &str = ".torn";
 pub(crate) const REMOVED_SUFFIX: &str = ".removed";
 pub(crate) const CLEANED_SUFFIX: &str = ".cleaned";
 pub(crate) const SWAP_SUFFIX: &str = ".swap";
+/// These end the names that record the gap of a restore.
+pub(crate) const OPEN_GAP_SUFFIX: &str = ".skipped";
+pub(crate) const REFUSING_GAP_SUFFIX: &str = ".refused";
 
 /// What `oncelog backup` does with a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -105,6 +110,8 @@ const IN_PARTITION: &[(Name, InBackup)] = &[
     (Name::Exact(PROGRESS_FILE), InBackup::Whole),
     (Name::Numbered(PROVEN_END_SUFFIX), InBackup::Whole),
     (Name::Numbered(SWAP_SUFFIX), InBackup::Whole),
+    (Name::Numbered(OPEN_GAP_SUFFIX), InBackup::Whole),
+    (Name::Numbered(REFUSING_GAP_SUFFIX), InBackup::Whole),
     (Name::Matching(is_cleaned), InBackup::Absent),
     (Name::Numbered(TORN_SUFFIX), InBackup::Absent),
     (Name::Numbered(REMOVED_SUFFIX), InBackup::Absent),
@@ -123,6 +130,11 @@ pub fn partition_file(name: &str) -> Option<InBackup> {
 /// Whether oncelog writes such a file in [`DAMAGE_DIR`].
 pub fn is_damage_file(name: &str) -> bool {
     name.strip_suffix(TEMPORARY_SUFFIX).unwrap_or(name) == DAMAGE_FILE
+}
+
+/// Whether oncelog writes such a file in [`LOSS_NOTES`].
+pub fn is_loss_note(name: &str) -> bool {
+    is_numbers(name.strip_suffix(TEMPORARY_SUFFIX).unwrap_or(name))
 }
 
 /// Any file may be written under a temporary name first.

@@ -31,6 +31,8 @@ pub(crate) const PLAIN: RestoreRequest = RestoreRequest {
     lease_ms: 0,
     checkpoint_interval_ms: 0,
     chosen: &[],
+    gap_size: oncelog_engine::log::loss::GapSize::Automatic,
+    changelogs: &[],
 };
 pub(crate) const FORCED: RestoreRequest = RestoreRequest { force: true, ..PLAIN };
 const FINAL: RestoreRequest = RestoreRequest { is_final: true, ..FORCED };

@@ -1,6 +1,8 @@
 //! Clients that live through each way of putting data back (T-750 to T-752). `conformance/restores` does the same with
 //! stock clients.
 
+mod gaps;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;

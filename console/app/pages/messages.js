@@ -20,7 +20,7 @@ const VIEWS = [['all', 'Everything', 'Committed, open and aborted records'], ['c
 const follow = (/** @type {boolean} */ on) => adjust(on ? { follow: 'on', from: undefined } : { follow: undefined });
 const whose = (/** @type {T.Txn} */ txn) => txn.transactional_id ?? `producer ${txn.producer_id}`;
 
-/** Whether an end of the log has moved since it was read. @param {T.Log | null} read @param {T.Log | null} ends @param {keyof T.Bounds} end */
+/** Whether an end of the log has moved since it was read. @param {T.Log | null} read @param {T.Log | null} ends @param {'last_stable_offset' | 'high_watermark' | 'log_start'} end */
 const moved = (read, ends, end) => !!read?.partitions.some((old) => ends?.partitions.some((each) => each.partition === old.partition && each[end] > old[end]));
 
 /**
@@ -208,7 +208,7 @@ function unsearched({ next, scan, partitions }) {
   return scan.partitions_left_out + scan.too_large + scan.unreadable.length === 0 && scan.offsets >= stored(partitions) ? ', which are all.' : '. There are no more in this direction.';
 }
 
-const stored = (/** @type {T.Bounds[]} */ partitions) => partitions.reduce((sum, each) => sum + each.high_watermark - each.log_start, 0);
+const stored = (/** @type {T.Bounds[]} */ partitions) => partitions.reduce((sum, each) => sum + each.high_watermark - each.log_start - (each.unused_offsets ?? 0), 0);
 
 /** @param {{ answer: T.Stretch, view: string, search: string, more: () => void, again: () => void }} props */
 function Scan({ answer, view, search, more, again }) {

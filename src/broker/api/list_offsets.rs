@@ -6,6 +6,7 @@ use kafka_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 
 use oncelog_engine::access::Operation;
 use oncelog_engine::fetch::{Isolation, ReadBounds, check_leader_epoch};
+use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap, SortedSet};
 use oncelog_runtime::owners::partition::readable::{Readable, bounds, whole_bounds};
 use oncelog_runtime::reading::log_reads::TimestampMatch;
@@ -171,6 +172,12 @@ fn latest_epoch(readable: &Readable, bounds: &ReadBounds) -> i32 {
     epoch
 }
 
+/// Returns the offsets that restores have left unused in a partition, if there are any.
+fn unused(ctx: &Ctx, topic: &str, index: i32) -> Option<UnusedOffsets> {
+    let log = ctx.broker.reader().readable_now(ctx.broker.catalog().part_id(topic, index)?)?.ok()?;
+    Some(log.unused()).filter(|unused| !unused.is_empty())
+}
+
 fn response(
     ctx: &Ctx,
     call: &Call,
@@ -179,10 +186,17 @@ fn response(
 ) -> ListOffsetsResponse {
     let mut codes = Codes::new(ctx, call);
     let mut found = found.into_iter();
+    let wants_unused = request.unknown_tagged_fields.contains_key(&UnusedOffsets::TAG);
     let topics = request.topics.into_iter().map(|topic| {
         let requested = topic.partitions.iter().zip(&mut found);
         let partitions = requested.map(|(requested, found)| {
-            let entry = ListOffsetsPartitionResponse::default().with_partition_index(requested.partition_index);
+            let mut entry = ListOffsetsPartitionResponse::default().with_partition_index(requested.partition_index);
+            if wants_unused
+                && found.is_ok()
+                && let Some(unused) = unused(ctx, &topic.name, requested.partition_index)
+            {
+                entry.unknown_tagged_fields.insert(UnusedOffsets::TAG, unused.encode().into());
+            }
             match found {
                 // Versions before 4 have no field for the epoch.
                 Ok(found) => entry

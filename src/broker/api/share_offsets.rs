@@ -109,8 +109,9 @@ fn started<'a>(
 }
 
 async fn lag(ctx: &Ctx, part: PartitionId, progress: &ShareProgress) -> Result<i64, Refusal> {
-    let bounds = whole_bounds(&ctx.broker.reader().readable(part).await?.published)?;
-    Ok(progress.lag(bounds.log_start, bounds.high_watermark))
+    let log = ctx.broker.reader().readable(part).await?;
+    let bounds = whole_bounds(&log.published)?;
+    Ok(progress.lag(bounds.log_start, bounds.high_watermark, &log.unused()))
 }
 
 pub(super) async fn alter(ctx: &Ctx, call: &Call) -> HandlerResult {

@@ -5,20 +5,26 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
+use oncelog_engine::log::loss::{Certainty, LossNote};
 use oncelog_store::dir_lock::{self, DirLock};
 use oncelog_store::names::{CACHE, META};
 use oncelog_store::os_disk::OsDisk;
 use oncelog_store::restored::{self, Completeness};
+
+use super::gaps::{GapFlags, effect_on_offsets};
+use super::restore::give_note_to_owner;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct MarkRestored {
     /// A volume snapshot or a copy that was put back, before a broker starts on it (default: data_dir)
     #[arg(value_name = "DIR")]
     pub dir: Option<PathBuf>,
+    #[command(flatten)]
+    pub gaps: GapFlags,
 }
 
 /// Marks a stopped broker's directory, and returns a summary to print.
-pub(crate) fn mark_restored(root: &Path) -> Result<String, String> {
+pub(crate) fn mark_restored(args: &MarkRestored, root: &Path) -> Result<String, String> {
     let label = root.display();
     if root.join(CACHE).is_dir() {
         return Err(format!(
@@ -35,14 +41,18 @@ pub(crate) fn mark_restored(root: &Path) -> Result<String, String> {
             format!("{label}: {error}")
         }
     })?;
-    mark(root)?;
-    Ok(format!("{label} is marked as restored. {}\n", effect_on_clients(Completeness::MayLackWrites)))
+    let note = args.gaps.note();
+    mark(root, &note)?;
+    let effect = effect_on_clients(Completeness::MayLackWrites);
+    Ok(format!("{label} is marked as restored. {effect}\n{}\n", effect_on_offsets(note.size, Certainty::Estimated)))
 }
 
-/// Has the next startup on `root` fence all clients.
-pub(in crate::cli) fn mark(root: &Path) -> Result<(), String> {
+/// Has the next startup on `root` fence all clients, and leave gaps in the offsets.
+pub(in crate::cli) fn mark(root: &Path, note: &LossNote) -> Result<(), String> {
     let disk = OsDisk::existing(root).map_err(|error| format!("{}: {error}", root.display()))?;
-    restored::mark(&disk).map_err(|error| format!("{} cannot be marked as restored: {error}", root.display()))
+    let marked = restored::put_note(&disk, note).and_then(|()| restored::mark(&disk));
+    marked.map_err(|error| format!("{} cannot be marked as restored: {error}", root.display()))?;
+    give_note_to_owner(&disk, note).map_err(|error| format!("{}: {error}", root.display()))
 }
 
 /// Returns what the flag `--final` declares.

@@ -6,7 +6,9 @@
 
 mod copy;
 mod destination;
+mod gaps;
 mod lease;
+mod lost_ends;
 mod manifest;
 mod mark;
 mod partition;
@@ -35,6 +37,8 @@ use oncelog_store::os_disk::OsDisk;
 
 use crate::cli::verify::Verified;
 use crate::cli::{Credentials, size, values};
+pub(crate) use gaps::GapFlags;
+pub(in crate::cli) use gaps::effect_on_offsets;
 pub(crate) use lease::AdminAccess;
 use lease::Lease;
 pub(crate) use manifest::differences;

@@ -6,15 +6,20 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use oncelog_store::os_disk::FileOwner;
 
+use oncelog_engine::log::loss::LossNote;
 use oncelog_store::dir_lock::DirLock;
 use oncelog_store::disk::Disk;
 use oncelog_store::log::is_partition;
-use oncelog_store::names::{DAMAGE_DIR, LOCK, RESTORE_UNFINISHED, is_damage_file, partition_file, root_file};
+use oncelog_store::names::{
+    DAMAGE_DIR, LOCK, LOSS_NOTES, RESTORE_UNFINISHED, is_damage_file, partition_file, root_file,
+};
 use oncelog_store::os_disk::OsDisk;
-use oncelog_store::restored::Completeness;
+use oncelog_store::restored::{Completeness, path_of};
 
 use super::copy::{CancelCheck, copy, create_as_private, sync};
-use super::destination::{clear, refuse_backup};
+use super::destination::{OldFiles, refuse_backup};
+use super::gaps::{GapFlags, effect_on_offsets};
+use super::lost_ends::add_lost_ends;
 use super::manifest::{BackupFile, Manifest, difference, length_mismatch};
 use super::mark::{declared, effect_on_clients, mark};
 use super::{META, META_WAL, ReadAll, Verified, interruptible, print_progress};
@@ -38,8 +43,10 @@ pub(crate) struct Restore {
     #[arg(long, conflicts_with = "replace")]
     pub even_damaged: bool,
     /// Fence no client, because nothing was acknowledged after the backup was taken
-    #[arg(long = "final", conflicts_with = "even_damaged")]
+    #[arg(long = "final", conflicts_with_all = ["even_damaged", "gap", "changelog"])]
     pub is_final: bool,
+    #[command(flatten)]
+    pub gaps: GapFlags,
 }
 
 /// What a restore does with a broker's existing data in the destination.
@@ -83,7 +90,15 @@ pub(crate) fn restore(args: &Restore, data_dir: &Path, read_all: ReadAll<'_>) ->
         }
     })?;
     let has_old_data = [META, RESTORE_UNFINISHED].iter().any(|name| data_dir.join(name).exists());
-    clear(&to, data_dir, backup, &manifest, old)?;
+    let old_data = OldFiles::find(&to, data_dir, backup, &manifest, old)?;
+    let mut effects = effect_on_clients(completeness).to_owned();
+    let note = (completeness == Completeness::MayLackWrites).then(|| {
+        let mut note = LossNote { since_wall_ms: Some(manifest.moment_unix_ms), ..args.gaps.note() };
+        add_lost_ends(&mut note, backup, data_dir, read_all);
+        effects = format!("{effects}\n{}", effect_on_offsets(note.size, note.certainty()));
+        note
+    });
+    old_data.remove(&to, data_dir, note.as_ref())?;
     let owner = to.owner(Path::new("")).map_err(failed)?;
     set_owner(&to, Path::new(LOCK), owner).map_err(failed)?;
     // `meta.db` comes last, because a broker refuses to start on logs without it.
@@ -97,8 +112,8 @@ pub(crate) fn restore(args: &Restore, data_dir: &Path, read_all: ReadAll<'_>) ->
         let file = BackupFile { crc32c: file.crc32c.filter(|_| !is_excused), ..file.clone() };
         restore_file(&from, &to, &file, owner, &stop)?;
     }
-    if completeness == Completeness::MayLackWrites {
-        mark(data_dir)?;
+    if let Some(note) = &note {
+        mark(data_dir, note)?;
     }
     sync(&to, &manifest.files)?;
     to.remove(Path::new(RESTORE_UNFINISHED)).and_then(|()| to.sync_dir(Path::new(""))).map_err(failed)?;
@@ -106,10 +121,9 @@ pub(crate) fn restore(args: &Restore, data_dir: &Path, read_all: ReadAll<'_>) ->
         print_progress(&nothing_replaced(data_dir, Path::new(PACKAGE_CONFIG)));
     }
     Ok(format!(
-        "{label}: {totals} as of {}, of the broker with cluster id {}\nStart the broker on it. {}\n",
+        "{label}: {totals} as of {}, of the broker with cluster id {}\nStart the broker on it. {effects}\n",
         manifest.timestamp(),
         manifest.cluster_id,
-        effect_on_clients(completeness),
     ))
 }
 
@@ -212,6 +226,13 @@ pub(crate) fn give_to_owner(data_dir: &Path) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// The broker changes the note, and removes it.
+pub(super) fn give_note_to_owner(disk: &OsDisk, note: &LossNote) -> io::Result<()> {
+    let owner = disk.owner(Path::new(META))?;
+    set_owner(disk, Path::new(LOSS_NOTES), owner)?;
+    set_owner(disk, &path_of(note), owner)
 }
 
 /// Only root can change a file's owner. Any other user who restores is assumed to run the broker too.

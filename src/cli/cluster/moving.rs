@@ -8,6 +8,8 @@ use clap::Args;
 use oncelog_clock::Clock;
 use oncelog_cluster::{Adoption, Progress, adopt, export};
 use oncelog_config::Config;
+use oncelog_engine::log::loss::LossNote;
+use oncelog_store::StoreError;
 use oncelog_store::dir_lock::{self, DirLock};
 use oncelog_store::disk::Disk;
 use oncelog_store::journal::is_kept_file;
@@ -31,8 +33,10 @@ pub(crate) struct Adopt {
     #[arg(long)]
     pub draft: bool,
     /// Fence no client although DIR is a backup or a copy, because nothing was acknowledged after it was taken
-    #[arg(long = "final", conflicts_with = "draft")]
+    #[arg(long = "final", conflicts_with_all = ["draft", "gap", "changelog"])]
     pub is_final: bool,
+    #[command(flatten)]
+    pub gaps: backup::GapFlags,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -61,6 +65,7 @@ impl Adopt {
         })?;
         let disk = OsDisk::read_only(root).map_err(failed)?;
         let paths = partition_files(&disk, root).map_err(failed)?;
+        let note = self.note(&disk).map_err(|error| format!("{label}: {error}"))?;
         let (id, adopted, completeness) = with_cache(config, |setup, progress| {
             progress(Progress::Stage("verifying the files"));
             let completeness = match check_source(&disk, root)? {
@@ -76,7 +81,8 @@ impl Adopt {
                     .map_err(failed)?;
             }
             let id = Replica::adopt(&setup.cache_root).map_err(|error| error.to_string())?;
-            let adoption = Adoption { cluster_id: &id, disk: &disk, paths: &paths, is_draft: self.draft, completeness };
+            let loss = (completeness == Completeness::MayLackWrites).then_some(&note);
+            let adoption = Adoption { cluster_id: &id, disk: &disk, paths: &paths, is_draft: self.draft, loss };
             let adopted = adopt(setup, &adoption, progress).map_err(|error| error.to_string())?;
             Ok((id, adopted, completeness))
         })?;
@@ -86,10 +92,25 @@ impl Adopt {
             "It is a draft, which no broker serves. Stop the single node, and adopt its directory without --draft."
                 .to_owned()
         } else {
-            let effect = backup::effect_on_clients(completeness);
+            let mut effect = backup::effect_on_clients(completeness).to_owned();
+            if completeness == Completeness::MayLackWrites {
+                effect = format!("{effect}\n{}", backup::effect_on_offsets(note.size, note.certainty()));
+            }
             format!("Start its brokers on an empty data_dir, and do not start the single node again. {effect}")
         };
         Ok(format!("Adopted {label} as cluster {id}: {bytes}, of which {uploaded} had to be uploaded. {next}\n"))
+    }
+
+    /// A directory that was restored has notes already. The flags take the place of those that its restore was given.
+    fn note(&self, disk: &OsDisk) -> Result<LossNote, StoreError> {
+        let mut note = self.gaps.note();
+        match restored::notes(disk)?.as_slice() {
+            [earlier] if self.gaps == backup::GapFlags::default() => {
+                note = LossNote { parts_end: None, ..earlier.clone() }
+            }
+            earlier => earlier.iter().for_each(|earlier| note.take_over(earlier)),
+        }
+        Ok(note)
     }
 }
 

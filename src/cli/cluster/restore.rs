@@ -16,6 +16,7 @@ use oncelog_server::open_bucket;
 
 use super::patience::waiting_target;
 use super::{timestamp, with_cache};
+use crate::cli::backup::{GapFlags, effect_on_offsets};
 use crate::cli::doctor::DoctorError;
 use crate::cli::table::escape;
 use crate::cli::{repair, size, values};
@@ -41,8 +42,10 @@ pub(crate) struct Restore {
     #[arg(long, value_name = "BUCKET")]
     pub into: Option<String>,
     /// Declare that nothing is lost, as after `cluster leave` of an earlier release, so that nobody is fenced
-    #[arg(long = "final")]
+    #[arg(long = "final", conflicts_with_all = ["gap", "changelog"])]
     pub is_final: bool,
+    #[command(flatten)]
+    pub gaps: GapFlags,
     /// Count this transaction as committed, if its marker is lost and nothing tells its outcome; may be repeated
     #[arg(long, value_name = "PARTITION:OFFSET", value_parser = repair::transaction, requires = "force")]
     pub commit: Vec<(String, Offset)>,
@@ -76,8 +79,14 @@ impl Restore {
     pub(super) fn run(&self, config: &Config, out: &mut dyn Write) -> Result<(), DoctorError> {
         // The process ends with this command.
         let chosen = repair::chosen(&self.commit, &self.abort, &self.open).leak();
-        let request =
-            RestoreRequest { at_wall_ms: self.at, is_final: self.is_final, chosen, ..request(config, self.force) };
+        let request = RestoreRequest {
+            at_wall_ms: self.at,
+            is_final: self.is_final,
+            chosen,
+            gap_size: self.gaps.size(),
+            changelogs: self.gaps.changelog.clone().leak(),
+            ..request(config, self.force)
+        };
         let target = self.into.as_deref().map(|url| open_target(&config.cluster, url));
         let target = target.transpose().map_err(DoctorError::Problem)?;
         let done = with_cache(config, |setup, progress| {
@@ -118,6 +127,9 @@ impl Restore {
             ),
             Fenced::Nobody => format!("{fenced} nobody, because this is a final move. Clients go on as after a restart."),
         });
+        if restored.fenced == Fenced::Everybody {
+            lines.push(effect_on_offsets(self.gaps.size(), restored.lost_ends));
+        }
         if self.dry_run {
             lines.extend(
                 restored.undo_wall_ms.map(|at| format!("A restore with --at {} would undo it.", timestamp(at))),

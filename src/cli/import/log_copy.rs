@@ -8,9 +8,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use oncelog_engine::batch::remains::gap;
+use oncelog_engine::batch::remains::{gap, gaps};
 use oncelog_engine::batch::{self, Header, marker};
 use oncelog_engine::coordinator::rows::{PartitionRow, RecoveryPoint};
+use oncelog_engine::log::restore_gaps::MAX_GAP_OFFSETS;
 use oncelog_engine::log::scan::{Tail, check_shape, check_sum};
 use oncelog_engine::log::{Incarnations, SegmentSettings};
 use oncelog_engine::partition::{Aborted, OpenTransaction, Partition};
@@ -19,10 +20,6 @@ use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
 use oncelog_store::log::{Log, LogFacts, LogReader, Replay};
 
-/// The most offsets that one batch can take up.
-const GAP_OFFSETS: Offset = i32::MAX as Offset;
-/// A wider gap would need thousands of segments, and no real log has one.
-const MAX_GAP_OFFSETS: Offset = GAP_OFFSETS << 12;
 /// The producers of this many last batches are remembered, and those with an open transaction. That bounds the memory
 /// for a log that has had millions.
 const REMEMBERED_BATCHES: i64 = 20_000;
@@ -229,10 +226,7 @@ fn fill(
             offsets.start, offsets.end
         )));
     }
-    let starts = offsets.clone().step_by(i32::MAX as usize);
-    batches.extend(
-        starts.map(|start| gap(&(start..offsets.end.min(start.saturating_add(GAP_OFFSETS))), epoch, timestamp).into()),
-    );
+    batches.extend(gaps(offsets, epoch, timestamp).map(Bytes::from));
     Ok(())
 }
 

@@ -24,7 +24,7 @@ use oncelog_store::names::{META, REPAIR_UNFINISHED};
 use oncelog_store::os_disk::OsDisk;
 use oncelog_store::restored;
 
-use crate::cli::backup::{differences, mark};
+use crate::cli::backup::{GapFlags, differences, mark};
 pub(crate) use checker::{Checker, StoredPartition};
 pub(crate) use overlay::Overlay;
 use report::Report;
@@ -91,7 +91,7 @@ pub(crate) fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<()
     if accepts {
         // The mark comes first, so that no interruption leaves a copy that starts without it.
         if !flags.is_final {
-            mark(root).map_err(VerifyError::Failed)?;
+            mark(root, &GapFlags::default().note()).map_err(VerifyError::Failed)?;
         }
         if report.refused.is_some() {
             accept_copy(root)?;

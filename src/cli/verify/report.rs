@@ -6,9 +6,10 @@ use std::time::Duration;
 use serde::Serialize;
 
 use oncelog_clock::Clock;
+use oncelog_engine::log::loss::{Certainty, GapSize};
 use oncelog_store::log::{Finding, FindingKind};
 
-use crate::cli::backup::{declared, effect_on_clients};
+use crate::cli::backup::{declared, effect_on_clients, effect_on_offsets};
 use crate::cli::size;
 
 /// Findings beyond this number are not listed, but damage is still counted.
@@ -93,6 +94,9 @@ impl Report {
         if self.tells_effect {
             text.push_str(effect_on_clients(declared(!self.restored)));
             text.push('\n');
+            if self.restored {
+                text.push_str(&format!("{}\n", effect_on_offsets(GapSize::Automatic, Certainty::Estimated)));
+            }
         }
         text
     }

@@ -10,14 +10,17 @@ use bytes::Bytes;
 
 use oncelog_engine::SortedMap;
 use oncelog_engine::fields::{Reader, Writer};
+use oncelog_engine::log::loss::LossNote;
 use oncelog_store::StoreError;
-use oncelog_store::names::RESTORED;
+use oncelog_store::names::{LOSS_NOTES, RESTORED};
+use oncelog_store::restored::path_of;
 
 use crate::checkpoints::layers::{Key, Visit, decode_records, encode_record};
 use crate::journal::format::{
     FileNumber, PAGED, Page, Piece, PiecePage, Place, Retained, decode_list, encode_retained, seal, unseal,
 };
 use crate::services::backend::Position;
+use crate::state::notes::Doubt;
 use crate::state::spans::{Span, Spans, length};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -247,11 +250,30 @@ impl Manifest {
         }
     }
 
-    /// Has the first leader that starts from this checkpoint fence all clients. See [`oncelog_store::restored`].
-    pub(crate) fn mark_restored(&mut self) {
-        if !self.dirs.iter().any(|dir| dir == RESTORED) {
-            self.dirs.push(RESTORED.to_owned());
+    /// Has the first leader that starts from this checkpoint fence all clients, and leave gaps in the offsets. See
+    /// [`oncelog_store::restored`].
+    pub(crate) fn mark_restored(&mut self, note: &LossNote) {
+        for dir in &mut self.dirs {
+            if let Some(fenced) = Doubt::as_fenced(dir) {
+                *dir = fenced;
+            }
         }
+        for name in [RESTORED, LOSS_NOTES] {
+            if !self.dirs.iter().any(|dir| dir == name) {
+                self.dirs.push(name.to_owned());
+            }
+        }
+        let path = path_of(note).display().to_string();
+        self.files.retain(|file| file.path != path);
+        let inline = note.encode().into();
+        self.files.push(ListedFile {
+            path,
+            number: self.next_file,
+            modified_ms: note.number,
+            inline,
+            pieces: Arc::default(),
+        });
+        self.next_file += 1;
     }
 
     /// The pieces that are in no page, with those of `meta.db`.

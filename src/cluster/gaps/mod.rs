@@ -80,12 +80,12 @@ pub(crate) fn give_up(
 
 /// Says what [`give_up`] would do with this state, and writes only to the cache.
 pub(crate) fn foresee(
-    mirror: Mirror,
+    mirror: Arc<Mirror>,
     chosen: &[Chosen],
     progress: &dyn Fn(Progress<'_>),
 ) -> Result<Vec<LogRepair>, StoreError> {
     let missing = Census::begin(&mirror).unlisted(&mirror.bucket)?;
-    repair_logs(&RepairDisk::new(Arc::new(mirror), ObjectName::default()), &missing, chosen, Mode::DryRun, progress)
+    repair_logs(&RepairDisk::new(mirror, ObjectName::default()), &missing, chosen, Mode::DryRun, progress)
 }
 
 /// A log, with what is needed to repair it.

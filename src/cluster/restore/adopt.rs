@@ -10,11 +10,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use oncelog_engine::log::loss::LossNote;
 use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
 use oncelog_store::names::META;
-use oncelog_store::restored::Completeness;
 
 use crate::cache::chunks::as_usize;
 use crate::checkpoints::manifest::{ListedFile, Manifest};
@@ -40,7 +40,8 @@ pub struct Adoption<'a> {
     /// Each has the form `directory/name`.
     pub paths: &'a [String],
     pub is_draft: bool,
-    pub completeness: Completeness,
+    /// `None` for a final move, which fences nobody.
+    pub loss: Option<&'a LossNote>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -92,8 +93,8 @@ pub fn adopt(setup: &Setup, adoption: &Adoption<'_>, progress: &dyn Fn(Progress<
     let wall_ms = setup.timing.now().wall_ms;
     let floor = ObjectName { claim: at.number, ..ObjectName::default() };
     manifest.checkpoints = vec![Retained { at, wall_ms, floor, is_root: true }];
-    if adoption.completeness == Completeness::MayLackWrites {
-        manifest.mark_restored();
+    if let Some(note) = adoption.loss {
+        manifest.mark_restored(note);
     }
     bucket.put_manifest(at, &manifest, &[])?;
     if !adoption.is_draft {

@@ -91,7 +91,7 @@ pub fn restore_into(
     }
 
     progress(Progress::Stage("writing the new journal"));
-    manifest.mark_restored();
+    manifest.mark_restored(&plan.notes.of_chosen);
     // The copy has no history, so its root can keep the time of its state.
     let root = Root::new(setup, manifest, &[], number, plan.outcome.wall_ms);
     root.put(&copy)?;

@@ -144,7 +144,11 @@ impl Database {
 
     /// Whether the last leader has vanished with another database, on which it had noted this timeline.
     pub(super) fn is_in_doubt(&mut self, noted: Timeline) -> Result<bool, StoreError> {
-        Ok(self.halted.is_none() && self.journal.announce(None, false)?.timeline != noted && !self.is_vacant()?)
+        Ok(self.halted.is_none() && self.timeline()? != noted && !self.is_vacant()?)
+    }
+
+    pub(super) fn timeline(&mut self) -> Result<Timeline, StoreError> {
+        Ok(self.journal.announce(None, false)?.timeline)
     }
 
     /// A frame is in the table of its predecessor's lap, which is its own or the one before.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use oncelog_store::StoreError;
 use oncelog_store::disk::{Disk, File};
 use oncelog_store::meta::Replica;
-use oncelog_store::names::{DAMAGE_DIR, META};
+use oncelog_store::names::{DAMAGE_DIR, LOSS_NOTES, META};
 
 use crate::cache::chunks::as_usize;
 use crate::cache::downloads::Priority;
@@ -57,7 +57,12 @@ pub fn export(
 
     let state = mirror.state.lock();
     let mut files = Vec::new();
-    for (dir, names) in state.directory.dirs().iter().filter(|(dir, names)| *dir != DAMAGE_DIR && !names.is_empty()) {
+    for (dir, names) in state
+        .directory
+        .dirs()
+        .iter()
+        .filter(|(dir, names)| ![DAMAGE_DIR, LOSS_NOTES].contains(&dir.as_str()) && !names.is_empty())
+    {
         to.create_dir(Path::new(dir)).map_err(unwritten)?;
         files.extend(names.iter().map(|(name, replicated)| (format!("{dir}/{name}"), Arc::clone(replicated))));
     }

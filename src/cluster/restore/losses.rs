@@ -14,7 +14,7 @@ pub struct Loss {
     pub bytes: u64,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Segment {
     file: FileNumber,
     bytes: u64,

@@ -10,6 +10,7 @@
 //! | `states`, `replay` | Building a state from a checkpoint and frames, and whether the bucket has its objects |
 //! | `latest`, `receipt` | The latest state that can be had, also behind the root of an earlier restore |
 //! | `plan`, `losses`, `access` | Which state is restored, what that loses, and whether it fences |
+//! | `lost_ends` | Where the logs had ended, for the gaps in their offsets |
 //! | `roots` | Writing what the plan has decided |
 //! | `copy` | A restore into another bucket |
 //! | `listing`, `replica` | The states that there are, and the age of the newest whole one, for commands that only read |
@@ -23,6 +24,7 @@ pub(crate) mod export;
 mod latest;
 pub(crate) mod listing;
 mod losses;
+mod lost_ends;
 mod plan;
 mod receipt;
 pub(crate) mod replay;
@@ -40,6 +42,7 @@ pub use access::AccessChanges;
 pub use copy::restore_into;
 pub use losses::Loss;
 
+use oncelog_engine::log::loss::{Certainty, GapSize};
 use oncelog_store::StoreError;
 use oncelog_store::log::repair::Chosen;
 
@@ -70,6 +73,9 @@ pub struct RestoreRequest {
     pub checkpoint_interval_ms: i64,
     /// For the repair of logs that have lost markers.
     pub chosen: &'static [Chosen],
+    pub gap_size: GapSize,
+    /// The topics that the operator names as changelogs of Kafka Streams.
+    pub changelogs: &'static [String],
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -99,6 +105,8 @@ pub struct Restored {
     /// The logs that have lost bytes, if the restore is forced.
     pub repairs: Vec<LogRepair>,
     pub fenced: Fenced,
+    /// It decides the gaps in the offsets, if anybody is fenced.
+    pub lost_ends: Certainty,
 }
 
 /// What a restore does with the state that a leader has saved without its database.

@@ -1,12 +1,14 @@
 //! Decides what a restore would start from, what that loses, and whether it fences. Nothing here writes to the database or
 //! the bucket.
 
+use oncelog_engine::log::loss::Certainty;
 use oncelog_store::StoreError;
 
 use super::access::AccessChanges;
 use super::choice::{TOO_EARLY, unless_damaged};
 use super::latest::{Damage, Latest, UnusedRoot};
 use super::losses;
+use super::lost_ends::{self, Notes};
 use super::receipt::Earlier;
 use super::states::{Source, State, States};
 use super::survey::Survey;
@@ -56,6 +58,7 @@ pub(super) struct Plan<'a> {
     pub(super) latest: Latest,
     pub(super) chosen: Chosen,
     pub(super) outcome: Restored,
+    pub(super) notes: Notes,
 }
 
 struct Planner<'a> {
@@ -87,7 +90,9 @@ impl<'a> Plan<'a> {
             Some(why) if request.is_final => objections.raise(not_final(why))?,
             None | Some(_) => {}
         }
-        Ok(Self { states: planner.states, latest: planner.latest, chosen, outcome })
+        let notes = lost_ends::notes(&mut planner.states, &planner.latest, &chosen.state, request)?;
+        outcome.lost_ends = notes.of_chosen.certainty();
+        Ok(Self { states: planner.states, latest: planner.latest, chosen, outcome, notes })
     }
 }
 
@@ -228,6 +233,7 @@ impl Planner<'_> {
             missing_objects: state.missing_objects,
             repairs: Vec::new(),
             fenced: Fenced::Everybody,
+            lost_ends: Certainty::Estimated,
         })
     }
 

@@ -67,7 +67,7 @@ impl Plan<'_> {
                 gaps::give_up(setup, &survey.bucket, manifest, highest + 3, chosen, progress)?;
         }
         if is_fenced {
-            manifest.mark_restored();
+            manifest.mark_restored(&self.notes.of_chosen);
         }
         let survey = &self.states.survey;
         let checkpoints = of_latest.as_ref().map_or(&survey.history.checkpoints, |root| &root.manifest.checkpoints);
@@ -108,7 +108,7 @@ impl Plan<'_> {
         let latest = &self.latest.state;
         let mut manifest = self.states.upload(&latest.source, highest + 1)?;
         if is_fenced {
-            manifest.mark_restored();
+            manifest.mark_restored(&self.notes.of_latest);
         }
         let survey = &mut self.states.survey;
         if let (Source::Journal { base, .. }, Some(database)) = (&latest.source, &mut survey.database)

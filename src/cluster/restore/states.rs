@@ -5,12 +5,15 @@
 use std::sync::Arc;
 
 use oncelog_engine::access::Access;
+use oncelog_engine::catalog::Topic;
+use oncelog_engine::log::loss::LossNote;
 use oncelog_store::StoreError;
 use oncelog_store::meta::Replica;
 
 use super::choice::unless_damaged;
 use super::database::Reached;
 use super::losses::{self, Segments};
+use super::lost_ends::notes_in;
 use super::refused;
 use super::survey::Survey;
 use crate::checkpoints::cut::{outline, upload_state};
@@ -20,6 +23,7 @@ use crate::journal::format::{ObjectName, Retained};
 use crate::services::backend::{Position, Timeline};
 use crate::services::bucket::Bucket;
 use crate::state::mirror::Mirror;
+use crate::state::notes::Doubt;
 use crate::{Progress, Setup};
 
 /// Where a state is. Each is a prefix of the journal.
@@ -42,9 +46,13 @@ pub(super) struct State {
     pub(super) live_bytes: u64,
     pub(super) missing_objects: usize,
     pub(super) segments: Arc<Segments>,
+    pub(super) topics: Arc<[Topic]>,
     pub(super) access: Arc<Access>,
     /// That of the database to which its last leader has written. Earlier releases note none.
     pub(super) timeline: Option<Timeline>,
+    /// The losses for which no leader has left gaps yet.
+    pub(super) notes: Arc<[LossNote]>,
+    pub(super) doubt: Option<Doubt>,
     /// What the database's frames have shown, if it is built from them.
     pub(super) reached: Option<Reached>,
 }
@@ -52,7 +60,7 @@ pub(super) struct State {
 /// The state in the cache, which has room for one.
 struct Loaded {
     source: Source,
-    mirror: Mirror,
+    mirror: Arc<Mirror>,
     reached: Option<Reached>,
 }
 
@@ -111,7 +119,7 @@ impl<'a> States<'a> {
     }
 
     /// Returns a mirror for the caller to change, in which an unreadable object fails only the reads of its own log.
-    pub(super) fn load_for_repair(&mut self, source: &Source) -> Result<Mirror, StoreError> {
+    pub(super) fn load_for_repair(&mut self, source: &Source) -> Result<Arc<Mirror>, StoreError> {
         self.unload();
         Ok(self.build(source, &self.survey.bucket.clone().passing_unreadable())?.mirror)
     }
@@ -130,7 +138,7 @@ impl<'a> States<'a> {
             let Some(database) = &mut self.survey.database else { return refused("the database holds no cluster") };
             reached = Some(database.replay(&mirror, *base, *until_wall_ms, self.progress)?);
         }
-        Ok(Loaded { source: source.clone(), mirror, reached })
+        Ok(Loaded { source: source.clone(), mirror: Arc::new(mirror), reached })
     }
 
     /// # Errors
@@ -159,7 +167,10 @@ impl<'a> States<'a> {
             missing_objects: self.survey.bucket.usage_of(&manifest)?.missing,
             segments: Arc::new(losses::of_mirror(&loaded.mirror)),
             access: loaded.mirror.with_replica(Replica::client_rules)?.access,
+            topics: loaded.mirror.logs()?.0.topics.into(),
             timeline,
+            notes: notes_in(&loaded.mirror).into(),
+            doubt: loaded.mirror.doubt(),
             reached: loaded.reached,
         };
         self.loaded = Some(loaded);

@@ -74,6 +74,11 @@ impl Doubt {
     fn name(self) -> String {
         name_of(DOUBT, [self.since_wall_ms, self.fences.into()])
     }
+
+    /// If the directory is the note of a doubt, returns its name once a restore has fenced the clients.
+    pub(crate) fn as_fenced(dir: &str) -> Option<String> {
+        numbers_of(DOUBT, dir).map(|[since_wall_ms, _]| Self { since_wall_ms, fences: true }.name())
+    }
 }
 
 impl Directory {

@@ -82,6 +82,16 @@ pub fn gap(offsets: &Range<Offset>, leader_epoch: i32, max_timestamp: i64) -> Ve
     Header::read(&bytes).map(|header| header_only(&bytes, &header)).unwrap_or_default()
 }
 
+/// Returns as many batches of [`gap`] as it takes for `offsets`. Only the first has the timestamp, so the others are
+/// fillers and need no segments of their own.
+pub fn gaps(offsets: Range<Offset>, leader_epoch: i32, max_timestamp: i64) -> impl Iterator<Item = Vec<u8>> {
+    let Range { start: first, end } = offsets;
+    (first..end).step_by(i32::MAX as usize).map(move |start| {
+        let offsets = start..end.min(start.saturating_add(i32::MAX.into()));
+        gap(&offsets, leader_epoch, if start == first { max_timestamp } else { -1 })
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

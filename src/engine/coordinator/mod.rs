@@ -213,7 +213,7 @@ impl CoordinatorState {
         order
     }
 
-    fn id_counters(&self) -> IdCounters {
+    pub fn id_counters(&self) -> IdCounters {
         self.id_counters.get(&()).copied().unwrap_or_default()
     }
 

@@ -8,7 +8,9 @@ use crate::known_bugs::{Bug, is_in};
 use crate::txn::end::{EndCause, Resolution};
 use crate::txn::lost::{Stage, TxnRecords};
 use crate::txn::{Ongoing, Txn};
-use crate::{GroupId, Now, Offset, Outcome, Producer, Refusal, TransactionalId};
+use crate::{
+    GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet, TopicName, TransactionalId,
+};
 
 /// Stored producer ids that are ahead of the clock are skipped by less than this many.
 const MAX_SKIP: i64 = 1 << 36;
@@ -90,6 +92,34 @@ impl CoordinatorState {
         self.put_txn(id, next);
         self.record_fenced(id);
         Ok(Replaced { old, new, aborted })
+    }
+
+    /// Returns the topics that the topologies of streams groups have as changelogs.
+    pub fn stated_changelogs(&self) -> SortedSet<TopicName> {
+        let mut names = SortedSet::new();
+        for (_, group) in self.groups.iter() {
+            if let AnyGroup::Streams(group) = group {
+                let changelogs = group.topology().subtopologies.iter().flat_map(|part| &part.changelogs);
+                names.extend(changelogs.map(|topic| topic.name.clone()));
+            }
+        }
+        names
+    }
+
+    /// Returns the transactions that may still commit, by partition. Each is a producer id with an offset above its records.
+    pub fn may_commit(&self) -> SortedMap<PartitionId, Vec<(i64, Offset)>> {
+        let mut found: SortedMap<PartitionId, Vec<(i64, Offset)>> = SortedMap::new();
+        for (_, pending) in self.pending_decisions().filter(|(_, pending)| pending.outcome == Outcome::Commit) {
+            for (part, marker) in &pending.parts {
+                found.entry(*part).or_default().push((pending.marker.id, marker.sealed_end));
+            }
+        }
+        for (_, txn, ongoing) in self.open_transactions() {
+            for part in ongoing.parts.iter() {
+                found.entry(*part).or_default().push((txn.producer.id, Offset::MAX));
+            }
+        }
+        found
     }
 
     /// Removes a group's members, whose positions may lie beyond the restored offsets. Returns how many it had.

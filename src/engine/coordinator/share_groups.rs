@@ -16,6 +16,7 @@ use crate::group::share::{
     Position, ShareContext, ShareGroup, ShareHeartbeat, ShareStep, Window, WindowRow, WindowView, is_valid_id,
 };
 use crate::group::{AnyGroup, GroupConfig};
+use crate::log::restore_gaps::UnusedOffsets;
 use crate::{GroupId, Now, Offset, PartitionId, Refusal};
 
 /// How far a share group has come in a partition.
@@ -30,8 +31,8 @@ pub struct ShareProgress {
 impl ShareProgress {
     /// Counts the offsets below `end` that are not done. With the high watermark, this is the group's lag in Kafka's
     /// protocol, and every other figure derives from it.
-    pub fn lag(&self, log_start: Offset, end: Offset) -> i64 {
-        let in_log = |offsets: &Range<Offset>| offsets.end.min(end).saturating_sub(offsets.start.max(log_start)).max(0);
+    pub fn lag(&self, log_start: Offset, end: Offset, unused: &UnusedOffsets) -> i64 {
+        let in_log = |offsets: &Range<Offset>| unused.used_in(offsets.start.max(log_start)..offsets.end.min(end));
         in_log(&(self.start..end)).saturating_sub(self.done.iter().map(in_log).sum())
     }
 }

@@ -62,6 +62,11 @@ impl Incarnations {
         self.this
     }
 
+    /// The last number that an earlier startup used.
+    pub fn previous(&self) -> Option<i32> {
+        self.earlier.last().map(|range| range.last)
+    }
+
     /// Whether no broker has started on the directory before.
     pub fn is_first(&self) -> bool {
         self.earlier.iter().all(|range| range.last < range.first)
@@ -106,6 +111,11 @@ impl Incarnations {
 /// Returns the leader epoch that the wall clock yields.
 pub(crate) fn epoch_by_clock(wall_ms: i64) -> i32 {
     wall_ms.div_euclid(1_000).saturating_sub(FIRST_SECOND).clamp(0, LAST_BY_CLOCK.into()).try_into().unwrap_or(0)
+}
+
+/// Returns the second that a leader epoch stands for, in milliseconds. Its batches were written then or later.
+pub fn wall_ms_of(epoch: i32) -> i64 {
+    FIRST_SECOND.saturating_add(epoch.into()).saturating_mul(1_000)
 }
 
 /// Returns the incarnation that follows `before`.

@@ -3,7 +3,9 @@
 pub mod epochs;
 pub mod incarnations;
 pub mod index;
+pub mod loss;
 pub mod outline;
+pub mod restore_gaps;
 pub mod retention;
 pub mod scan;
 pub mod segments;

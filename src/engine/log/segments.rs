@@ -173,7 +173,7 @@ impl SegmentStats {
         };
         self.bytes.saturating_add(size) > limit
             || waited > settings.segment_ms
-            || relative(batch.last_offset(), self.base).is_none()
+            || relative(batch.last_offset(), self.base).is_none() && !is_filler(batch)
             || is_full(self.offset_entries, 8, settings)
             || is_full(self.time_entries, 12, settings)
     }
@@ -245,6 +245,11 @@ pub fn jittered_segment_ms(segment_ms: i64, jitter_ms: i64, part: PartitionId) -
 pub fn relative(offset: Offset, base: Offset) -> Option<i32> {
     let distance = offset.checked_sub(base)?;
     i32::try_from(distance).ok().filter(|distance| *distance >= 0)
+}
+
+/// Whether the batch only takes up offsets. It needs no index entry, so any number of them fit into one segment.
+pub fn is_filler(batch: &Header) -> bool {
+    batch.count == 0 && batch.max_timestamp < 0
 }
 
 fn is_full(entries: u64, entry_bytes: u64, settings: &SegmentSettings) -> bool {

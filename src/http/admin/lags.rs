@@ -124,7 +124,7 @@ impl Ops {
             return ends;
         }
         let found = self.broker.closed_ends(unloaded).await;
-        self.ends_cache.unloaded.lock().extend(found.iter().map(|(part, ends)| (*part, *ends)));
+        self.ends_cache.unloaded.lock().extend(found.iter().map(|(part, ends)| (*part, ends.clone())));
         ends.extend(found);
         let unknown = unknown(&ends);
         if !unknown.is_empty() {
@@ -146,11 +146,11 @@ impl Ops {
         let partitions = &self.broker.router().partitions;
         let mut unloaded = self.ends_cache.unloaded.lock();
         let known = |part: &PartitionId| {
-            let served = partitions.slot(*part).and_then(|slot| LogEnds::served(&slot.shared.published()));
+            let served = partitions.slot(*part).and_then(|slot| LogEnds::served(&slot.shared));
             if served.is_some() {
                 unloaded.remove(part);
             }
-            Some((*part, served.or_else(|| unloaded.get(part).copied())?))
+            Some((*part, served.or_else(|| unloaded.get(part).cloned())?))
         };
         parts.iter().filter_map(known).collect()
     }
@@ -195,13 +195,13 @@ pub(crate) fn lag_of(ends: &LogEnds, seen: &VisibleOffset) -> GroupLag {
     let Some(progress) = &seen.share else { return behind(ends, seen.offset) };
     let readable = if progress.isolation == Isolation::ReadCommitted { ends.last_stable } else { ends.high_watermark };
     let [to_stable, to_high_watermark] =
-        [readable, ends.high_watermark].map(|end| progress.lag(ends.log_start, end).unsigned_abs());
+        [readable, ends.high_watermark].map(|end| progress.lag(ends.log_start, end, &ends.unused).unsigned_abs());
     GroupLag { to_stable, to_high_watermark }
 }
 
 pub(crate) fn behind(ends: &LogEnds, offset: Offset) -> GroupLag {
     let from = offset.max(ends.log_start);
-    let to = |end: Offset| u64::try_from(end.saturating_sub(from)).unwrap_or(0);
+    let to = |end: Offset| ends.unused.used_in(from..end).unsigned_abs();
     GroupLag { to_stable: to(ends.last_stable), to_high_watermark: to(ends.high_watermark) }
 }
 
@@ -235,7 +235,12 @@ mod tests {
 
     #[test]
     fn a_group_is_behind_in_all_partitions_that_it_reads() {
-        let ends = |log_start, last_stable, high_watermark| LogEnds { log_start, last_stable, high_watermark };
+        let ends = |log_start, last_stable, high_watermark| LogEnds {
+            log_start,
+            last_stable,
+            high_watermark,
+            unused: Default::default(),
+        };
         let known = SortedMap::from([(PartitionId(1), ends(10, 90, 100)), (PartitionId(2), ends(0, 50, 50))]);
         let all = (80 + 50, 90 + 50);
         for (what, topics, offsets, expected) in [

@@ -46,7 +46,7 @@ impl Console {
             *count = RecordCount::starting_at(view.log_start);
         }
         while count.range.end < view.high_watermark {
-            if view.high_watermark - count.range.end > max || Instant::now() >= deadline {
+            if log.unused().used_in(count.range.end..view.high_watermark) > max || Instant::now() >= deadline {
                 return Ok(None);
             }
             let heads = match self.broker.reader().batch_heads(log, &(count.range.end..view.high_watermark), HEADS) {

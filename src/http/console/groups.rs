@@ -205,9 +205,9 @@ impl Console {
                 partition,
                 committed_offset: committed.map(|commit| commit.offset),
                 committed_unix_ms: committed.map(|commit| commit.at_wall_ms),
-                log_start: ends.map(|ends| ends.log_start),
-                last_stable_offset: ends.map(|ends| ends.last_stable),
-                high_watermark: ends.map(|ends| ends.high_watermark),
+                log_start: ends.as_ref().map(|ends| ends.log_start),
+                last_stable_offset: ends.as_ref().map(|ends| ends.last_stable),
+                high_watermark: ends.as_ref().map(|ends| ends.high_watermark),
                 lag: *lag,
                 owner: owners.get(part).copied(),
                 pending_txn: group.pending.get(part).map(|id| id.as_str()),
@@ -278,7 +278,7 @@ impl Console {
                     .map(|aged| Lag { left_records: None, ..aged }),
                 _ => self.with_records(lag, part, from..ends.last_stable),
             };
-            (Some(*ends), counted.unwrap_or(lag))
+            (Some(ends.clone()), counted.unwrap_or(lag))
         };
         parts_read(group, &catalog).into_iter().map(|part| (part, lag(part))).collect()
     }
@@ -291,7 +291,7 @@ impl Console {
             return None;
         };
         let log = log.ok()?;
-        let is_near = unread.end - unread.start <= COUNTED_LAG.into();
+        let is_near = log.unused().used_in(unread.clone()) <= COUNTED_LAG.into();
         // For a large lag only the age of the next record is needed, and a few markers may precede that record.
         let mut heads =
             self.broker.reader().batch_heads(&log, &unread, if is_near { COUNTED_LAG.into() } else { 32 }).ok()?;
@@ -393,7 +393,8 @@ fn diagnose(group: &GroupProgress, lags: &Lags) -> Diagnosis {
     let any = |applies: fn(&Lag) -> bool| lags.values().any(|(_, lag)| applies(lag));
     // A group that has committed beyond the last stable offset reads uncommitted, and waits for no transaction.
     let waits = |(part, (ends, lag)): (&PartitionId, &(Option<LogEnds>, Lag))| {
-        let is_beyond = group.offsets.get(part).map(|commit| commit.offset) > ends.map(|ends| ends.last_stable);
+        let is_beyond =
+            group.offsets.get(part).map(|commit| commit.offset) > ends.as_ref().map(|ends| ends.last_stable);
         !is_beyond && lag.is_held && lag.readable() == Some(0) && lag.lag_high_watermark > lag.lag_stable
     };
     if group.streams.as_ref().is_some_and(|own| own.not_ready().is_some()) {

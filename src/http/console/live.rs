@@ -113,7 +113,8 @@ impl LiveStream {
             self.caller = self.caller.renewed(&self.console.broker)?;
             self.caller.needs_on_topic(Operation::Read, self.topic.name.as_str())?;
             let left_out = parts.len() - logs.len();
-            let ends: Vec<Bounds> = logs.iter().map(|(index, log)| Bounds::of(*index, &log.published)).collect();
+            let ends: Vec<Bounds> =
+                logs.iter().map(|(index, log)| Bounds::of(*index, &log.published, &log.unused())).collect();
             self.send("ends", json!({ "partitions": ends, "partitions_left_out": left_out })).await?;
             let changes = logs.iter().map(|(_, log)| (log.published, log.watch())).collect::<Vec<_>>();
             let earned = std::mem::replace(&mut since, Instant::now()).elapsed().as_millis() / ROW_MS;

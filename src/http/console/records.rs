@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use oncelog_engine::access::Operation;
 use oncelog_engine::batch::RecordsError;
 use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_payload::Decoder;
 use oncelog_runtime::owners::partition::published::{Availability, Published};
@@ -129,15 +130,20 @@ pub(super) struct Bounds {
     log_start: Offset,
     last_stable_offset: Offset,
     high_watermark: Offset,
+    /// How many of the offsets in between restores have left unused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unused_offsets: Option<i64>,
 }
 
 impl Bounds {
-    pub(super) fn of(partition: i32, view: &Published) -> Self {
+    pub(super) fn of(partition: i32, view: &Published, unused: &UnusedOffsets) -> Self {
+        let all = view.log_start..view.high_watermark;
         Self {
             partition,
             log_start: view.log_start,
             last_stable_offset: view.last_stable,
             high_watermark: view.high_watermark,
+            unused_offsets: Some(all.end - all.start - unused.used_in(all)).filter(|count| *count > 0),
         }
     }
 }
@@ -218,11 +224,11 @@ impl Console {
         let ends = self.ops.ends_of(parts.iter().map(|(_, part)| *part).collect()).await;
         let mut page = RecordPage::default();
         for (index, part) in parts {
-            match ends
-                .get(part)
-                .map(|ends| Published::open(ends.log_start, ends.high_watermark, ends.last_stable, None))
-            {
-                Some(view) => page.partitions.push(Bounds::of(*index, &view)),
+            match ends.get(part) {
+                Some(ends) => {
+                    let view = Published::open(ends.log_start, ends.high_watermark, ends.last_stable, None);
+                    page.partitions.push(Bounds::of(*index, &view, &ends.unused));
+                }
                 None => page.scan.unreadable.push(*index),
             }
         }
@@ -294,10 +300,13 @@ impl Console {
             let (items, scan) = scan.run(&mut cursors);
             let began = began + decoder.waited();
             let page = RecordPage {
-                partitions: cursors.iter().map(|cursor| Bounds::of(cursor.index, &cursor.log.published)).collect(),
+                partitions: cursors
+                    .iter()
+                    .map(|cursor| Bounds::of(cursor.index, &cursor.log.published, &cursor.log.unused()))
+                    .collect(),
                 transactions: outcomes::find(broker, &cursors, &open, &items, began + SCAN_TIME)?,
                 next: (scan.ended_by != EndedBy::End).then(|| next(&cursors, direction)),
-                unread: cursors.iter().map(|cursor| cursor.left.end.saturating_sub(cursor.left.start).max(0)).sum(),
+                unread: cursors.iter().map(|cursor| cursor.log.unused().used_in(cursor.left.clone())).sum(),
                 items,
                 scan,
             };

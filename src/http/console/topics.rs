@@ -285,11 +285,7 @@ impl Console {
             name: topic.name.to_string(),
             id: topic_id_text(topic.id),
             partitions: topic.parts.len(),
-            offsets: topic
-                .parts
-                .iter()
-                .map(|part| stats.ends.get(part).map(|ends| ends.high_watermark - ends.log_start))
-                .sum(),
+            offsets: topic.parts.iter().map(|part| stats.ends.get(part).map(LogEnds::offsets)).sum(),
             records: sum(|count| count.records),
             aborted_records: sum(|count| count.aborted),
             markers: sum(|count| count.markers),
@@ -347,8 +343,9 @@ impl Console {
 
     fn newest(&self, log: &Readable) -> Option<i64> {
         let view = log.published;
-        let range = view.log_start.max(view.high_watermark - i64::from(NEWEST_WITHIN))..view.high_watermark;
-        let heads = self.broker.reader().batch_heads(log, &range, NEWEST_WITHIN.into()).ok()?;
+        let range =
+            view.log_start.max(log.unused().back_from(view.high_watermark, NEWEST_WITHIN.into()))..view.high_watermark;
+        let heads = self.broker.reader().batch_heads(log, &range, 2 * usize::from(NEWEST_WITHIN)).ok()?;
         let newest = heads.iter().rfind(|head| !head.header.is_control()).or(heads.first())?;
         Some(newest.header.max_timestamp).filter(|timestamp| *timestamp >= 0)
     }

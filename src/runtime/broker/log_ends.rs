@@ -2,30 +2,42 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_engine::{Offset, PartitionId, SortedMap};
-use oncelog_store::log::end_of;
+use oncelog_store::log::{end_of, unused_offsets_of};
 
 use crate::broker::Broker;
-use crate::owners::partition::published::{Availability, Published};
+use crate::owners::partition::published::{Availability, Published, SharedPartition};
 use crate::scheduler::router::Router;
 
 /// Where a partition begins and ends.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogEnds {
     pub log_start: Offset,
     pub last_stable: Offset,
     pub high_watermark: Offset,
+    pub unused: UnusedOffsets,
 }
 
 impl LogEnds {
-    /// Returns the offsets of a view, if its partition is open.
-    pub fn served(view: &Published) -> Option<Self> {
-        let Published { log_start, last_stable, high_watermark, .. } = *view;
-        (view.availability == Availability::Open).then_some(Self { log_start, last_stable, high_watermark })
+    /// Returns the offsets of a partition, if it is open.
+    pub fn served(shared: &SharedPartition) -> Option<Self> {
+        let Published { availability, log_start, last_stable, high_watermark, .. } = shared.published();
+        (availability == Availability::Open).then(|| Self {
+            log_start,
+            last_stable,
+            high_watermark,
+            unused: shared.unused(),
+        })
     }
 
-    fn closed(log_start: Offset, end: Offset) -> Self {
-        Self { log_start, last_stable: end, high_watermark: end }
+    fn closed(log_start: Offset, end: Offset, unused: UnusedOffsets) -> Self {
+        Self { log_start, last_stable: end, high_watermark: end, unused }
+    }
+
+    /// The number of offsets that the log has used.
+    pub fn offsets(&self) -> i64 {
+        self.unused.used_in(self.log_start..self.high_watermark)
     }
 }
 
@@ -51,11 +63,12 @@ fn closed_end(router: &Router, part: PartitionId) -> Option<LogEnds> {
     if view.availability == Availability::Damaged {
         let row = router.partitions.damaged_row(&slot)?;
         let end = row.point.map_or(0, |point| point.synced_offset).max(view.high_watermark);
-        return Some(LogEnds::closed(row.log_start, end));
+        return Some(LogEnds::closed(row.log_start, end, slot.shared.unused()));
     }
     let source = router.partitions.unopened(&slot).filter(|_| view.oldest_open.is_none())?;
-    match end_of(&*source.disk, &source.dir, source.row.point) {
-        Ok(end) => end.map(|end| LogEnds::closed(source.row.log_start, end)),
+    let end = end_of(&*source.disk, &source.dir, source.row.point);
+    match end.and_then(|end| Ok((end, unused_offsets_of(&*source.disk, &source.dir)?))) {
+        Ok((end, unused)) => end.map(|end| LogEnds::closed(source.row.log_start, end, unused)),
         Err(error) => {
             // Any damage is reported when the partition is opened.
             tracing::debug!(%error, part = part.0, "cannot find the end offset of a partition");

@@ -7,11 +7,12 @@
 use std::sync::Arc;
 
 use oncelog_cluster::backend::Timeline;
-use oncelog_cluster::{Behind, Doubt, Follower, Mirror, Sign, Traces, Writer};
+use oncelog_cluster::{Behind, ClusterDisk, Doubt, Follower, Mirror, Sign, Traces, Writer};
 use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_engine::Now;
 use oncelog_engine::known_bugs::{Bug, is_in};
-use oncelog_store::StoreError;
+use oncelog_engine::log::loss::LossNote;
+use oncelog_store::{StoreError, restored};
 
 /// The pause between two looks at the bucket while a claim is held back.
 const LOOK_MS: i64 = 1_000;
@@ -122,7 +123,7 @@ impl Scrutiny {
     }
 
     /// Acts on the last check, once the claim that has followed it is won.
-    pub(super) fn conclude(&self, writer: &Writer) -> Result<(), StoreError> {
+    pub(super) fn conclude(&self, writer: &Arc<Writer>) -> Result<(), StoreError> {
         if let Some(doubt) = self.doubt {
             let action = if doubt.fences {
                 "all clients are fenced as after a restore"
@@ -131,6 +132,11 @@ impl Scrutiny {
                  was asynchronous, stop the brokers and run `oncelog cluster restore`"
             };
             tracing::warn!(since_unix_ms = doubt.since_wall_ms, timeline = self.timeline.number, "{DOUBT}: {action}");
+            if doubt.fences {
+                let note = LossNote::unknown(writer.mirror().now().wall_ms);
+                let note = LossNote { since_wall_ms: Some(doubt.since_wall_ms), ..note };
+                restored::put_note(&ClusterDisk::new(Arc::clone(writer)), &note)?;
+            }
             writer.note_doubt(doubt)?;
         }
         writer.note_timeline(self.timeline)

@@ -357,6 +357,7 @@ pub fn source(
         retention: None,
         durable_end: 0,
         replay_error: None,
+        gap_order: None,
     })
 }
 

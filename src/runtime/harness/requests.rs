@@ -356,7 +356,8 @@ pub fn try_read_span(
     limit: Offset,
 ) -> Result<Vec<ReadBatch>, oncelog_store::StoreError> {
     let mut found = Vec::new();
-    while from < limit {
+    let gaps = reader.restore_gaps();
+    while gaps.stretch_from(from).start < limit {
         let request = LogRead {
             from,
             limit,

@@ -1,8 +1,9 @@
 //! Partition recovery, a step of `server::startup` that runs before any request is read.
 //!
-//! After a restore it first fences all clients (`restored.rs`). It writes pending markers, compares the open transactions of the logs with the coordinator's, and restores grants.
-//! The ordinary partition owners do the writing.
+//! After a restore it first fences all clients (`restored.rs`), and has the logs leave their gaps (`losses.rs`). It writes pending
+//! markers, compares the open transactions of the logs with the coordinator's, and restores grants. The ordinary partition owners do the writing.
 
+mod losses;
 pub mod restored;
 
 use std::sync::Arc;
@@ -25,6 +26,7 @@ use crate::owners::partition::load::PartitionSource;
 use crate::owners::partition::published::{Availability, OldestOpen, Published, SharedPartition};
 use crate::owners::partition::turn::Phase;
 use crate::owners::partition::{PartitionOwner, PartitionSettings};
+use crate::recovery::losses::GapOrders;
 use crate::recovery::restored::{StoreRows, commit, fence_clients};
 use crate::scheduler::partitions::{MarkerBacklog, Partitions};
 
@@ -69,19 +71,26 @@ impl PartitionRecovery<'_> {
         if is_restored || !self.settings.starts.is_first() {
             self.coordinator.skip_producer_ids(self.now);
         }
+        let notes = self.complete_notes(is_restored)?;
         if is_restored {
             fence_clients(self.coordinator, self.store, &self.settings.events, self.now)?;
         }
-        self.recover(partitions)?;
+        let orders = self.gap_orders(&notes)?;
+        let recovered = self.open(partitions, &orders)?;
+        let has_all_gaps =
+            orders.keys().all(|part| !recovered.damaged.contains(part) && !recovered.unopened.contains_key(part));
+        self.recover(recovered, partitions)?;
         commit(self.coordinator, self.store)?;
         if is_restored {
             oncelog_store::restored::unmark(self.disk)?;
         }
+        if has_all_gaps {
+            oncelog_store::restored::remove_notes(self.disk, None)?;
+        }
         Ok(())
     }
 
-    fn recover(&mut self, partitions: &Partitions) -> Result<(), StoreError> {
-        let mut recovered = self.open(partitions)?;
+    fn recover(&mut self, mut recovered: RecoveredPartitions, partitions: &Partitions) -> Result<(), StoreError> {
         if !self.clean {
             let opened = recovered.opened.len();
             let damaged = recovered.damaged.len();
@@ -114,7 +123,7 @@ impl PartitionRecovery<'_> {
         Ok(())
     }
 
-    fn open(&self, partitions: &Partitions) -> Result<RecoveredPartitions, StoreError> {
+    fn open(&self, partitions: &Partitions, orders: &GapOrders) -> Result<RecoveredPartitions, StoreError> {
         let needed = self.needed();
         let durable_ends = self.durable_ends();
         let mut recovered = RecoveredPartitions::default();
@@ -126,7 +135,8 @@ impl PartitionRecovery<'_> {
             let ReplayedLog { end, damage } = self.replayed.get(&part).cloned().unwrap_or_default();
             source.durable_end = durable_ends.get(&part).map_or(end, |sealed_end| end.max(*sealed_end));
             source.replay_error = damage;
-            if needed.contains(&part) || source.replay_error.is_some() {
+            source.gap_order = orders.get(&part).cloned();
+            if needed.contains(&part) || source.replay_error.is_some() || source.gap_order.is_some() {
                 sources.push((part, source));
             } else {
                 partitions.add(part, source);
@@ -137,14 +147,21 @@ impl PartitionRecovery<'_> {
         let load = |(part, source): (PartitionId, PartitionSource)| {
             let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(settings)));
             let owner = PartitionOwner::load(part, source.clone(), settings.clone(), Arc::clone(&shared), now);
-            (part, source, shared, owner)
-        };
-        for (part, source, shared, owner) in parallel::map(self.disk.sizes().threads, sources, load) {
             match owner {
-                Ok(owner) => {
-                    owner.publish();
-                    recovered.opened.insert(part, OpenedPartition { shared, owner, backlog: Vec::new() });
+                // A log that was opened only for its gap is closed at once, because there may be more logs than descriptors.
+                Ok(owner) if !needed.contains(&part) => (part, owner.into_source(), Ok(None)),
+                owner => {
+                    (part, source, owner.map(|owner| Some(OpenedPartition { shared, owner, backlog: Vec::new() })))
                 }
+            }
+        };
+        for (part, source, opened) in parallel::map(self.disk.sizes().threads, sources, load) {
+            match opened {
+                Ok(Some(opened)) => {
+                    opened.owner.publish();
+                    recovered.opened.insert(part, opened);
+                }
+                Ok(None) => partitions.add(part, source),
                 Err(StoreError::Damaged(damage)) => {
                     partitions.add_damaged(part, damage, source);
                     recovered.damaged.insert(part);

@@ -72,7 +72,7 @@ impl From<ReadOutcome> for Selection {
 impl LogReader {
     /// Works like [`read`](Self::read), but leaves a long run of batches in its file if the run is in the page cache.
     pub fn select(&self, request: &LogRead) -> Result<Selection, StoreError> {
-        self.at_first_batch(request, |mut chain| {
+        self.at_first_batch(request, |mut chain, request| {
             let start = (chain.pos, chain.reached);
             if let Some(selection) = self.extent(&mut chain, request)? {
                 return Ok(selection);
@@ -85,7 +85,9 @@ impl LogReader {
     /// Verifies the run that [`select`](Self::select) would leave in its file, if it is cached. Damage is left to the
     /// read that reaches it.
     pub fn verify_ahead(&self, request: &LogRead) -> Result<(), StoreError> {
-        let verify = |mut chain| Ok(self.extent(&mut chain, request)?.unwrap_or(ReadOutcome::WouldBlock.into()));
+        let verify = |mut chain, request: &LogRead| {
+            Ok(self.extent(&mut chain, request)?.unwrap_or(ReadOutcome::WouldBlock.into()))
+        };
         self.at_first_batch(request, verify).map(drop)
     }
 

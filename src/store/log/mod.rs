@@ -27,6 +27,7 @@ mod recovery_point;
 mod redo;
 pub mod repair;
 mod replay;
+mod restore_gaps;
 mod retention;
 mod salvage;
 mod scrub;
@@ -34,6 +35,7 @@ mod segment;
 mod span;
 mod tail;
 mod timestamps;
+mod traffic;
 mod txn_indexes;
 mod verify;
 mod window;
@@ -46,6 +48,7 @@ use parking_lot::{Mutex, RwLock};
 
 use oncelog_engine::Offset;
 use oncelog_engine::compaction::Progress;
+use oncelog_engine::log::restore_gaps::RestoreGaps;
 use oncelog_engine::log::{LeaderEpochs, SegmentSettings, SegmentStats};
 
 pub use append::{Appended, SyncJob};
@@ -64,11 +67,13 @@ pub use prefetch::{prefetch_for_opening, uncached_for_opening};
 pub use reader::{LogRead, LogReader, ReadOutcome};
 pub use redo::Redo;
 pub use replay::Replay;
+pub use restore_gaps::unused_offsets_of;
 pub use retention::{DroppedSegments, FilesLeft, bytes_of, end_of, may_expire, unverified_bytes_of};
 pub use salvage::Salvaged;
 pub use scrub::Scrub;
 pub use span::{LogSpan, TxnIndexCopies, span_of};
 pub use timestamps::{TimestampOffset, TimestampSearch};
+pub use traffic::{LastWrite, last_write};
 pub use txn_indexes::COUNTS_FILE;
 pub use verify::{Finding, FindingKind, VerifiedLog, verify};
 
@@ -101,6 +106,8 @@ struct SharedLog {
     /// The list is never empty, and its last segment is the active one.
     segments: RwLock<Arc<Vec<Arc<Segment>>>>,
     epochs: RwLock<LeaderEpochs>,
+    /// They change only before the log has a reader.
+    restore_gaps: RwLock<RestoreGaps>,
     hints: Mutex<Hints>,
     progress: Mutex<Progress>,
     gate: SwapGate,
@@ -110,13 +117,14 @@ struct SharedLog {
 
 impl SharedLog {
     /// Returns a reader of files that no [`Log`] owns.
-    fn read_only(found: open::LogFiles, epochs: LeaderEpochs, progress: Progress) -> LogReader {
+    fn read_only(found: open::LogFiles, epochs: LeaderEpochs, listing: open::DirListing) -> LogReader {
         LogReader::new(Arc::new(Self {
             location: found.location,
             segments: RwLock::new(Arc::new(found.segments)),
             epochs: RwLock::new(epochs),
+            restore_gaps: RwLock::new(listing.restore_gaps),
             hints: Mutex::default(),
-            progress: Mutex::new(progress),
+            progress: Mutex::new(listing.progress),
             gate: SwapGate::default(),
             written_end: found.next_offset.into(),
         }))
@@ -130,7 +138,8 @@ impl SharedLog {
 /// The writing side of a partition's log. Its methods are grouped by job, in the order in which the owner calls them:
 ///
 /// 1. Open (`open.rs`): `create` or `open`, after [`Redo`] has applied the journal. If the log is damaged,
-///    `open_damaged` (`salvage.rs`) returns a reader for its intact prefix.
+///    `open_damaged` (`salvage.rs`) returns a reader for its intact prefix. After a restore, `leave_gap` follows
+///    (`restore_gaps.rs`), for which `peak_rate` (`traffic.rs`) gives the estimate.
 /// 2. Write (`append.rs`), in each turn: `append`, `record_aborted` for each abort marker, then `take_unsynced`.
 ///    `record_synced` follows once that job's bytes are durable.
 /// 3. Write a recovery point (`recovery_point.rs`), periodically: `write_recovery_point` returns a new recovery point. At shutdown, `close_time_index`

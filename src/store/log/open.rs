@@ -11,6 +11,7 @@ use parking_lot::{Mutex, RwLock};
 use oncelog_engine::compaction::Progress;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::log::epochs::partition_metadata;
+use oncelog_engine::log::restore_gaps::RestoreGaps;
 use oncelog_engine::log::scan::{Tail, Verdict};
 use oncelog_engine::log::segments::{FileKind, parse_file_name};
 use oncelog_engine::log::{Incarnations, LeaderEpochs, SegmentSettings, SegmentStats};
@@ -26,6 +27,7 @@ use crate::log::reader::Hints;
 use crate::log::recover::{ScanOutcome, recover};
 use crate::log::recovery_point::{replace, write_epochs};
 use crate::log::replay::{Replay, replay};
+use crate::log::restore_gaps::parse_gap;
 use crate::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
 use crate::log::txn_indexes::{are_complete_or_vouched_for, rebuild};
 use crate::log::window::{Walked, as_u64};
@@ -190,6 +192,7 @@ impl Log {
         };
         let mut log = Self::assemble(found, epochs, recovered.stats, settings);
         *log.shared.progress.lock() = listing.progress;
+        *log.shared.restore_gaps.write() = listing.restore_gaps;
         // Until the next recovery point, another startup would have to scan these bytes again.
         log.unverified_bytes = opened.scanned_bytes;
         if changed {
@@ -216,6 +219,7 @@ impl Log {
             location: found.location,
             segments: RwLock::new(Arc::new(found.segments)),
             epochs: RwLock::new(epochs),
+            restore_gaps: RwLock::default(),
             hints: Mutex::new(Hints::default()),
             progress: Mutex::default(),
             gate: SwapGate::default(),
@@ -275,6 +279,7 @@ pub(super) struct DirListing {
     proven_end: Offset,
     remains: SwapRemains,
     pub(super) progress: Progress,
+    pub(super) restore_gaps: RestoreGaps,
 }
 
 impl DirListing {
@@ -296,13 +301,11 @@ impl DirListing {
                 }
                 Some((_, FileKind::Snapshot)) => {}
                 None if name.ends_with(TEMPORARY_SUFFIX) => found.temporaries.push(name),
-                None => {
-                    if let Some(reached) = parse_proven_end(&name) {
-                        found.proven_end = found.proven_end.max(reached);
-                    }
-                }
+                None => {}
             }
         }
+        found.proven_end = proven_end(&names);
+        found.restore_gaps = RestoreGaps::of(names.iter().filter_map(|name| parse_gap(name)).collect());
         let bases: Vec<Offset> = found.bases.iter().copied().collect();
         found.remains = SwapRemains::find(location, &names, &bases)?;
         found.bases.retain(|base| !found.remains.superseded.contains(base));
@@ -435,6 +438,13 @@ fn collect_epochs(found: &LogFiles) -> Result<LeaderEpochs, StoreError> {
 /// Returns the offset in the name of a `.reached` file.
 pub(super) fn parse_proven_end(name: &str) -> Option<Offset> {
     name.strip_suffix(PROVEN_END_SUFFIX)?.parse().ok()
+}
+
+/// Returns the offset up to which these files of a log prove that it was durable. A gap is recorded only after its fillers,
+/// and would hide the records of a log that was cut back into it.
+pub(super) fn proven_end(names: &[String]) -> Offset {
+    let end = |name: &String| parse_proven_end(name).or_else(|| Some(parse_gap(name)?.marker));
+    names.iter().filter_map(end).max().unwrap_or(0)
 }
 
 /// Stores `end` for a log that was found damaged, so that every later startup reports the damage too. Returns the error

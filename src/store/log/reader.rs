@@ -60,6 +60,15 @@ pub enum ReadOutcome {
     Gone,
 }
 
+#[allow(clippy::large_enum_variant, reason = "as in `Located`")]
+enum FirstBatch {
+    /// The position of the batch, and the request that begins there.
+    At(Chain, LogRead),
+    Absent,
+    WouldBlock,
+    Gone,
+}
+
 /// The reading side of a partition's log. It sees everything that is written, durable or not, so the caller passes the
 /// high watermark or the last stable offset as a limit. Its methods are grouped by job:
 ///
@@ -70,6 +79,7 @@ pub enum ReadOutcome {
 ///   file).
 /// * Browsing in the console: `heads` and `aborted_entries` (this file).
 /// * Compaction: `compaction_need` and `layout` (`compaction/`).
+/// * The gaps of restores: `restore_gaps` and `refuses` (`restore_gaps.rs`).
 /// * Size and age: `bytes`, `segment_count` and `expired` (`retention.rs`).
 ///
 /// The groups are independent of each other. A read returns only verified batches (`chain.rs`). It stops before a damaged
@@ -118,29 +128,57 @@ impl LogReader {
 
     /// Reads whole batches, beginning with the one that holds `from`, from one segment.
     pub fn read(&self, request: &LogRead) -> Result<ReadOutcome, StoreError> {
-        self.at_first_batch(request, |chain| self.read_from(chain, request))
+        self.at_first_batch(request, |chain, request| self.read_from(chain, request))
     }
 
-    /// Calls `take` with the position of the first requested batch, if there is one.
+    /// Calls `take` with the position of the first requested batch, if there is one. The request that it gets is cut to the
+    /// offsets between the gaps of restores, so no reader gets a batch inside one.
     pub(super) fn at_first_batch<T: From<ReadOutcome>>(
         &self,
         request: &LogRead,
-        take: impl Fn(Chain) -> Result<T, StoreError>,
+        take: impl Fn(Chain, &LogRead) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        self.steady(request.mode, || ReadOutcome::WouldBlock.into(), || self.find_first_batch(request, &take))
+        let found = || match self.find_outside_gaps(request)? {
+            FirstBatch::At(chain, request) => take(chain, &request),
+            FirstBatch::Absent => Ok(empty_read(request.from).into()),
+            FirstBatch::WouldBlock => Ok(ReadOutcome::WouldBlock.into()),
+            FirstBatch::Gone => Ok(ReadOutcome::Gone.into()),
+        };
+        self.steady(request.mode, || ReadOutcome::WouldBlock.into(), found)
     }
 
-    fn find_first_batch<T: From<ReadOutcome>>(
-        &self,
-        request: &LogRead,
-        take: impl Fn(Chain) -> Result<T, StoreError>,
-    ) -> Result<T, StoreError> {
+    fn find_outside_gaps(&self, request: &LogRead) -> Result<FirstBatch, StoreError> {
+        let mut from = request.from;
+        loop {
+            let stretch = self.shared.restore_gaps.read().stretch_from(from);
+            let (mut chain, part) = match self.find_first_batch(&LogRead { from: stretch.start, ..*request })? {
+                FirstBatch::At(chain, part) if stretch.end < request.limit => (chain, part),
+                found @ (FirstBatch::At(..) | FirstBatch::Absent | FirstBatch::WouldBlock | FirstBatch::Gone) => {
+                    return Ok(found);
+                }
+            };
+            // Compaction may have left no batch before the gap.
+            if chain.end.is_none_or(|end| end > stretch.end) {
+                match chain.next(&mut chain.window(HEADER_BYTES).mode(request.mode))? {
+                    Next::Batch(header, _) if header.base_offset >= stretch.end => {
+                        from = stretch.end;
+                        continue;
+                    }
+                    Next::WouldBlock => return Ok(FirstBatch::WouldBlock),
+                    Next::Batch(..) | Next::End => {}
+                }
+            }
+            return Ok(FirstBatch::At(chain, LogRead { limit: stretch.end, ..part }));
+        }
+    }
+
+    fn find_first_batch(&self, request: &LogRead) -> Result<FirstBatch, StoreError> {
         if request.from >= request.limit {
-            return Ok(empty_read(request.from).into());
+            return Ok(FirstBatch::Absent);
         }
         let segments = self.shared.segments();
         let Some(first) = segments.partition_point(|segment| segment.base <= request.from).checked_sub(1) else {
-            return Ok(ReadOutcome::Gone.into());
+            return Ok(FirstBatch::Gone);
         };
         for (at, segment) in segments.iter().enumerate().skip(first) {
             if segment.base >= request.limit {
@@ -150,15 +188,15 @@ impl LogReader {
             let mut chain = match self.locate(segment, end, request.from, request.mode)? {
                 Located::At(chain) => chain,
                 Located::Beyond => continue,
-                Located::WouldBlock => return Ok(ReadOutcome::WouldBlock.into()),
-                Located::Gone => return Ok(ReadOutcome::Gone.into()),
+                Located::WouldBlock => return Ok(FirstBatch::WouldBlock),
+                Located::Gone => return Ok(FirstBatch::Gone),
             };
             if end.is_none_or(|end| end >= request.limit) || !self.is_emptied(&mut chain) {
-                return take(chain);
+                return Ok(FirstBatch::At(chain, *request));
             }
         }
         let is_gone = segments.get(first).is_some_and(|segment| segment.is_removed());
-        Ok(T::from(if is_gone { ReadOutcome::Gone } else { empty_read(request.from) }))
+        Ok(if is_gone { FirstBatch::Gone } else { FirstBatch::Absent })
     }
 
     /// Whether compaction has left only empty batches from here on. They are skipped if more follows, because librdkafka
@@ -232,7 +270,7 @@ impl LogReader {
 
     /// Returns the headers of the first `most` batches that overlap `range`. It blocks. Segments that are removed
     /// meanwhile are skipped, so the caller must check the log start afterward. Checksums are verified only for markers
-    /// and other short batches.
+    /// and other short batches. Batches in the gap of a restore are left out.
     pub fn heads(&self, range: &Range<Offset>, most: usize) -> Result<Vec<BatchHead>, StoreError> {
         self.steady(ReadMode::Block, Vec::new, || self.find_heads(range, most))
     }
@@ -244,6 +282,7 @@ impl LogReader {
         let first = segments.partition_point(|segment| segment.base <= from).saturating_sub(1);
         let mut heads = Vec::new();
         let mut next = from;
+        let gaps = self.restore_gaps();
         for (at, segment) in segments.iter().enumerate().skip(first) {
             if heads.len() >= most || next >= limit {
                 break;
@@ -260,7 +299,7 @@ impl LogReader {
                     Some(Peeked::Bytes(batch)) => marker::read(batch).and_then(|marker| marker.outcome),
                     Some(Peeked::Short | Peeked::WouldBlock) | None => None,
                 };
-                if header.base_offset < limit {
+                if header.base_offset < limit && gaps.stretch_from(header.base_offset).start == header.base_offset {
                     heads.push(BatchHead { header, marker });
                 }
                 chain.pass(&header, size);

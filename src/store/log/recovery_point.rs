@@ -48,9 +48,7 @@ impl Log {
     /// Flushes the log and writes a final recovery point at its end. No sync job of this log may still be running. After an
     /// error, the log must be opened as after a crash.
     pub fn close(mut self, snapshot: &[u8]) -> Result<RecoveryPoint, StoreError> {
-        if let Some(job) = self.take_unsynced() {
-            job.run()?;
-        }
+        self.sync_now()?;
         self.record_synced(self.next_offset);
         self.close_time_index();
         let end = self.next_offset;

@@ -12,7 +12,7 @@ use crate::StoreError;
 use crate::disk::Disk;
 use crate::log::segment::{Segment, path_text};
 use crate::log::window::as_u64;
-use crate::log::{FileState, Log, LogReader, ReadMode, RecoveryPoint, SharedLog};
+use crate::log::{FileState, Log, LogReader, ReadMode, RecoveryPoint};
 
 /// The number and total size of the segments that left the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -36,23 +36,24 @@ pub(super) fn spans(segments: &[Arc<Segment>], end: Offset) -> Vec<SegmentSpan> 
     segments.iter().zip(ends).map(span).collect()
 }
 
-impl SharedLog {
-    /// Returns the end offset of the last expired segment.
-    fn expired(
+impl LogReader {
+    /// Returns the end offset of the last expired segment, or the start of a gap that holds retention back.
+    fn find_expired(
         &self,
         retention: &Retention,
         limit: Offset,
         end: Offset,
         now_ms: i64,
     ) -> Result<Option<Offset>, StoreError> {
-        let segments = self.segments();
+        let segments = self.shared.segments();
         let extents = spans(&segments, end);
         let mut time_of = |at: usize| match segments.get(at) {
             Some(segment) => segment.written_ms(now_ms),
             None => Ok(i64::MAX),
         };
         let count = retention.expired(&extents, limit, now_ms, &mut time_of)?;
-        Ok(count.checked_sub(1).and_then(|last| extents.get(last)).map(|last| last.end))
+        let Some(last) = count.checked_sub(1).and_then(|last| extents.get(last)) else { return Ok(None) };
+        Ok(Some(self.held_by_gaps(last.end)?).filter(|end| *end > self.first_base()))
     }
 }
 
@@ -76,7 +77,7 @@ impl LogReader {
         end: Offset,
         now_ms: i64,
     ) -> Result<Option<Offset>, StoreError> {
-        self.steady(ReadMode::Block, || None, || self.shared.expired(retention, limit, end, now_ms))
+        self.steady(ReadMode::Block, || None, || self.find_expired(retention, limit, end, now_ms))
     }
 
     /// The total size of all segments, without indexes.
@@ -98,7 +99,7 @@ impl Log {
     /// Returns the end offset of the last expired segment, which is at most `limit`. If that is the active segment, it
     /// can be dropped only after a [`roll`](Self::roll).
     pub fn expired(&self, retention: &Retention, limit: Offset, now_ms: i64) -> Result<Option<Offset>, StoreError> {
-        self.shared.expired(retention, limit, self.next_offset, now_ms)
+        self.reader().find_expired(retention, limit, self.next_offset, now_ms)
     }
 
     pub fn active_base(&self) -> Offset {

@@ -88,7 +88,7 @@ impl Log {
             }
         }
         let leader_epoch = epochs.latest();
-        let reader = SharedLog::read_only(found, epochs, listing.progress);
+        let reader = SharedLog::read_only(found, epochs, listing);
         Ok(Salvaged { reader, end: next_offset, leader_epoch })
     }
 }

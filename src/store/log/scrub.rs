@@ -52,7 +52,7 @@ impl Scrub {
         let limit = facts.point.map_or(0, |point| point.synced_offset);
         let found = LogFiles { location, segments, next_offset: limit };
         let epochs = load_epochs(&found)?;
-        Ok(Self::new(SharedLog::read_only(found, epochs, listing.progress), from, limit))
+        Ok(Self::new(SharedLog::read_only(found, epochs, listing), from, limit))
     }
 
     /// An offset from which another scrub would repeat no finished segment.

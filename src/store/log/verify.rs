@@ -101,8 +101,7 @@ pub fn verify(
 ) -> Result<VerifiedLog, StoreError> {
     let location = LogDir { disk: Arc::clone(disk), dir: dir.to_path_buf() };
     let names = disk.list(dir).map_err(|error| StoreError::from_read(&dir.display().to_string(), &error))?;
-    let stored = names.iter().filter_map(|name| super::open::parse_proven_end(name));
-    let facts = &LogFacts { proven_end: stored.fold(facts.proven_end, Offset::max), ..*facts };
+    let facts = &LogFacts { proven_end: facts.proven_end.max(super::open::proven_end(&names)), ..*facts };
     let files: Vec<(Offset, FileKind)> = names.iter().filter_map(|name| parse_file_name(name)).collect();
     let of = |kind| files.iter().filter(move |(_, found)| *found == kind).map(|(base, _)| *base);
     let mut bases: Vec<Offset> = of(FileKind::Log).collect();

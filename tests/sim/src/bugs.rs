@@ -28,10 +28,11 @@ pub const ALL: [(Bug, &str); 21] = [
 ];
 
 /// The bugs that restores under living clients must show, on one node and in a cluster.
-pub const OF_RESTORES: [(Bug, &str); 4] = [
+pub const OF_RESTORES: [(Bug, &str); 5] = [
     (Bug::RestoreKeepsProducers, "restore-keeps-producers"),
     (Bug::RestoreOnlyRaisesEpoch, "restore-only-raises-epoch"),
     (Bug::RestoreKeepsMembers, "restore-keeps-members"),
+    (Bug::RestoreUsesOffsetsAgain, "restore-uses-offsets-again"),
     (Bug::ProducerIdRepeated, "producer-id-repeated"),
 ];
 

@@ -17,6 +17,7 @@ use oncelog_engine::batch::contents::Contents;
 use oncelog_engine::batch::samples::assemble;
 use oncelog_engine::compaction::Compaction;
 use oncelog_engine::log::Retention;
+use oncelog_engine::log::loss::LossNote;
 use oncelog_engine::{Offset, PartitionId};
 use oncelog_runtime::background::compaction::{Job, JobStep};
 use oncelog_runtime::harness::build::HarnessOptions;
@@ -436,6 +437,10 @@ impl World<'_> {
             self.totals.crashes += 1;
             self.totals.crashes_in_swaps += u64::from(names.iter().any(|name| is_swap_file(name)));
             if marks {
+                // The log's gap then hides the records of open transactions, and is wider than any index.
+                let changelogs = self.dice.once_in(2).then(|| "table".to_owned()).into_iter().collect();
+                let note = LossNote { changelogs, ..LossNote::unknown(self.harness.now.wall_ms) };
+                restored::put_note(&disk, &note).expect("the disk has no faults yet");
                 restored::mark(&disk).expect("the disk has no faults yet");
             }
             if self.dice.once_in(3) {

@@ -63,7 +63,7 @@ impl Readers {
         let from = self.committed_to.get(&part).copied().unwrap_or(0).max(view.log_start);
         if from < view.last_stable {
             for found in harness.committed_span(part, from, view.last_stable) {
-                if found.header.base_offset >= from {
+                if found.header.base_offset >= from && found.header.count > 0 {
                     self.deliver(part, &found, history);
                 }
             }
@@ -114,6 +114,8 @@ impl Readers {
         let again: Vec<(Offset, Option<u64>)> = harness
             .read_committed(part)
             .iter()
+            // A log that has had very many restores shows the fillers of its oldest gaps.
+            .filter(|found| found.header.count > 0)
             .map(|found| (found.header.base_offset, number_in(&found.payload)))
             .filter(|(at, _)| *at < reached && *at >= view.log_start)
             .collect();
@@ -122,6 +124,12 @@ impl Readers {
             .copied()
             .collect();
         assert_eq!(before, again, "P3, T-1202 (5): {part:?} differs when it is read again");
+    }
+
+    /// The offset below which readers have been given everything.
+    #[must_use]
+    pub fn reached(&self, part: PartitionId) -> Offset {
+        self.read_to.get(&part).copied().unwrap_or(0)
     }
 
     /// Forgets a deleted partition.

@@ -174,7 +174,7 @@ impl Run {
 
     #[must_use]
     pub fn restore_totals(&self) -> RestoreTotals {
-        self.restores.totals
+        RestoreTotals { crossed_gaps: self.restores.unused.crossed, ..self.restores.totals }
     }
 
     /// Runs to completion, and panics on a violation.
@@ -439,6 +439,7 @@ impl Run {
     }
 
     fn read(&mut self) {
+        self.restores.unused.check(&self.harness);
         let parts: Vec<PartitionId> = self.harness.parts.keys().copied().collect();
         for part in parts {
             self.unseen.look(&self.harness, part, &mut self.readers);

@@ -216,6 +216,9 @@ fn target_state(
     let end = if is_early { bounds.high_watermark.max(open.position.offset) } else { bounds.high_watermark };
     let epoch_end = |epoch| open.readable.epoch_end(epoch, current, end);
     Ok(match check_position(&open.position, &ReadBounds { high_watermark: end, ..bounds }, current, epoch_end)? {
+        PositionCheck::Valid if open.readable.refuses(open.position.offset, bounds.log_start) => {
+            return Err(Refusal::OffsetOutOfRange);
+        }
         PositionCheck::Valid => TargetState::Valid { bounds, from, isolation },
         PositionCheck::Diverged { epoch, end } => TargetState::Diverged { bounds, epoch, end, isolation },
     })

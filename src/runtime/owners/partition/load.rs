@@ -23,6 +23,7 @@ use oncelog_store::log::{
 
 use super::published::{Availability, Published, SharedPartition};
 use super::recovery_point::UnverifiedBytes;
+use super::restore_gap::{GapOrder, GapWriter};
 use super::traffic::TrafficCounter;
 use super::{MemoryState, PartitionOwner, PartitionSettings};
 use crate::messages::PartitionConfig;
@@ -45,6 +46,8 @@ pub struct PartitionSource {
     pub durable_end: i64,
     /// Why the journal could not be applied to the log, which is then not served beyond `durable_end`.
     pub replay_error: Option<Damage>,
+    /// Set after a restore, until the log has its gap.
+    pub gap_order: Option<Arc<GapOrder>>,
 }
 
 /// Rebuilds a partition's state from its log.
@@ -74,12 +77,15 @@ impl PartitionOwner {
     /// returns. Readers see nothing before [`publish`](Self::publish).
     pub fn load(
         part: PartitionId,
-        source: PartitionSource,
+        mut source: PartitionSource,
         settings: PartitionSettings,
         shared: Arc<SharedPartition>,
         now: Now,
     ) -> Result<Self, StoreError> {
-        let (log, engine) = open(&source, &settings, now)?;
+        let (mut log, mut engine) = open(&source, &settings, now)?;
+        if let Some(order) = &source.gap_order.take() {
+            GapWriter { order, log: &mut log, engine: &mut engine, source: &source, settings: &settings, now }.run()?;
+        }
         log.store_reached(source.row.point)?;
         settings.this_boot.record_recovered(part)?;
         let mut unverified = UnverifiedBytes::none(&settings.unverified);

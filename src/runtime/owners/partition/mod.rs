@@ -11,6 +11,7 @@ pub mod producer_count;
 pub mod published;
 pub mod readable;
 mod recovery_point;
+pub mod restore_gap;
 mod traffic;
 mod trim;
 pub mod turn;
@@ -68,7 +69,7 @@ pub(crate) const LIGHT_BYTES: usize = 64 << 10;
 
 /// The only writer of one partition's log. Its methods are grouped by job, in the order in which they are called:
 ///
-/// 1. `load` opens the files, and reads them again after a failed write.
+/// 1. `load` opens the files, and reads them again after a failed write. After a restore, `restore_gap` is a step of it.
 /// 2. `turn` handles the mailbox: appends, grants, seals and markers.
 /// 3. `write_recovery_point` writes a recovery point at the beginning of a turn, if one is due.
 /// 4. `trim` moves the log start, when a turn finds a message of retention or DeleteRecords.
@@ -173,14 +174,7 @@ impl PartitionOwner {
 
     /// Flushes the appends that no pending flush covers. With relaxed durability, that is all of them.
     pub(crate) fn sync_written(&mut self) -> Result<(), StoreError> {
-        match self.log.take_unsynced() {
-            Some(job) => {
-                job.run()?;
-                self.log.record_synced(job.end());
-                Ok(())
-            }
-            None => Ok(()),
-        }
+        self.log.sync_now()
     }
 
     /// Applies new topic settings from the next append on.

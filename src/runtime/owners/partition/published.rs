@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering}
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_engine::{Offset, Producer};
 use oncelog_store::log::LogReader;
 
@@ -142,6 +143,11 @@ impl SharedPartition {
     /// Returns `None` until the partition is loaded.
     pub fn reader(&self) -> Option<LogReader> {
         self.reader.lock().clone()
+    }
+
+    /// The offsets that restores have left unused. There are none until the partition is loaded.
+    pub fn unused(&self) -> UnusedOffsets {
+        self.reader().map(|reader| reader.restore_gaps().unused()).unwrap_or_default()
     }
 
     /// Tells waiting readers that a follower has opened the log again, and publishes nothing more here.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use oncelog_engine::fetch::{Isolation, ReadBounds};
+use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_store::StoreError;
 use oncelog_store::log::LogReader;
@@ -68,6 +69,15 @@ impl Readable {
     /// Returns the first offset from `from` on that is not known to be hidden, if the topic hides aborted batches.
     pub fn skip_hidden(&self, from: Offset) -> Offset {
         self.reader.as_ref().map_or(from, |reader| reader.skip_hidden(from))
+    }
+
+    /// Whether the position is inside a gap that refuses a Fetch (T-754).
+    pub fn refuses(&self, position: Offset, log_start: Offset) -> bool {
+        self.reader.as_ref().is_some_and(|reader| reader.refuses(position, log_start))
+    }
+
+    pub fn unused(&self) -> UnusedOffsets {
+        self.shared.unused()
     }
 
     pub fn watch(&self) -> watch::Receiver<Published> {

@@ -15,7 +15,7 @@ use super::survey::Layout;
 use crate::StoreError;
 use crate::disk::read_file;
 use crate::log::directory::read_text;
-use crate::log::open::{DirListing, list, parse_proven_end};
+use crate::log::open::{DirListing, list, proven_end};
 use crate::log::recovery_point::snapshots;
 use crate::log::replay::read_snapshot;
 use crate::log::segment::{LogDir, path_text};
@@ -44,7 +44,7 @@ impl Files {
             return Ok(Self { layout, progress: None, evidence: Evidence::default(), reached });
         }
         let names = list(&layout.location)?;
-        let reached = names.iter().filter_map(|name| parse_proven_end(name)).fold(reached, Offset::max);
+        let reached = reached.max(proven_end(&names));
         layout.epochs = LeaderEpochs::from_text(&read_text(&**disk, &dir.join(EPOCHS_FILE))?).unwrap_or_default();
         layout.bases = DirListing::of(&layout.location, facts)?.bases.into_iter().collect();
         let progress = stored_progress(&layout.location)?;

@@ -8,6 +8,7 @@ use std::ops::Range;
 
 use oncelog_engine::Offset;
 use oncelog_engine::batch::Header;
+use oncelog_engine::log::segments::is_filler;
 use oncelog_engine::log::{Incarnations, LeaderEpochs};
 
 use super::pieces::{Piece, Pieces, Stored};
@@ -237,7 +238,8 @@ impl Survey {
 
     /// Whether the batch fits between `start` and `end`, and in its segment, if it begins at `base`.
     fn has_room(&self, header: &Header, base: Offset, start: Offset, end: Option<Offset>) -> bool {
-        let limit = self.segment().saturating_add(1 << 31).min(self.segment_end().unwrap_or(Offset::MAX));
+        let indexed_end = if is_filler(header) { Offset::MAX } else { self.segment().saturating_add(1 << 31) };
+        let limit = indexed_end.min(self.segment_end().unwrap_or(Offset::MAX));
         base >= start && Header { base_offset: base, ..*header }.next_offset() <= limit.min(end.unwrap_or(limit))
     }
 

@@ -58,3 +58,26 @@ fn a_compacted_directory_for_kafkas_tools() {
     assert!((0..=4).all(|codec| headers.iter().any(|header| header.codec() == codec && header.count == 1)));
     log.rig.write_recovery_point();
 }
+
+/// Writes a log with the gap of a restore, which is wider than an index can reach.
+#[test]
+fn a_restored_directory_for_kafkas_tools() {
+    use oncelog_engine::batch::marker::{self, Marker};
+    use oncelog_engine::log::restore_gaps::{GapKind, RestoreGap};
+
+    let temporary = tempfile::tempdir().unwrap();
+    let root = std::env::var("ONCELOG_DUMPLOG_DIR").map_or(temporary.path().to_path_buf(), Into::into);
+    let log = Log::create(Arc::new(OsDisk::new(&root).unwrap()), Path::new("restored-0"), TOPIC, 1, SETTINGS).unwrap();
+    let mut rig = Rig { log, ..Rig::new() };
+    busy(&mut rig, 20, 14);
+    rig.sync();
+    let gap = RestoreGap { start: rig.log.next_offset(), marker: 20_000_000_000, note: 1, kind: GapKind::Open };
+    rig.log.leave_gap(gap, 2, 0).unwrap();
+    let producer = oncelog_engine::Producer { id: 99, epoch: 0 };
+    let ending = Marker { producer, outcome: oncelog_engine::Outcome::Abort, coordinator_epoch: 2 };
+    let ending = marker::write(&ending, gap.marker, 2, 1_000_000, false);
+    rig.log.append(&[ending], 0).unwrap();
+    let batches = split(&read_all(&rig.log.reader(), rig.log.next_offset()));
+    assert_eq!((batches.len(), &batches[batches.len() - 1][..]), (rig.batches.len() + 1, &ending[..]));
+    rig.log.close(&rig.state.0.snapshot()).unwrap();
+}

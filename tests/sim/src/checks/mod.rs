@@ -44,3 +44,4 @@ impl FinalState {
         found
     }
 }
+pub mod unused_offsets;

@@ -36,6 +36,8 @@ const PLAIN: RestoreRequest = RestoreRequest {
     lease_ms: 0,
     checkpoint_interval_ms: 0,
     chosen: &[],
+    gap_size: oncelog_engine::log::loss::GapSize::Automatic,
+    changelogs: &[],
 };
 const FORCED: RestoreRequest = RestoreRequest { force: true, ..PLAIN };
 

@@ -9,7 +9,6 @@ use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
 use oncelog_store::mem_disk::MemDisk;
 use oncelog_store::names::META;
-use oncelog_store::restored::Completeness;
 
 use super::{Cluster, ID, Rates};
 use crate::sizes::small_disk;
@@ -62,13 +61,7 @@ fn try_adopt(cluster: &mut Cluster, files: &Files, is_draft: bool) -> Result<(),
         (0..4).for_each(|_| cluster.objects.inject(oncelog_cluster::memory::BucketFault::Pass));
     }
     cluster.inject_faults();
-    let adoption = Adoption {
-        cluster_id: ID,
-        disk: &files.disk,
-        paths: &files.paths,
-        is_draft,
-        completeness: Completeness::Final,
-    };
+    let adoption = Adoption { cluster_id: ID, disk: &files.disk, paths: &files.paths, is_draft, loss: None };
     let adopted = oncelog_cluster::adopt(&setup, &adoption, &|_| {});
     cluster.journal.clear_faults();
     cluster.objects.clear_faults();

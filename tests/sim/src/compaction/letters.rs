@@ -124,7 +124,8 @@ impl Letters {
     pub(super) fn check(&self, harness: &Harness, truth: &Records) -> Option<BTreeMap<Offset, bool>> {
         let view = Some(harness.published(self.part)).filter(|view| view.availability == Availability::Open)?;
         let mut lettered = BTreeMap::new();
-        for batch in harness.read_span(self.part, 0, view.high_watermark) {
+        // The gap of a restore ends with a marker.
+        for batch in harness.read_span(self.part, 0, view.high_watermark).iter().filter(|it| it.marker.is_none()) {
             let bytes = assemble(&batch.header, &batch.payload);
             for letter in Contents::of(&bytes, usize::MAX).unwrap().records().map(Result::unwrap) {
                 let (_, named) = letter.headers().find(|(name, _)| *name == OFFSET_HEADER.as_bytes()).unwrap();

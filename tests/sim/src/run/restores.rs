@@ -2,10 +2,12 @@
 //!
 //! A restore takes back the promises that were made after its backup. All others must hold, and so must every later one.
 
+use oncelog_engine::log::loss::LossNote;
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
 use oncelog_store::restored;
 
 use super::Run;
+use crate::checks::unused_offsets::UnusedOffsets;
 use crate::cluster::BucketCopy;
 use crate::dice::Dice;
 use crate::history::Promises;
@@ -37,6 +39,7 @@ pub(super) struct Restores {
     backups: Vec<Backup>,
     /// The backup that the present state descends from, and that was taken or restored last.
     latest: usize,
+    pub(super) unused: UnusedOffsets,
     pub(super) totals: RestoreTotals,
 }
 
@@ -48,6 +51,8 @@ pub struct RestoreTotals {
     pub repeated: u64,
     /// The acknowledgments of batches that a restore took back.
     pub lost_batches: usize,
+    /// How often a log has gone on beyond offsets that readers had been given.
+    pub crossed_gaps: u64,
 }
 
 impl Restores {
@@ -59,7 +64,15 @@ impl Restores {
         let mut dice = Dice::new(!seed);
         let restore_rate = dice.pick(&[0, 0, 0, 100, 400]);
         let backup_rate = restore_rate * dice.pick(&[1, 2]) / 2;
-        Self { dice, backup_rate, restore_rate, backups: Vec::new(), latest: 0, totals: RestoreTotals::default() }
+        Self {
+            dice,
+            backup_rate,
+            restore_rate,
+            backups: Vec::new(),
+            latest: 0,
+            unused: UnusedOffsets::default(),
+            totals: RestoreTotals::default(),
+        }
     }
 }
 
@@ -100,12 +113,22 @@ impl Run {
     }
 
     fn restore(&mut self) {
-        let Restores { dice, backups, latest, totals, .. } = &mut self.restores;
+        let Restores { dice, backups, latest, totals, unused, .. } = &mut self.restores;
         let chosen = dice.index(backups.len());
         let backup = &mut backups[chosen];
+        let sees_ends = self.cluster.is_none() && dice.once_in(3);
+        unused.go_back(&self.harness, &self.outputs, &self.readers, &backup.readers, sees_ends);
         let disk = match (&backup.data, &self.cluster) {
             (Data::Disk(copy), _) => {
                 let disk = copy.killed();
+                // A backup that is copied by hand has only the mark. It has no earlier note either, as a snapshot can.
+                if sees_ends || !restored::notes(&disk).expect("a copy has no faults").is_empty() {
+                    let mut note = LossNote::unknown(self.harness.now.wall_ms);
+                    for (part, end) in unused.reached.iter().filter(|_| sees_ends) {
+                        note.raise_end(self.harness.log_dir(*part).display().to_string(), *end);
+                    }
+                    restored::put_note(&disk, &note).expect("a copy has no faults");
+                }
                 restored::mark(&disk).expect("a copy has no faults");
                 disk
             }

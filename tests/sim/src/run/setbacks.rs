@@ -79,6 +79,7 @@ impl Run {
             Sequel::Silent | Sequel::Rescued | Sequel::Bridged => {}
             Sequel::Restored | Sequel::HaltedLate | Sequel::Fenced | Sequel::Earlier => {
                 self.history.go_back_to(&known.promises);
+                self.restores.unused.go_back(&self.harness, &self.outputs, &self.readers, &known.readers, false);
                 self.readers = known.readers.clone();
                 cluster.borrow_mut().reading.forget();
                 self.plains.iter_mut().for_each(|plain| plain.has_seen_restore = true);

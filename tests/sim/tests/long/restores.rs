@@ -14,10 +14,11 @@ const TORN_COMMIT: &str = "P1, P2: committed, without";
 /// meet an epoch that is given out twice before they meet a torn commit, so a later beginning saves time.
 fn symptom(bug: Bug, mode: Mode) -> (&'static str, u64) {
     match (bug, mode) {
-        (Bug::RestoreKeepsProducers, Mode::Node) => (TORN_COMMIT, 776),
+        (Bug::RestoreKeepsProducers, Mode::Node) => (TORN_COMMIT, 1_202),
         (Bug::RestoreKeepsProducers, Mode::Cluster) => (TORN_COMMIT, 92),
         (Bug::RestoreOnlyRaisesEpoch, _) => ("and was told to", 1),
         (Bug::RestoreKeepsMembers, _) => ("a member goes on after a restore", 1),
+        (Bug::RestoreUsesOffsetsAgain, _) => ("T-753", 1),
         (Bug::ProducerIdRepeated, _) => ("is handed out twice", 1),
         (other, _) => panic!("no symptom is named for {other:?}"),
     }
@@ -29,7 +30,7 @@ fn restores_lose_writes_and_are_repeated() {
         let is_rich = |seed: &u64| {
             let verdict = run_in(mode, *seed, None, false);
             assert_eq!(verdict.violation, None, "{mode:?}, seed {seed}");
-            verdict.restores.repeated > 0 && verdict.restores.lost_batches > 0
+            verdict.restores.repeated > 0 && verdict.restores.lost_batches > 0 && verdict.restores.crossed_gaps > 0
         };
         assert!((1..=50).any(|seed| is_rich(&seed)), "{mode:?}: no run restores one backup twice");
     }

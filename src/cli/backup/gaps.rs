@@ -1,0 +1,70 @@
+//! The flags for the gaps that a restore leaves in the offsets, and what the commands say about those gaps.
+
+use clap::Args;
+
+use oncelog_clock::Clock;
+use oncelog_engine::catalog::check_name;
+use oncelog_engine::log::loss::{Certainty, GapSize, LossNote};
+use oncelog_engine::log::restore_gaps::MAX_GAP_OFFSETS;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
+pub(crate) struct GapFlags {
+    /// Leave this many offsets unused in each partition, whatever it has lost; 0 uses the lost offsets again
+    #[arg(long, value_name = "OFFSETS", value_parser = clap::value_parser!(i64).range(0..=MAX_GAP_OFFSETS))]
+    pub gap: Option<i64>,
+    /// Treat this topic as a changelog of Kafka Streams, so that a Fetch inside its gap is refused; may be repeated
+    #[arg(long, value_name = "TOPIC", value_parser = topic)]
+    pub changelog: Vec<String>,
+}
+
+fn topic(name: &str) -> Result<String, String> {
+    check_name(name).map(|()| name.to_owned()).map_err(|_| "no topic can have this name".to_owned())
+}
+
+impl GapFlags {
+    pub(in crate::cli) fn size(&self) -> GapSize {
+        match self.gap {
+            None => GapSize::Automatic,
+            Some(0) => GapSize::NoGap,
+            Some(offsets) => GapSize::Offsets(offsets),
+        }
+    }
+
+    /// Returns the note of a restore that can see nothing of what it has lost.
+    pub(in crate::cli) fn note(&self) -> LossNote {
+        let changelogs = self.changelog.iter().cloned().collect();
+        LossNote { size: self.size(), changelogs, ..LossNote::unknown(Clock::system().now().wall_ms) }
+    }
+}
+
+pub(in crate::cli) fn effect_on_offsets(size: GapSize, ends: Certainty) -> String {
+    const ESTIMATE: &str = "ten times the partition's peak rate for the lost time, and at least 1,000 offsets";
+    const CERTAIN: &str = "The lost ends are certain, so each partition that has lost records goes on just beyond its lost \
+                           end, and the others have no gap.";
+    let gaps = match (size, ends) {
+        (GapSize::NoGap, _) => {
+            return "The lost offsets are used again, as --gap 0 asks. Delete the local state of all Kafka Streams \
+                    applications, and reset every position that a reader keeps outside the broker."
+                .to_owned();
+        }
+        (GapSize::Offsets(offsets), _) => format!(
+            "Each partition goes on behind a gap of {offsets} offsets, as --gap asks, or beyond its lost end if that is visible \
+             and further."
+        ),
+        (GapSize::Automatic, Certainty::Certain) => CERTAIN.to_owned(),
+        (GapSize::Automatic, Certainty::Partial) => {
+            format!(
+                "{CERTAIN} Where the end is unknown, as in a topic that had been deleted, the gap is an estimate: {ESTIMATE}."
+            )
+        }
+        (GapSize::Automatic, Certainty::Estimated) => format!(
+            "The lost ends are not certain, so each partition goes on behind a gap that is an estimate: {ESTIMATE}. It passes \
+             every end that is visible, and --gap sets another size."
+        ),
+    };
+    format!(
+        "{gaps}\nKafka Streams rebuilds its exactly-once stores by itself. Delete the local state of global tables and of \
+         at-least-once stores. Reset readers of topics that are newer than the restored state, and check the checkpoints of \
+         Spark. A sink keeps the rows that it has from lost records."
+    )
+}

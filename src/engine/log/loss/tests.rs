@@ -1,0 +1,121 @@
+use super::LostEnd::{AtLeast, Certain};
+use super::*;
+use crate::log::restore_gaps::RestoreGap;
+
+const HOUR_MS: i64 = 3_600_000;
+
+fn note(number: i64, size: GapSize, end: LostEnd) -> LossNote {
+    let ends = SortedMap::from([("t-0".to_owned(), end)]);
+    LossNote { since_wall_ms: Some(number), size, ends, ..LossNote::unknown(number) }
+}
+
+fn part(topic: &str) -> NotedPartition<'_> {
+    NotedPartition { id: PartitionId(5), dir: "t-0", topic, is_stated_changelog: false }
+}
+
+/// The log ends at 100.
+fn marker(notes: &[LossNote], topic: &str, rate: i64, now_ms: i64) -> Option<Offset> {
+    let loss = LogLoss::uncovered(&LogLoss::of(notes, part(topic)), &RestoreGaps::default())?;
+    loss.marker::<()>(100, now_ms, &|| Ok(rate)).unwrap()
+}
+
+#[test]
+fn a_gap_is_as_wide_as_the_loss_requires() {
+    use GapSize::{Automatic, NoGap, Offsets};
+    for (size, end, topic, rate, expected) in [
+        (Automatic, Certain(100), "t", 5, None),
+        (Automatic, Certain(90), "t-changelog", 5, None),
+        (Automatic, Certain(105), "t", 5, Some(106)),
+        (Automatic, Certain(105), "t-changelog", 5, Some(106)),
+        (Automatic, AtLeast(0), "t", 0, Some(100 + 1_000 + 3_601)),
+        (Automatic, AtLeast(105), "t", 5, Some(100 + 1_000 + 51 * 3_601)),
+        (Automatic, AtLeast(9_000_000), "t", 5, Some(9_000_001)),
+        (Automatic, AtLeast(0), "t-changelog", 0, Some(100 + 1_000 + 10_000_000 * 3_601)),
+        (Automatic, AtLeast(Offset::MAX), "t", i64::MAX, Some(100 + MAX_GAP_OFFSETS)),
+        (Offsets(7), AtLeast(0), "t-changelog", 5, Some(107)),
+        (Offsets(7), AtLeast(200), "t", 5, Some(201)),
+        (Offsets(7), Certain(102), "t", 5, Some(107)),
+        (Offsets(7), LostEnd::NOTHING_LOST, "t", 5, Some(107)),
+        (NoGap, Certain(105), "t", 5, None),
+    ] {
+        assert_eq!(marker(&[note(0, size, end)], topic, rate, HOUR_MS), expected, "T-753: {size:?} {end:?} {topic}");
+    }
+}
+
+#[test]
+fn a_second_restore_from_one_backup_passes_what_the_first_has_used() {
+    let notes = [note(0, GapSize::Automatic, LostEnd::UNKNOWN)];
+    for (topic, rate, written_per_second) in
+        [("t", 0, 1), ("t", 3, 30), ("t", 9_000, 90_000), ("t-changelog", 0, 1 << 20)]
+    {
+        let first = marker(&notes, topic, rate, 2_000).unwrap();
+        let second = marker(&notes, topic, rate, 62_000).unwrap();
+        assert!(second >= first + 60 * written_per_second, "T-753: {topic} at {rate}: {first} and {second}");
+    }
+}
+
+#[test]
+fn notes_without_a_startup_between_them_give_one_gap() {
+    let automatic = |number, end| note(number, GapSize::Automatic, end);
+    for (notes, expected) in [
+        ([automatic(0, Certain(150)), automatic(1, Certain(120))], Some(151)),
+        ([automatic(0, Certain(150)), automatic(1, LostEnd::NOTHING_LOST)], Some(151)),
+        ([automatic(0, AtLeast(0)), automatic(HOUR_MS, Certain(120))], Some(100 + 1_000 + 3_601)),
+        ([automatic(0, AtLeast(150)), note(1, GapSize::Offsets(9), AtLeast(0))], Some(151)),
+        ([automatic(0, Certain(150)), note(1, GapSize::NoGap, AtLeast(0))], None),
+    ] {
+        assert_eq!(marker(&notes, "t", 0, HOUR_MS), expected, "{notes:?}");
+    }
+}
+
+#[test]
+fn a_note_gives_no_second_gap_and_none_to_a_later_partition() {
+    let notes = [1, 2].map(|number| note(number, GapSize::Automatic, AtLeast(0)));
+    let losses = LogLoss::of(&notes, part("t"));
+    for (covered, expected) in [(0, Some(1)), (1, Some(2)), (2, None)] {
+        let gaps = RestoreGaps::of(vec![RestoreGap { start: 1, marker: 2, note: covered, kind: GapKind::Open }]);
+        assert_eq!(LogLoss::uncovered(&losses, &gaps).map(|loss| loss.since_wall_ms), expected);
+    }
+    assert_eq!(LogLoss::of(&[LossNote { parts_end: Some(5), ..notes[0].clone() }], part("t")), []);
+}
+
+#[test]
+fn changelogs_are_found_by_name_by_topology_and_by_the_operator() {
+    let notes = [LossNote { changelogs: SortedSet::from(["named".to_owned()]), ..LossNote::unknown(0) }];
+    for (topic, is_stated_changelog, kind) in [
+        ("app-store-changelog", false, GapKind::Refusing),
+        ("stated", true, GapKind::Refusing),
+        ("named", false, GapKind::Refusing),
+        ("changelog-of-prices", false, GapKind::Open),
+    ] {
+        assert_eq!(LogLoss::of(&notes, NotedPartition { is_stated_changelog, ..part(topic) })[0].kind, kind, "{topic}");
+    }
+}
+
+#[test]
+fn a_note_is_read_back_unless_a_bit_has_flipped() {
+    let changelogs = SortedSet::from(["named".to_owned()]);
+    for size in [GapSize::Automatic, GapSize::NoGap, GapSize::Offsets(7)] {
+        let note = LossNote { parts_end: Some(3), changelogs: changelogs.clone(), ..note(9, size, Certain(4)) };
+        let mut bytes = note.encode();
+        assert_eq!(LossNote::decode(&bytes), Some(note));
+        bytes[20] ^= 1;
+        assert_eq!(LossNote::decode(&bytes), None);
+    }
+    assert_eq!(LossNote::decode(&LossNote::unknown(4).encode()), Some(LossNote::unknown(4)));
+}
+
+#[test]
+fn the_peak_is_that_of_the_busiest_second() {
+    for (points, peak) in [
+        (&[][..], 0),
+        (&[(0, 0), (0, 10)], 10),
+        (&[(0, 0), (60_000, 600)], 10),
+        (&[(0, 0), (60_000, 6), (60_100, 40), (60_900, 50), (90_000, 30)], 90),
+        (&[(60_000, 0), (0, 60), (500, 7)], 7),
+    ] {
+        let mut rate = PeakRate::default();
+        points.iter().for_each(|(wall_ms, offsets)| rate.add(*wall_ms, *offsets));
+        assert_eq!(rate.per_second, peak, "{points:?}");
+    }
+}

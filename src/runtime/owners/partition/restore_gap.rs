@@ -1,0 +1,91 @@
+//! Gives a log its gap after a restore, when it is loaded and before anybody can read it.
+
+use oncelog_engine::batch::Header;
+use oncelog_engine::batch::check::TimestampType;
+use oncelog_engine::batch::marker::{self, Marker};
+use oncelog_engine::log::loss::LogLoss;
+use oncelog_engine::log::restore_gaps::{GapKind, RestoreGap};
+use oncelog_engine::partition::Partition;
+use oncelog_engine::{Now, Offset, Outcome, Producer, SortedMap};
+use oncelog_store::StoreError;
+use oncelog_store::log::Log;
+
+use super::PartitionSettings;
+use super::load::PartitionSource;
+
+/// What startup knows about a log that may need a gap.
+#[derive(Debug, Clone)]
+pub struct GapOrder {
+    pub losses: Vec<LogLoss>,
+    /// The marker's producer, which has no transaction.
+    pub producer: Producer,
+    /// The transactions that may still commit, each as a producer id with an offset above its records.
+    pub may_commit: Vec<(i64, Offset)>,
+}
+
+pub(super) struct GapWriter<'a> {
+    pub(super) order: &'a GapOrder,
+    pub(super) log: &'a mut Log,
+    pub(super) engine: &'a mut Partition,
+    pub(super) source: &'a PartitionSource,
+    pub(super) settings: &'a PartitionSettings,
+    pub(super) now: Now,
+}
+
+impl GapWriter<'_> {
+    /// The gap and its marker are durable on return. After an error or a crash, the next load goes on from there.
+    pub(super) fn run(mut self) -> Result<(), StoreError> {
+        self.write_missing_marker()?;
+        let Some(loss) = LogLoss::uncovered(&self.order.losses, &self.log.reader().restore_gaps()) else {
+            return Ok(());
+        };
+        let end = self.log.end_of_records()?;
+        let Some(marker) = loss.marker(end, self.now.wall_ms, &|| self.log.peak_rate())? else { return Ok(()) };
+        let start = match loss.kind {
+            GapKind::Open => end,
+            GapKind::Refusing => self.end_without_aborted(end)?,
+        };
+        let gap = RestoreGap { start, marker: marker.max(self.log.next_offset()), note: loss.note, kind: loss.kind };
+        self.log.leave_gap(gap, self.source.leader_epoch(self.settings), self.now.wall_ms)?;
+        let dir = self.source.dir.display();
+        tracing::info!(%dir, start, marker = gap.marker, kind = ?gap.kind, "offsets are left unused after the restore");
+        self.write_missing_marker()
+    }
+
+    /// Leaves out the records at the log's end that the restore aborts. Their transaction may have committed before the loss,
+    /// and a store that has them is then at the restored end itself.
+    fn end_without_aborted(&self, end: Offset) -> Result<Offset, StoreError> {
+        let mut aborted = SortedMap::new();
+        for open in self.engine.open_transactions() {
+            let is_meant = |(id, end): &(i64, Offset)| *id == open.producer.id && open.first_offset < *end;
+            if !self.order.may_commit.iter().any(is_meant) {
+                aborted.insert(open.producer.id, open.first_offset);
+            }
+        }
+        let Some(first) = aborted.values().copied().min() else { return Ok(end) };
+        let stays = |header: &Header| {
+            !header.is_transactional()
+                || aborted.get(&header.producer_id).is_none_or(|first| header.base_offset < *first)
+        };
+        self.log.reader().end_of_last(first.max(self.engine.log_start()).min(end), end, &stays)
+    }
+
+    /// The marker begins a segment, so that a follower opens the log again and finds the gap's record.
+    fn write_missing_marker(&mut self) -> Result<(), StoreError> {
+        let end = self.log.next_offset();
+        if self.log.reader().restore_gaps().all().last().is_none_or(|gap| gap.marker != end) {
+            return Ok(());
+        }
+        let producer = self.order.producer;
+        let marker = Marker { producer, outcome: Outcome::Abort, coordinator_epoch: self.settings.incarnation };
+        let log_append_time = self.source.timestamp_type == TimestampType::LogAppendTime;
+        let bytes =
+            marker::write(&marker, end, self.source.leader_epoch(self.settings), self.now.wall_ms, log_append_time);
+        self.log.roll_at_next_append();
+        self.log.append(&[bytes.to_vec()], self.now.wall_ms)?;
+        if let Some(header) = Header::read(&bytes) {
+            self.engine.replay(&header, Some(&bytes), self.now);
+        }
+        self.log.sync_now()
+    }
+}
