@@ -26,11 +26,11 @@ COMMANDS = {
 
 
 class Driver:
-    def __init__(self, client: str, address: str, folder: Path) -> None:
+    def __init__(self, client: str, command: list[str], address: str, folder: Path) -> None:
         self.client = client
         with (folder / f"{client}.log").open("w") as log:
             self.process = subprocess.Popen(
-                COMMANDS[client],
+                command,
                 env=os.environ | {"BOOTSTRAP": address},
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,

@@ -29,6 +29,7 @@ class Stage:
         self.saved_at = ""
         # An earlier release leaves no sign of life, so a restore cannot tell that its leader has died.
         self.force = [] if before == present else ["--force"]
+        self.knows_streams_groups = before == present
 
     def run(self, *words: str | Path) -> str:
         """Runs a command of the broker's present program, with its variables."""
@@ -95,6 +96,12 @@ def restore(stage: Stage, *flags: str) -> str:
     return stage.run("restore", stage.saved, stage.broker.data, *flags)
 
 
+def replace(stage: Stage) -> str:
+    stage.broker.stop()
+    stage.upgrade()
+    return stage.run("restore", stage.saved, stage.broker.data, "--replace")
+
+
 def put_copy_back(stage: Stage, *words: str) -> str:
     stage.destroy()
     shutil.copytree(stage.saved, stage.broker.data)
@@ -144,6 +151,7 @@ class Kind:
 
 KINDS = {
     "backup": Kind(back_up, restore),
+    "replaced": Kind(back_up, replace),
     "copy": Kind(copy_killed, lambda stage: put_copy_back(stage, "verify", "--accept-copy")),
     "snapshot": Kind(copy_stopped, lambda stage: put_copy_back(stage, "mark-restored")),
     "adopted-backup": Kind(back_up, adopt_saved),

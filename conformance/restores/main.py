@@ -10,11 +10,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from checks import CheckFailed, until
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
 from drivers import COMMANDS, JAVA, Driver
 from kinds import KINDS, Kind, Stage
 from launch import TIMEOUT_S, Process
+from stopped import stopped_applications
+from topics import Topics, expect
 
 MANUAL = Path(__file__).parents[2] / "docs" / "reference" / "backup.md"
 # Each transactional producer when the data is saved: its transaction is open, it has none, or it does not exist.
@@ -22,11 +22,6 @@ OPEN, IDLE, NEW = "open", "idle", "new"
 IDEMPOTENT = "idempotent"
 COLUMNS = {OPEN: 1, IDLE: 1, NEW: 2, IDEMPOTENT: 3}
 PROTOCOLS = {"Java": ["classic", "consumer"], "librdkafka": ["classic", "consumer"], "franz-go": ["classic"]}
-
-
-def expect(what: str, found: object, expected: object) -> None:
-    if found != expected:
-        raise CheckFailed(f"{what}: found {found}, expected {expected}")
 
 
 def promised(client: str, role: str) -> tuple[str | None, bool]:
@@ -39,35 +34,6 @@ def promised(client: str, role: str) -> tuple[str | None, bool]:
     return error and error[1], "goes on" in cell
 
 
-class Topics:
-    """Writes and reads with clients that are new each time, and so know nothing from before a restore."""
-
-    def __init__(self, address: str) -> None:
-        self.settings = {"bootstrap.servers": address, "log_level": 0}
-
-    def create(self, *topics: str) -> None:
-        admin = AdminClient(self.settings)
-        for created in admin.create_topics([NewTopic(topic, 1) for topic in topics]).values():
-            created.result(TIMEOUT_S)
-
-    def write(self, topic: str, values: Iterable[str]) -> None:
-        producer = Producer(self.settings | {"enable.idempotence": True})
-        for value in values:
-            producer.produce(topic, value, "all")
-        expect(f"records of {topic} without an answer", producer.flush(TIMEOUT_S), 0)
-
-    def read(self, topic: str) -> list[str]:
-        own = {"group.id": "reader", "enable.auto.commit": False, "enable.partition.eof": True, "fetch.wait.max.ms": 10}
-        consumer = Consumer(self.settings | own)
-        consumer.assign([TopicPartition(topic, 0, OFFSET_BEGINNING)])
-        values = []
-        while (record := consumer.poll(TIMEOUT_S)) is not None and not record.error():
-            values.append(record.value().decode())
-        consumer.close()
-        expect(f"the end of {topic}", record and record.error(), KafkaError._PARTITION_EOF)
-        return values
-
-
 class Client:
     """All producers and consumers of one library. An open transfer holds readers back, so each has its own topics."""
 
@@ -76,7 +42,7 @@ class Client:
         self.debits, self.credits, self.events = (f"{name}-{topic}" for topic in ("debits", "credits", "events"))
         self.groups = {f"{name}-{protocol}": protocol for protocol in PROTOCOLS[name]}
         topics.create(self.debits, self.credits, self.events)
-        self.driver = Driver(name, stage.broker.address, stage.folder)
+        self.driver = Driver(name, COMMANDS[name], stage.broker.address, stage.folder)
         # The transfers and events that must be there in the end.
         self.whole: list[str] = []
         self.kept_events: list[str] = []
@@ -125,6 +91,9 @@ class Client:
         self.await_consumers(["kept"])
         self.kept_events.append("kept")
 
+    def before_final_move(self) -> None:
+        pass
+
     def after_saving(self) -> None:
         """All of this is acknowledged, and then lost."""
         self.driver.must("send", f"{self.name}-{OPEN}", self.debits, f"{OPEN}-fee")
@@ -165,7 +134,6 @@ class Client:
         self.report.append("no error")
 
     def go_on_with_events(self) -> None:
-        """The first records after a restore take the offsets of lost ones, which the consumers have passed."""
         later = [f"later-{number}" for number in range(8)]
         self.send_events(*later)
         self.kept_events += later
@@ -176,6 +144,9 @@ class Client:
             expect(f"the transfers in {topic}", sorted(self.topics.read(topic)), sorted(self.whole))
         events = [value for value in self.topics.read(self.events) if value != "hello"]
         expect(f"the records in {self.events}", events, self.kept_events)
+
+    def end(self) -> None:
+        self.driver.end()
 
 
 class Streams:
@@ -202,6 +173,9 @@ class Streams:
     def before_saving(self) -> None:
         self.order("kept", 10)
 
+    def before_final_move(self) -> None:
+        pass
+
     def after_saving(self) -> None:
         self.order("lost", 10)
 
@@ -218,6 +192,9 @@ class Streams:
             expect(f"the {topic} of Kafka Streams", self.topics.read(topic), orders)
         expect("the counts of Kafka Streams", self.topics.read("counts"), [str(count) for count in range(1, 41)])
 
+    def end(self) -> None:
+        self.driver.end()
+
 
 def play(name: str, kind: Kind, before: str, present: str) -> None:
     folder = Path(os.environ["WORK"]) / name
@@ -226,6 +203,7 @@ def play(name: str, kind: Kind, before: str, present: str) -> None:
     stage.broker.start()
     topics = Topics(stage.broker.address)
     clients = [Streams(stage, topics), *(Client(client, stage, topics) for client in COMMANDS)]
+    clients += stopped_applications(stage, topics)
 
     def all_of(step: str) -> None:
         with ThreadPoolExecutor(len(clients)) as pool:
@@ -233,6 +211,8 @@ def play(name: str, kind: Kind, before: str, present: str) -> None:
 
     try:
         all_of("before_saving")
+        if kind.is_final:
+            all_of("before_final_move")
         kind.save(stage)
         if not kind.is_final:
             all_of("after_saving")
@@ -245,7 +225,7 @@ def play(name: str, kind: Kind, before: str, present: str) -> None:
     finally:
         for client in clients:
             print(f"  {client.name}: {'; '.join(client.report)}", flush=True)
-            client.driver.end()
+            client.end()
         stage.broker.end()
 
 
