@@ -22,6 +22,8 @@ class Client:
     uncommitted_as: str = ""
     can_name_rack: bool = True
     shows_markers: bool = False
+    # The widest gap of a restore that it is given. No index can reach across the default.
+    widest_gap: int = 10**12
 
 
 CLIENTS = [
@@ -36,7 +38,8 @@ CLIENTS = [
     Client("kcat", Commits.POSITION),
     Client("quix", Commits.LAST_RECORD),
     Client("aiokafka", Commits.POSITION, "aiokafka-.*"),
-    Client("faust", Commits.LAST_RECORD, "faust-.*", can_name_rack=False),
+    # It lists every offset of a gap in memory when it commits.
+    Client("faust", Commits.LAST_RECORD, "faust-.*", can_name_rack=False, widest_gap=10**6),
     Client("kafkajs", Commits.LAST_RECORD),
     Client("confluent-js", Commits.LAST_RECORD),
     Client("franz-go", Commits.LAST_RECORD, "kgo"),

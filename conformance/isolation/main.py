@@ -24,6 +24,7 @@ CHOSEN = [client for client in CLIENTS if client.name in os.environ["CLIENTS"].s
 HIDING = {"isolation.level": "read_committed"}
 COMPACT_NOW = {"cleanup.policy": "compact", "max.compaction.lag.ms": "1", "min.cleanable.dirty.ratio": "0"}
 DAY_MS = "86400000"
+LAST_GAP = 1_000
 COMPACT_NO_MORE = dict.fromkeys(("segment.ms", "min.compaction.lag.ms", "max.compaction.lag.ms"), DAY_MS)
 # The value of a marker is its version, which is zero, and the coordinator's epoch.
 MARKER = re.compile(r"\\x00\\x00.+")
@@ -396,6 +397,96 @@ def stalled(verdicts: Verdicts) -> None:
                 reader.process.end()
 
 
+def leave_gap(topic: Topic, program: list[str | Path], offsets: int, environment: Mapping[str, str]) -> None:
+    """The command marks the data as restored, although the topic has lost nothing."""
+    subprocess.run([*program, "--gap", str(offsets)], env=environment, check=True, capture_output=True)
+    topic.markers.append(topic.end + offsets)
+    topic.end += offsets + 1
+
+
+def cross_gaps(verdicts: Verdicts, brokers: Sequence[Broker], topic: Topic, width: int, rack: str = "") -> None:
+    """The clients cross a gap between records, and wait behind another one at the end. The first broker leads."""
+    readers = [Reader(client, topic, "gaps", rack) for client in CHOSEN if client.widest_gap == width]
+    verdicts.expect(readers, lambda _: topic.committed)
+    await_commits(verdicts, readers, topic.end)
+
+    def is_quiet() -> bool:
+        before = fetched_bytes(brokers)
+        time.sleep(QUIET_S)
+        return fetched_bytes(brokers) == before
+
+    def lags_little(reader: Reader) -> bool:
+        """One that commits after its last record has a commit marker before it."""
+        found = lag(brokers[0], reader.group)
+        return found in (0, 1) or reader.client.name == "spark"
+
+    until("no client fetches the last marker again and again", is_quiet)
+    verdicts.eventually(readers, "the broker leaves the gap out of the group's lag", lags_little)
+    topic.begin("late").write(["late"]).commit()
+    verdicts.expect(readers, lambda _: topic.committed)
+    for reader in readers:
+        verdicts.each([reader], lambda it: verdicts.note(it, f"{it.version()}; {len(topic.committed)} records"))
+        reader.process.end()
+
+
+def gaps(verdicts: Verdicts, name: str) -> None:
+    for width in sorted({client.widest_gap for client in CHOSEN}):
+        if name == "gaps-follower":
+            gaps_from_follower(verdicts, width)
+        else:
+            gaps_from_node(verdicts, name, width)
+
+
+def gaps_from_node(verdicts: Verdicts, name: str, width: int) -> None:
+    broker = new_broker(f"{name}-{width}")
+    broker.settings.append("topics.retention_check_interval_ms=200")
+    with broker:
+        topic, folder = Topic(broker.address, name, {}), broker.data / f"{name}-0"
+        for part, offsets in (("first", width), ("second", LAST_GAP)):
+            topic.begin(part).write(keys("a", 20) + keys(part, 5)).commit()
+            broker.stop()
+            leave_gap(topic, [*broker.program, "mark-restored", broker.data], offsets, broker.environment)
+            broker.start()
+        if name == "gaps-compacted":
+            topic.forget_replaced()
+            topic.configure(ResourceType.TOPIC, name, COMPACT_NOW | {"delete.retention.ms": "0"})
+        elif name == "gaps-expired":
+            # Only the segment before the first gap can go, so the log then begins with that gap.
+            first, *rest = sorted(folder.glob("*.log"))
+            topic.committed = {at: value for at, value in topic.committed.items() if at >= int(rest[0].stem)}
+            kept_bytes = sum(it.stat().st_size for it in rest[1:])
+            topic.configure(ResourceType.TOPIC, name, {"retention.bytes": str(kept_bytes)})
+            until("the first segment is gone", lambda: not first.exists())
+            topic.configure(ResourceType.TOPIC, name, {"retention.bytes": "-1"})
+
+        def has_only_its_records() -> bool:
+            return sum(it.records for it in stored_batches(folder) if not it.is_marker) == len(topic.committed)
+
+        until("the log has only the expected records", has_only_its_records)
+        topic.configure(ResourceType.TOPIC, name, COMPACT_NO_MORE)
+        cross_gaps(verdicts, [broker], topic, width)
+
+
+def gaps_from_follower(verdicts: Verdicts, width: int) -> None:
+    cluster = Cluster(os.environ["BROKER_BIN"], WORK / f"gaps-follower-{width}")
+    for member in cluster.members:
+        member.settings.append(f"cluster.rack=r{member.node}")
+    cluster.start()
+    first = cluster.leader()
+    topic = Topic(first.address, "gaps-follower", {})
+    for part, offsets in (("first", width), ("second", LAST_GAP)):
+        topic.begin(part).write(keys(part, 20)).commit()
+        cluster.kill()
+        environment = {**first.environment, "ONCELOG_DATA_DIR": str(WORK / "scratch")}
+        leave_gap(topic, [*first.program, "cluster", "restore", "--force"], offsets, environment)
+        cluster.start()
+    leader, near = cluster.leader(), cluster.followers()[0]
+    cross_gaps(verdicts, [leader, near], topic, width, f"r{near.node}")
+    if any(client.can_name_rack and client.widest_gap == width for client in CHOSEN):
+        until("the follower has sent records", lambda: served(near) > sum(map(len, topic.committed.values())))
+    cluster.kill()
+
+
 def ordinary(verdicts: Verdicts) -> None:
     with new_broker("ordinary") as broker:
         topic = Topic(broker.address, "ordinary", {})
@@ -427,6 +518,10 @@ SCENARIOS: dict[str, Callable[[Verdicts], None]] = {
     "follower": follower,
     "stalled": stalled,
     "ordinary": ordinary,
+    "gaps": lambda verdicts: gaps(verdicts, "gaps"),
+    "gaps-compacted": lambda verdicts: gaps(verdicts, "gaps-compacted"),
+    "gaps-expired": lambda verdicts: gaps(verdicts, "gaps-expired"),
+    "gaps-follower": lambda verdicts: gaps(verdicts, "gaps-follower"),
 }
 
 
