@@ -208,7 +208,7 @@ pub struct LogLoss {
     /// The number of the latest note.
     pub note: i64,
     pub kind: GapKind,
-    since_wall_ms: i64,
+    pub since_wall_ms: i64,
     size: GapSize,
     end: LostEnd,
 }

@@ -24,14 +24,20 @@ const MAX_HEADS: usize = 2_048;
 const WALK_BYTES: usize = 16 * 1024;
 
 impl Log {
-    /// Returns the most records that the log has got in a second, by their timestamps.
+    /// Returns the most records that the log has got in a second, by their timestamps. It counts offsets, because compaction
+    /// may have removed the records.
     pub fn peak_rate(&self) -> Result<i64, StoreError> {
         let segments = self.shared.segments();
         let spans = self.extents();
+        let unused = self.reader().restore_gaps().unused();
         let mut rate = PeakRate::default();
+        let mut reached = None;
+        let mut add = |wall_ms: i64, offset: Offset| {
+            rate.add(wall_ms, reached.replace(offset).map_or(0, |reached| unused.used_in(reached..offset)));
+        };
         for (segment, span) in segments.iter().zip(&spans).skip(spans.len().saturating_sub(RATE_SEGMENTS)) {
             let was_open = segment.is_open();
-            match self.add_traffic(segment, span, &mut rate) {
+            match self.add_traffic(segment, span, &mut add) {
                 Ok(()) => {}
                 // Damage in an old segment must not keep the whole partition out of service.
                 Err(error @ StoreError::Damaged(_)) if segment.base < self.active.base => {
@@ -46,24 +52,22 @@ impl Log {
         Ok(rate.per_second)
     }
 
-    fn add_traffic(&self, segment: &Segment, span: &SegmentSpan, rate: &mut PeakRate) -> Result<(), StoreError> {
+    fn add_traffic(
+        &self,
+        segment: &Segment,
+        span: &SegmentSpan,
+        add: &mut dyn FnMut(i64, Offset),
+    ) -> Result<(), StoreError> {
         if segment.offsets.last(segment.disk())?.0 < FEW_ENTRIES {
             for head in self.reader().heads(&(span.base..span.end), MAX_HEADS)? {
                 let header = head.header;
                 if header.count > 0 && header.max_timestamp >= 0 {
-                    rate.add(header.first_timestamp(), 0);
-                    rate.add(header.max_timestamp, header.count.into());
+                    add(header.first_timestamp(), header.base_offset);
+                    add(header.max_timestamp, header.next_offset());
                 }
             }
             return Ok(());
         }
-        let unused = self.reader().restore_gaps().unused();
-        let mut reached = None;
-        let mut add = |wall_ms: i64, offset: Offset| {
-            let offsets = reached.replace(offset).map_or(0, |reached| unused.used_in(reached..offset));
-            // More offsets than bytes were taken up by a repair or an import, not by records.
-            rate.add(wall_ms, if offsets.unsigned_abs() > span.bytes { 0 } else { offsets });
-        };
         segment.times.each_after(segment.disk(), &|_| false, ReadMode::Block, &mut |entry: TimeEntry| {
             add(entry.timestamp, segment.base.saturating_add(entry.relative_offset.into()));
             true

@@ -229,6 +229,32 @@ fn a_topic_that_was_deleted_after_the_backup_gets_an_estimate() {
 }
 
 #[test]
+fn an_estimate_allows_for_records_that_compaction_or_retention_has_removed() {
+    let compacting = [("cleanup.policy", "compact"), ("max.compaction.lag.ms", "1")];
+    for (settings, bursts) in [(&compacting[..], 1), (&compacting, 20), (&[("retention.ms", "1")], 1)] {
+        let mut stage = Stage::new(Way::Restore);
+        stage.broker.stop();
+        stage.broker.reconfigure(|config| {
+            config.topics.compaction_check_interval_ms = 5;
+            config.topics.retention_check_interval_ms = 5;
+        });
+        let mut client = stage.start();
+        (0..bursts).for_each(|_| _ = put(&mut client, "debits", "gone", 20_000 / bursts));
+        put(&mut client, "debits", "gone", 1);
+        assert_eq!(client.set_topic("debits", settings), 0);
+        eventually("the removal", || {
+            (earliest(&mut client, "debits", 0) > 20_000
+                || settings == compacting && client.read_all("debits", 0, ReadCommitted).len() <= 1)
+                .then_some(())
+        });
+        stage.save();
+        stage.lose_disk(&[]);
+        // Without any rate, the gap would have 1,000 offsets and one for each second.
+        assert!(end(&mut stage.start_later(60_000).0, "debits") > 25_000, "T-753: {settings:?} in {bursts}");
+    }
+}
+
+#[test]
 fn a_flag_sets_the_size_or_keeps_the_offsets_and_a_final_move_leaves_no_gap() {
     let mut stage = with_lost_records(&["debits", CHANGELOG]);
     for (flags, says, new_end) in [

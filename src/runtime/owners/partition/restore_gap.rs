@@ -3,6 +3,7 @@
 use oncelog_engine::batch::Header;
 use oncelog_engine::batch::check::TimestampType;
 use oncelog_engine::batch::marker::{self, Marker};
+use oncelog_engine::log::incarnations::wall_ms_of;
 use oncelog_engine::log::loss::LogLoss;
 use oncelog_engine::log::restore_gaps::{GapKind, RestoreGap};
 use oncelog_engine::partition::Partition;
@@ -40,7 +41,8 @@ impl GapWriter<'_> {
             return Ok(());
         };
         let end = self.log.end_of_records()?;
-        let Some(marker) = loss.marker(end, self.now.wall_ms, &|| self.log.peak_rate())? else { return Ok(()) };
+        let rate = || Ok::<_, StoreError>(self.log.peak_rate()?.max(self.average_rate(end, loss.since_wall_ms)));
+        let Some(marker) = loss.marker(end, self.now.wall_ms, &rate)? else { return Ok(()) };
         let start = match loss.kind {
             GapKind::Open => end,
             GapKind::Refusing => self.end_without_aborted(end)?,
@@ -50,6 +52,14 @@ impl GapWriter<'_> {
         let dir = self.source.dir.display();
         tracing::info!(%dir, start, marker = gap.marker, kind = ?gap.kind, "offsets are left unused after the restore");
         self.write_missing_marker()
+    }
+
+    /// Returns the offsets for each second from the first start of any broker on this data up to the time. The peak was at
+    /// least that, although retention or compaction may have left no trace of it.
+    fn average_rate(&self, end: Offset, until_wall_ms: i64) -> i64 {
+        let first_start = self.settings.starts.ranges().first().map_or(0, |range| range.first);
+        let seconds = until_wall_ms.saturating_sub(wall_ms_of(first_start)) / 1_000;
+        self.log.reader().restore_gaps().unused().used_in(0..end).checked_div(seconds.max(1)).unwrap_or(0)
     }
 
     /// Leaves out the records at the log's end that the restore aborts. Their transaction may have committed before the loss,
