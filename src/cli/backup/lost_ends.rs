@@ -50,10 +50,21 @@ pub(super) fn add_lost_ends(note: &mut LossNote, backup: &Path, data_dir: &Path,
         && let Some(saved) = OsDisk::read_only(backup).ok().and_then(|disk| inspect(backup, &disk))
         && saved.boot.cluster_id == old.boot.cluster_id
         && saved.boot.starts.previous().is_some_and(|start| old.boot.starts.is_earlier(start))
+        && reaches_ends_of(backup, note)
         && read_all(data_dir).is_ok_and(|verified| verified.damage.is_empty())
     {
         note.make_certain(&saved.rows.topics, &old.rows.topics);
     }
+}
+
+/// A directory that was restored from an earlier backup can end before this one, and shows nothing of what came after it.
+fn reaches_ends_of(backup: &Path, note: &LossNote) -> bool {
+    let Ok(disk) = OsDisk::read_only(backup) else { return false };
+    let disk: Arc<dyn Disk> = Arc::new(disk);
+    let Ok(names) = disk.list(Path::new("")) else { return false };
+    let is_reached =
+        |dir: &String| last_write(&disk, Path::new(dir)).is_ok_and(|last| last.end <= note.end_of(dir).offset());
+    names.iter().filter(|name| note.ends.contains_key(*name)).all(is_reached)
 }
 
 fn inspect(root: &Path, disk: &dyn Disk) -> Option<InspectedMeta> {

@@ -101,15 +101,15 @@ impl LossNote {
     }
 
     /// Declares that the data with the topics `latest` had all that readers were given. `ends` must have every log that is
-    /// longer there than in the restored data. Nothing shows where a topic had ended that was deleted in between.
+    /// longer there than in the restored data. Nothing shows where a partition had ended that the latest data lacks.
     pub fn make_certain(&mut self, restored: &[Topic], latest: &[Topic]) {
-        let kept: SortedSet<TopicId> = latest.iter().map(|topic| topic.id).collect();
+        let kept: SortedMap<TopicId, i32> = latest.iter().map(|topic| (topic.id, topic.partition_count())).collect();
         let mut ends = SortedMap::new();
         for topic in restored {
             for (index, _) in topic.numbered_parts() {
                 let dir = partition_dir(topic.name.as_str(), index);
                 let seen = self.end_of(&dir).offset();
-                if !kept.contains(&topic.id) {
+                if kept.get(&topic.id).is_none_or(|count| index >= *count) {
                     ends.insert(dir, LostEnd::AtLeast(seen));
                 } else if seen > 0 {
                     ends.insert(dir, LostEnd::Certain(seen));

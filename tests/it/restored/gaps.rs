@@ -255,6 +255,36 @@ fn an_estimate_allows_for_records_that_compaction_or_retention_has_removed() {
 }
 
 #[test]
+fn no_end_is_certain_that_the_replaced_directory_has_not_reached() {
+    type Later = fn(&mut Client);
+    let cases: [(&str, Later, (&str, i32)); 3] = [
+        ("more records", |client| _ = put(client, "debits", "kept", 20_000), ("debits", 0)),
+        (
+            "a new partition",
+            |client| assert_eq!(client.create_partitions(3, &[("debits", 2)], false)[0].1, 0),
+            ("debits", 1),
+        ),
+        ("a new topic", |client| assert_eq!(client.create_topic("later", 1), 0), ("later", 0)),
+    ];
+    for (what, later, (topic, index)) in cases {
+        let mut stage = Stage::new(Way::Restore);
+        let mut client = stage.save();
+        let earlier = stage.place.path().join("earlier");
+        copy_dir(&stage.saved(), &earlier);
+        fs::remove_dir_all(stage.saved()).unwrap();
+        later(&mut client);
+        let saved_end = stage.save().list_offsets(topic, index, LATEST, ReadUncommitted).1;
+        stage.broker.crash();
+        fs::remove_dir_all(stage.data()).unwrap();
+        well(&["restore", text(&earlier), text(&stage.data())]);
+        stage.start();
+        stage.broker.stop();
+        assert!(stage.replace(&[]).contains("estimate"), "{what}");
+        assert!(stage.start().list_offsets(topic, index, LATEST, ReadUncommitted).1 > saved_end + 1_000, "{what}");
+    }
+}
+
+#[test]
 fn a_flag_sets_the_size_or_keeps_the_offsets_and_a_final_move_leaves_no_gap() {
     let mut stage = with_lost_records(&["debits", CHANGELOG]);
     for (flags, says, new_end) in [
