@@ -41,7 +41,11 @@ pub(crate) fn mark_restored(args: &MarkRestored, root: &Path) -> Result<String, 
             format!("{label}: {error}")
         }
     })?;
-    let note = args.gaps.note();
+    let mut note = args.gaps.note();
+    let disk = OsDisk::read_only(root).map_err(|error| format!("{label}: {error}"))?;
+    for earlier in restored::notes(&disk).map_err(|error| format!("{label}: {error}"))? {
+        note.take_over(&earlier);
+    }
     mark(root, &note)?;
     let effect = effect_on_clients(Completeness::MayLackWrites);
     Ok(format!("{label} is marked as restored. {effect}\n{}\n", effect_on_offsets(note.size, Certainty::Estimated)))

@@ -123,6 +123,9 @@ impl LossNote {
     /// Adds the loss of an earlier restore whose gaps no broker has made. The ends are not certain then.
     pub fn take_over(&mut self, earlier: &Self) {
         self.since_wall_ms = self.since_wall_ms.into_iter().chain(earlier.since_wall_ms).min();
+        if let (GapSize::Automatic, GapSize::Offsets(_)) = (self.size, earlier.size) {
+            self.size = earlier.size;
+        }
         self.changelogs.extend(earlier.changelogs.iter().cloned());
         for (dir, end) in &earlier.ends {
             self.raise_end(dir.clone(), end.offset());

@@ -300,6 +300,11 @@ fn a_flag_sets_the_size_or_keeps_the_offsets_and_a_final_move_leaves_no_gap() {
     stage.lose_disk(&[]);
     assert!(well(&["mark-restored", text(&stage.data()), "--gap", "5"]).contains("a gap of 5 offsets"));
     assert_eq!(end(&mut stage.start(), "debits"), 16);
+    // One without the flag keeps the size that no broker has used yet.
+    stage.lose_disk(&["--gap", "5000000"]);
+    assert!(well(&["mark-restored", text(&stage.data())]).contains("a gap of 5000000 offsets"));
+    assert!(stage.replace(&[]).contains("a gap of 5000000 offsets"));
+    assert_eq!(end(&mut stage.start(), "debits"), 5_000_011);
     for flags in [&["--gap=-1"][..], &["--gap", "5", "--final"], &["--changelog", "a b"]] {
         assert_eq!(said(&[&["restore", text(&stage.saved()), "unused"], flags].concat()).code, Some(2), "{flags:?}");
     }
