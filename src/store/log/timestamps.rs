@@ -101,12 +101,13 @@ impl LogReader {
             return Ok(TimestampSearch::Nothing);
         };
         let mut window = chain.window(WALK_BYTES);
+        let gaps = self.restore_gaps();
         // A batch is verified even if it is passed over, because its largest timestamp may be damaged.
         while chain.reached < within.end
             && let Some((header, size)) = chain.next_verified(&mut window)?
             && header.base_offset < within.end
         {
-            if header.max_timestamp >= wanted {
+            if header.max_timestamp >= wanted && gaps.stretch_from(header.base_offset).start == header.base_offset {
                 let Peeked::Bytes(batch) = window.view(chain.pos, size)? else {
                     return Err(segment.damaged(chain.pos, "cannot be read"));
                 };

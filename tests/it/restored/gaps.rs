@@ -359,6 +359,10 @@ fn a_changelogs_gap_begins_with_the_open_transactions_that_end_it() {
         let mut client = stage.put_back();
         let refused = [start, start + 1].map(|position| is_refused(&mut client, CHANGELOG, position));
         assert_eq!(refused, [false, true], "T-754: {records}");
+        for timestamp in [1, Batch::plain(1).timestamp] {
+            let found = client.list_offsets(CHANGELOG, 0, timestamp, ReadUncommitted).1;
+            assert!(found < start || found > 10_000_000, "{records}: {found} is inside the gap");
+        }
         put(&mut client, CHANGELOG, "new", 1);
         // No response ends inside the gap, or a store could never be rebuilt.
         let kept = records.matches('-').count();
