@@ -1,11 +1,15 @@
 //! The flags for the gaps that a restore leaves in the offsets, and what the commands say about those gaps.
 
+use std::path::Path;
+
 use clap::Args;
 
 use oncelog_clock::Clock;
 use oncelog_engine::catalog::check_name;
 use oncelog_engine::log::loss::{Certainty, GapSize, LossNote};
 use oncelog_engine::log::restore_gaps::MAX_GAP_OFFSETS;
+
+use super::lost_ends::topics_in;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
 pub(crate) struct GapFlags {
@@ -27,6 +31,15 @@ impl GapFlags {
             None => GapSize::Automatic,
             Some(0) => GapSize::NoGap,
             Some(offsets) => GapSize::Offsets(offsets),
+        }
+    }
+
+    /// A mistyped name would leave the real changelog with a gap that refuses nobody.
+    pub(in crate::cli) fn check_changelogs(&self, root: &Path) -> Result<(), String> {
+        let Some(topics) = (!self.changelog.is_empty()).then(|| topics_in(root)).flatten() else { return Ok(()) };
+        match self.changelog.iter().find(|name| topics.iter().all(|topic| topic.name.as_str() != *name)) {
+            Some(name) => Err(format!("--changelog names {name}, but {} has no such topic", root.display())),
+            None => Ok(()),
         }
     }
 

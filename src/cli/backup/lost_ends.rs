@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use oncelog_clock::Clock;
+use oncelog_engine::catalog::Topic;
 use oncelog_engine::log::loss::LossNote;
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_store::disk::Disk;
@@ -65,6 +66,11 @@ fn reaches_ends_of(backup: &Path, note: &LossNote) -> bool {
     let is_reached =
         |dir: &String| last_write(&disk, Path::new(dir)).is_ok_and(|last| last.end <= note.end_of(dir).offset());
     names.iter().filter(|name| note.ends.contains_key(*name)).all(is_reached)
+}
+
+/// Returns `None` if the directory's `meta.db` cannot be read.
+pub(super) fn topics_in(root: &Path) -> Option<Vec<Topic>> {
+    Some(inspect(root, &Overlay::new(OsDisk::read_only(root).ok()?))?.rows.topics)
 }
 
 fn inspect(root: &Path, disk: &dyn Disk) -> Option<InspectedMeta> {

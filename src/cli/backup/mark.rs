@@ -41,6 +41,7 @@ pub(crate) fn mark_restored(args: &MarkRestored, root: &Path) -> Result<String, 
             format!("{label}: {error}")
         }
     })?;
+    args.gaps.check_changelogs(root)?;
     let mut note = args.gaps.note();
     let disk = OsDisk::read_only(root).map_err(|error| format!("{label}: {error}"))?;
     for earlier in restored::notes(&disk).map_err(|error| format!("{label}: {error}"))? {

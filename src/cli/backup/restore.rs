@@ -67,6 +67,7 @@ pub(crate) fn restore(args: &Restore, data_dir: &Path, read_all: ReadAll<'_>) ->
     let from = OsDisk::read_only(backup).map_err(|error| format!("{}: {error}", backup.display()))?;
     let manifest = Manifest::read(&from, backup)?;
     refuse_backup(backup, data_dir)?;
+    args.gaps.check_changelogs(backup)?;
     let stop = || match interrupted.load(std::sync::atomic::Ordering::Relaxed) {
         true => Err("interrupted: run the restore again".to_owned()),
         false => Ok(()),

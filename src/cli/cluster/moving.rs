@@ -65,6 +65,7 @@ impl Adopt {
         })?;
         let disk = OsDisk::read_only(root).map_err(failed)?;
         let paths = partition_files(&disk, root).map_err(failed)?;
+        self.gaps.check_changelogs(root)?;
         let note = self.note(&disk).map_err(|error| format!("{label}: {error}"))?;
         let (id, adopted, completeness) = with_cache(config, |setup, progress| {
             progress(Progress::Stage("verifying the files"));

@@ -13,7 +13,7 @@ use oncelog_store::{StoreError, restored};
 use super::choice::unless_damaged;
 use super::latest::Latest;
 use super::states::{Source, State, States};
-use super::{RescueUse, RestoreRequest};
+use super::{RescueUse, RestoreRequest, refused};
 use crate::Progress;
 use crate::cache::view::View;
 use crate::services::backend::Halt;
@@ -44,6 +44,10 @@ pub(super) fn notes(
     chosen: &State,
     request: RestoreRequest,
 ) -> Result<Notes, StoreError> {
+    let is_unknown = |name: &&String| chosen.topics.iter().all(|topic| topic.name.as_str() != *name);
+    if let Some(name) = request.changelogs.iter().find(is_unknown) {
+        return refused(format!("--changelog names {name}, but the restored state has no such topic"));
+    }
     let now_ms = states.setup.timing.now().wall_ms;
     // A leader that only warns of a doubt leaves no gaps, and advises a restore if commits may be lost.
     let is_open = |doubt: &Doubt| !doubt.fences && now_ms.saturating_sub(doubt.since_wall_ms) < DOUBT_MS;

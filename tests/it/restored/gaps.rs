@@ -322,6 +322,9 @@ fn only_a_changelog_refuses_a_fetch_inside_its_gap() {
         put(&mut client, topic, "kept", 10);
     }
     stage.save();
+    let mistyped =
+        said(&["restore", text(&stage.saved()), text(&stage.place.path().join("other")), "--changelog", "name"]);
+    assert!(mistyped.code == Some(1) && mistyped.stderr.contains("no such topic"), "{mistyped:?}");
     stage.lose_disk(&["--changelog", "named"]);
     for _ in 0..2 {
         let mut client = stage.start();
