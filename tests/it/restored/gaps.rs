@@ -482,6 +482,7 @@ fn retention_keeps_a_gap_until_a_record_behind_it_expires() {
         assert_eq!(earliest(&mut client, topic, 0), 10, "T-755: {topic}, {gap}");
         let new = Batch { timestamp: clock.now().wall_ms, ..Batch::plain(1).values("new", 1) };
         let new = client.produce(topic, 0, None, &new).base_offset;
+        assert_eq!(new, 11 + gap.parse::<i64>().unwrap(), "T-753: {topic}");
         pass(&mut client, 600_000);
         assert_eq!(values_from(&mut client, topic, 10), ["new-0"], "T-755: {topic}, {gap}");
         pass(&mut client, 7_200_000);
