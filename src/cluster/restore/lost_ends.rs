@@ -7,7 +7,7 @@ use std::sync::Arc;
 use oncelog_engine::log::loss::{Certainty, LossNote};
 use oncelog_store::disk::Disk;
 use oncelog_store::log::last_write;
-use oncelog_store::names::{LOSS_NOTES, RESTORED};
+use oncelog_store::names::LOSS_NOTES;
 use oncelog_store::{StoreError, restored};
 
 use super::choice::unless_damaged;
@@ -31,7 +31,7 @@ pub(super) struct Notes {
 
 /// The loss is unknown if its note cannot be read, or if an earlier release has set the mark without one.
 pub(super) fn notes_in(mirror: &Arc<Mirror>) -> Vec<LossNote> {
-    let is_marked = mirror.state.lock().directory.dirs().contains_key(RESTORED);
+    let is_marked = mirror.is_marked_restored();
     match restored::notes(&View::for_reading(mirror, LOSS_NOTES)) {
         Ok(notes) if !(is_marked && notes.is_empty()) => notes,
         Ok(_) | Err(_) => vec![LossNote::unknown(0)],

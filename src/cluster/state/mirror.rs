@@ -303,6 +303,11 @@ impl Mirror {
         self.state.lock().format
     }
 
+    /// Whether a leader has yet to fence the clients and leave the gaps of a restore.
+    pub fn is_marked_restored(&self) -> bool {
+        self.state.lock().directory.dirs().contains_key(oncelog_store::names::RESTORED)
+    }
+
     /// The cluster's last take-over in doubt.
     pub fn doubt(&self) -> Option<Doubt> {
         self.state.lock().directory.doubt()

@@ -204,8 +204,10 @@ impl LogFollower {
         }
         let rows = &self.rows;
         let logs = &self.membership.logs;
+        // A gap that is half made would carry a reader across whom it must refuse.
+        let awaits_gaps = self.has_logs() && follower.mirror().is_marked_restored();
         self.logs.retain(|part, log| {
-            let is_readable = log.follow(rows.get(part), now);
+            let is_readable = !awaits_gaps && log.follow(rows.get(part), now);
             if !is_readable {
                 logs.state.lock().void(*part);
             }

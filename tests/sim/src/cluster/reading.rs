@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use oncelog_engine::fetch::replicas::refusal_on_follower;
 use oncelog_engine::fetch::{FetchPosition, check_position};
-use oncelog_engine::log::segments::is_filler;
 use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_runtime::cluster::{LogFollower, Membership, Opened, Opening};
 use oncelog_runtime::harness::Harness;
@@ -173,9 +172,8 @@ impl Reading {
         ];
         for (mut leaders, (followers, end)) in own.into_iter().zip([(all, end), (committed, stable_end)]) {
             // After DeleteRecords the last stable offset can lie within a batch, which neither side serves then.
-            leaders.retain(|batch| batch.header.next_offset() <= *end && !is_filler(&batch.header));
-            // A follower shows the fillers of a restore's gap until the leader has recorded the gap.
-            let mut followers = followers.iter().filter(|it| it.header.next_offset() > from && !is_filler(&it.header));
+            leaders.retain(|batch| batch.header.next_offset() <= *end);
+            let mut followers = followers.iter().filter(|batch| batch.header.next_offset() > from);
             if self.compacted.is_none() {
                 assert_eq!(
                     leaders.iter().collect::<Vec<_>>(),
