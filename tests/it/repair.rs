@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use oncelog_store::faults::{DiskFaults, FaultyDisk, Operation};
-use oncelog_store::names::{partition_file, root_file};
+use oncelog_store::names::{LOSS_NOTES, is_loss_note, partition_file, root_file};
 
 use crate::backup::{refused, said, text, well};
 use crate::broker::TestBroker;
@@ -261,14 +261,18 @@ fn every_file_that_a_broker_writes_is_listed_and_can_be_replaced() {
         assert_eq!(committed(&broker), truth, "{step}");
     }
     let created = faults.recorded().into_iter().filter(|(operation, _)| *operation == Operation::Create);
-    let created: Vec<PathBuf> = created.map(|(_, path)| path).filter(|path| path != Path::new("t-0")).collect();
+    let is_file = |path: &PathBuf| path != Path::new("t-0") && path != Path::new(LOSS_NOTES);
+    let created: Vec<PathBuf> = created.map(|(_, path)| path).filter(is_file).collect();
     for path in &created {
-        let known = if path.starts_with("t-0") { partition_file } else { root_file };
-        assert!(
-            known(path.file_name().unwrap().to_str().unwrap()).is_some(),
-            "store/names.rs lacks {}",
-            path.display()
-        );
+        let name = path.file_name().unwrap().to_str().unwrap();
+        let is_known = if path.starts_with("t-0") {
+            partition_file(name).is_some()
+        } else if path.starts_with(LOSS_NOTES) {
+            is_loss_note(name)
+        } else {
+            root_file(name).is_some()
+        };
+        assert!(is_known, "store/names.rs lacks {}", path.display());
     }
     for end in [".log.cleaned", ".swap", ".torn", "compaction-checkpoint.tmp"] {
         assert!(created.iter().any(|path| text(path).ends_with(end)), "no {end} was written");
