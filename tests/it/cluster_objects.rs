@@ -6,6 +6,7 @@ use oncelog_cluster::backend::{Objects, Outage};
 use oncelog_cluster::memory::MemObjects;
 use oncelog_cluster::{Bucket, Checkpoint, LogRepair, RestoreRequest, restore};
 use oncelog_config::Config;
+use oncelog_store::damage_notes;
 use oncelog_store::log::repair::Chosen;
 use oncelog_test_support::child::eventually;
 use tempfile::TempDir;
@@ -179,6 +180,9 @@ fn a_forced_restore_gives_up_what_is_gone_and_names_the_transaction() {
         let name = strike_holder(&broker, "unluckyunlucky", fault);
         broker.start_again(|_| {});
         assert_eq!(broker.connect().fetch("t", 0, 1, ReadCommitted).code, KAFKA_STORAGE_ERROR, "{fault:?}");
+        // No listing shows a wrong object, so the restore needs the broker's note, which follows the answer.
+        eventually("a note", || (!damage_notes::read(&*broker.disk()).ok()?.is_empty()).then_some(()));
+        broker.running().broker.leadership().unwrap().writer.confirm().unwrap();
         let [repair] = force(&mut broker).try_into().unwrap();
         let lines = repair.lines.join("\n");
         if matches!(fault, Fault::Unreadable(_)) {
