@@ -6,6 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use oncelog_engine::SortedMap;
 use oncelog_store::faults::{DiskFaults, FaultyDisk, Operation};
 use oncelog_store::names::{LOSS_NOTES, is_loss_note, partition_file, root_file};
 
@@ -239,7 +240,12 @@ fn every_file_that_a_broker_writes_is_listed_and_can_be_replaced() {
     };
     let mut broker = TestBroker::on(eager, watch);
     fill(&broker, "compact");
-    let (backup, truth, data) = (back_up(&broker, "backup"), committed(&broker), broker.config().data_dir.clone());
+    // The gap of a restore seals the last segment, which compaction then cleans.
+    let latest = |broker: &TestBroker| -> SortedMap<String, (i64, String)> {
+        let key = |value: &str| value.split_once('-').unwrap().1.to_owned();
+        committed(broker).into_iter().map(|record| (key(&record.1), record)).collect()
+    };
+    let (backup, truth, data) = (back_up(&broker, "backup"), latest(&broker), broker.config().data_dir.clone());
     for step in ["killed", "stopped", "torn", "repaired"] {
         if step == "stopped" {
             broker.stop()
@@ -250,7 +256,7 @@ fn every_file_that_a_broker_writes_is_listed_and_can_be_replaced() {
         if step == "torn" {
             std::io::Write::write_all(&mut torn.append(true).open(files.pop().unwrap()).unwrap(), &[0; 9]).unwrap();
             broker.start_again(watch);
-            assert_eq!(committed(&broker), truth);
+            assert_eq!(latest(&broker), truth);
             broker.stop();
         } else if step == "repaired" {
             flip(&files[0], 16 * 8);
@@ -258,7 +264,7 @@ fn every_file_that_a_broker_writes_is_listed_and_can_be_replaced() {
         }
         well(&["restore", text(&backup), text(&data), "--replace"]);
         broker.start_again(watch);
-        assert_eq!(committed(&broker), truth, "{step}");
+        assert_eq!(latest(&broker), truth, "{step}");
     }
     let created = faults.recorded().into_iter().filter(|(operation, _)| *operation == Operation::Create);
     let is_file = |path: &PathBuf| path != Path::new("t-0") && path != Path::new(LOSS_NOTES);
