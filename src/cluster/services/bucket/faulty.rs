@@ -216,7 +216,8 @@ mod tests {
         faulty.end_checkpoint(0);
         assert_eq!([19, 20].map(|counter| faulty.contains(&name(counter))), [true, false]);
         (10_000..10_050).for_each(note);
-        assert_eq!((faulty.0.lock().len(), faulty.contains(&name(10_049))), (MAX_OBJECTS, true));
+        assert_eq!(faulty.0.lock().len(), MAX_OBJECTS);
+        assert!(faulty.contains(&name(10_049)));
         assert_eq!(faulty.take_due(RETRY_MS - 1).len(), NEW_AT_ONCE);
         assert_eq!(faulty.take_due(RETRY_MS).len(), NEW_AT_ONCE + LEFT_AT_ONCE);
         assert_eq!(faulty.sentences().len(), NAMED + 1);
