@@ -370,7 +370,7 @@ fn unrelated_variables_are_ignored() {
         "KAFKA_PORT=tcp://10.0.0.1:9092",
         "KAFKA_SERVICE_HOST=10.0.0.1",
         "ONCELOG_DURABILITY=",
-        "HOME=/x",
+        "SHELL=/x",
     ];
     let loaded = env(&vars).unwrap();
     assert_eq!(loaded.config, Config::builtin());
