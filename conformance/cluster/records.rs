@@ -195,13 +195,21 @@ pub(super) struct Bulk {
     topic: &'static str,
     batch: Vec<u8>,
     count: i64,
+    /// Whether the gap of a restore may follow the batches.
+    pub(super) is_restored: bool,
 }
 
 impl Bulk {
     pub(super) fn create(run: &'static Run, topic: &'static str) -> Self {
         assert_eq!(run.broker.connect(Client::try_connect).unwrap().create_topic(topic, 1), 0);
         let value = (0..BULK_BYTES).map(|at| u8::try_from(at % 251).unwrap()).collect();
-        Self { run, topic, batch: Batch { records: vec![(None, Some(value))], ..Batch::plain(1) }.bytes(), count: 0 }
+        Self {
+            run,
+            topic,
+            batch: Batch { records: vec![(None, Some(value))], ..Batch::plain(1) }.bytes(),
+            count: 0,
+            is_restored: false,
+        }
     }
 
     pub(super) fn bytes(&self) -> u32 {
@@ -228,7 +236,9 @@ impl Bulk {
     pub(super) fn try_read(&self, from: i64) -> Option<(i16, i64)> {
         let (fetched, mut at) = (fetch(self.run, (self.topic, 0), from)?, from);
         assert!(
-            fetched.code != 0 || fetched.high_watermark == self.count,
+            fetched.code != 0
+                || fetched.high_watermark == self.count
+                || self.is_restored && fetched.high_watermark > self.count,
             "{} ends at {}",
             self.topic,
             fetched.high_watermark

@@ -102,7 +102,7 @@ fn there_and_back(cluster: &mut Cluster<'_>, earlier: &Path) -> (Load, Bulk) {
 pub(super) fn from_latest_release(cluster: &mut Cluster<'_>) {
     let latest = cluster.options.latest_release.clone().unwrap();
     let present = cluster.options.broker.clone();
-    let (mut load, bulk) = there_and_back(cluster, &latest);
+    let (mut load, mut bulk) = there_and_back(cluster, &latest);
     let of_latest = Moment::take(cluster);
     let replace = |node: &mut Node| {
         node.destroy();
@@ -111,6 +111,7 @@ pub(super) fn from_latest_release(cluster: &mut Cluster<'_>) {
     roll(cluster, &mut load, &replace, &|_| {});
     bulk.check();
     cluster.say(&format!("upgraded again: {}", load.finish()));
+    bulk.is_restored = true;
     of_latest.restore(cluster);
     cluster.pairs.committed = cluster.pairs.shown();
     rescue_of(cluster, &latest);
@@ -121,7 +122,7 @@ pub(super) fn from_latest_release(cluster: &mut Cluster<'_>) {
 pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
     let earlier = cluster.options.earlier_cluster.clone().unwrap();
     let present = cluster.options.broker.clone();
-    let (mut load, bulk) = there_and_back(cluster, &earlier);
+    let (mut load, mut bulk) = there_and_back(cluster, &earlier);
     let in_format_1 = Moment::take(cluster);
 
     roll(cluster, &mut load, &|node| node.process.set_program(&present), &|cluster| {
@@ -137,6 +138,7 @@ pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
     roll(cluster, &mut load, &Node::destroy, &|_| {});
     bulk.check();
     cluster.say(&format!("upgraded again, to format 2: {}", load.finish()));
+    bulk.is_restored = true;
     for moment in [in_format_2, in_format_1] {
         moment.restore(cluster);
         bulk.check();
