@@ -16,6 +16,7 @@ pub mod member;
 mod origin;
 pub mod probe;
 mod query;
+mod request_body;
 mod response;
 mod rights;
 mod router;

@@ -80,7 +80,7 @@ impl Port {
     }
 
     pub(super) async fn respond(self: Arc<Self>, request: Request<Incoming>, remote: Remote) -> FullResponse {
-        routes::route(self.state.clone(), &self.gate, &request, &remote).await
+        routes::route(self.state.clone(), &self.gate, request, &remote).await
     }
 }
 

@@ -70,6 +70,7 @@ pub(super) struct Call {
     pub(super) caller: Caller,
     /// The variable part of the path, before decoding.
     pub(super) name: String,
+    pub(super) body: Incoming,
     query: String,
     requester: Result<Requester, String>,
 }
@@ -125,8 +126,8 @@ fn find(method: &str, path: &str) -> Result<(&'static Endpoint, Names), NoRoute>
     router::find(ROUTES, method, &path.split('/').map(str::to_owned).collect::<Vec<_>>())
 }
 
-/// Handles one request. The body is not read.
-pub(super) async fn route(state: State, gate: &Gate, request: &Request<Incoming>, remote: &Remote) -> FullResponse {
+/// Handles one request.
+pub(super) async fn route(state: State, gate: &Gate, request: Request<Incoming>, remote: &Remote) -> FullResponse {
     let (endpoint, [name, ..]) = match find(request.method().as_str(), request.uri().path()) {
         Ok(found) => found,
         Err(NoRoute::UnknownPath) => return text(StatusCode::NOT_FOUND, NOT_FOUND),
@@ -155,10 +156,10 @@ async fn admit(
     gate: &Gate,
     endpoint: &Endpoint,
     name: String,
-    request: &Request<Incoming>,
+    request: Request<Incoming>,
     remote: &Remote,
 ) -> RouteResult {
-    gate.refuse_other_pages(request, remote)?;
+    gate.refuse_other_pages(&request, remote)?;
     let identify = gate.identify(request.headers(), remote);
     let (right, handler) = match *endpoint {
         Endpoint::Live => return Ok(health::live()),
@@ -175,9 +176,10 @@ async fn admit(
     };
     let caller = identify.await?;
     let query = request.uri().query().unwrap_or_default().to_owned();
-    let requester = requester(request, &caller);
-    let call = Call { state, caller, name, query, requester };
-    if request.method() == Method::GET {
+    let requester = requester(&request, &caller);
+    let (head, body) = request.into_parts();
+    let call = Call { state, caller, name, body, query, requester };
+    if head.method == Method::GET {
         call.authorize(right)?;
         return handler(call).await;
     }
@@ -186,7 +188,7 @@ async fn admit(
     }
     call.authorize(right).inspect_err(|ApiError { sentence: why, .. }| {
         if let Ok(Requester { operator, address }) = &call.requester {
-            let action = format!("{:.128}", request.uri().path());
+            let action = format!("{:.128}", head.uri.path());
             tracing::warn!(target: "oncelog::audit", action, ?operator, address, why, "operator action refused");
         }
     })?;

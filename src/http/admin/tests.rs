@@ -154,6 +154,28 @@ async fn actions_carry_the_operators_name() {
 }
 
 #[tokio::test]
+async fn an_action_for_another_epoch_leaves_the_producer_alone() {
+    let broker = TestBroker::start(false).await;
+    let running = broker.port().await;
+    for (action, body, status, epoch_after) in [
+        ("abort", r#"{"producer_epoch": 7}"#, 409, 0),
+        ("fence", r#"{"producer_epoch": 7}"#, 409, 0),
+        ("abort", "producer_epoch=7", 400, 0),
+        ("abort", r#"{"producer_epoch": 0}"#, 200, 1),
+        ("fence", r#"{"producer_epoch": 0}"#, 409, 1),
+        ("fence", "any other text", 200, 2),
+    ] {
+        let headers = OPERATOR.replace("Length: 0", &format!("Length: {}", body.len()));
+        let request = format!("POST /v1/transactions/b/{action} HTTP/1.1\r\n{headers}{body}");
+        let response = running.raw(request.as_bytes()).await;
+        assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{action} {body}: {response}");
+        let transaction = broker.ops.describe_transaction("b".to_owned()).await.unwrap();
+        assert_eq!(transaction.producer_epoch, epoch_after, "{action} {body}");
+    }
+    broker.running.crash().await;
+}
+
+#[tokio::test]
 async fn not_ready_is_503_with_the_reasons_and_the_probe_repeats_them() {
     let running = start(waiting()).await;
     let response = running.request("GET", "/readyz").await;

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use serde::Deserialize;
+
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::clients::LastClient;
@@ -19,10 +21,11 @@ use crate::v1::{
     Action, ActionReport, BlockedPartition, Client, Filter, Holder, OpsError, Page, Requester, SHUTTING_DOWN,
     TakenOver, TopicPartition, Transaction,
 };
-use crate::{ApiError, Caller, rights};
+use crate::{ApiError, Caller, request_body, rights};
 
 /// The maximum number of blocked partitions that are listed. The others are only counted.
 const MAX_BLOCKED_LISTED: usize = 1_000;
+const MAX_BODY_BYTES: usize = 16 << 10;
 
 pub(super) const ROUTES: &[Route] = &[
     get("/v1/transactions", Right::ByHandler, |call| Box::pin(list(call))),
@@ -31,6 +34,13 @@ pub(super) const ROUTES: &[Route] = &[
     post("/v1/transactions/{id}/fence", Right::ByHandler, |call| Box::pin(act(call, Action::Fence))),
     get("/v1/partitions/blocked", Right::ByHandler, |call| Box::pin(blocked(call))),
 ];
+
+#[derive(Clone, Copy, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SeenEpoch {
+    /// If it is given, a caller whose view is out of date cannot end the transaction of a later producer.
+    pub(crate) producer_epoch: Option<i16>,
+}
 
 async fn list(call: Call) -> RouteResult {
     let filter = Filter::of(&call.query().0).map_err(ApiError::invalid)?;
@@ -46,7 +56,17 @@ async fn describe(call: Call) -> RouteResult {
 async fn act(call: Call, action: Action) -> RouteResult {
     let requester = call.requester()?;
     let id = call.id()?;
-    let acted = call.ops()?.execute_action(action, id, requester, &call.caller).await.map_err(refused)?;
+    let ops = Arc::clone(call.ops()?);
+    let body = request_body::read(call.body, MAX_BODY_BYTES, "The body is larger than 16 KiB.").await?;
+    // Released versions accept any body here, so only a body that names the field must be valid.
+    let seen = if String::from_utf8_lossy(&body).contains("producer_epoch") {
+        request_body::parse_json(&body)?
+    } else {
+        SeenEpoch { producer_epoch: None }
+    };
+    // Permissions may have been revoked while a slow client sent the body.
+    let caller = call.caller.renewed(&ops.broker)?;
+    let acted = ops.execute_action(action, id, seen, requester, &caller).await.map_err(refused)?;
     Ok(json(acted.status(), &acted))
 }
 
@@ -169,6 +189,7 @@ impl Ops {
         &self,
         action: Action,
         id: String,
+        seen: SeenEpoch,
         requester: Requester,
         caller: &Caller,
     ) -> Result<ActionReport, OpsError> {
@@ -178,7 +199,7 @@ impl Ops {
             target: "oncelog::audit", action = name, transactional_id = ?id, ?operator, address,
             "requested by an operator"
         );
-        let result = self.act_on(action, &id, &operator, caller).await;
+        let result = self.act_on(action, &id, seen, &operator, caller).await;
         match &result {
             Ok(ActionReport { fenced, done, transaction, .. }) => {
                 let producer_id = transaction.producer_id;
@@ -200,11 +221,15 @@ impl Ops {
         &self,
         action: Action,
         id: &str,
+        seen: SeenEpoch,
         operator: &str,
         caller: &Caller,
     ) -> Result<ActionReport, OpsError> {
         rights::to_act(caller, action, id).map_err(|why| OpsError::Forbidden(why.sentence))?;
         let before = self.describe_transaction(id.to_owned()).await?;
+        if seen.producer_epoch.is_some_and(|epoch| epoch != before.producer_epoch) {
+            return Err(OpsError::Conflict("That producer has been fenced already.".to_owned()));
+        }
         rights::to_end(caller, &before).map_err(|why| OpsError::Forbidden(why.sentence))?;
         let key = TransactionalId::from(id);
         let (mut acted, counted) = match action {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use http_body_util::{BodyExt, Either, Full, LengthLimitError, Limited};
+use http_body_util::{Either, Full};
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{ACCEPT_ENCODING, CONTENT_DISPOSITION, CONTENT_ENCODING, HeaderMap, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
@@ -22,6 +22,7 @@ use super::routes::{self, Sent};
 use super::sign_in::SignIn;
 use super::{ApiError, ApiReply, Console, files, guard, stream};
 use crate::connections::{self, Listening, Remote};
+use crate::request_body::read;
 use crate::response::build_response;
 use crate::router::run_detached;
 use crate::v1::SHUTTING_DOWN;
@@ -35,7 +36,6 @@ const CHANGES_AT_ONCE: usize = 4;
 const MAX_BODY_BYTES: usize = 1 << 20;
 /// An unauthenticated client may send this much on each connection.
 const MAX_SIGN_IN_BYTES: usize = 16 << 10;
-const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a request waits for a permit, and a response for memory.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 const COMPRESSED_FROM_BYTES: usize = 4_096;
@@ -169,17 +169,6 @@ async fn acquire(permits: &Semaphore) -> Result<SemaphorePermit<'_>, ApiError> {
 
 fn busy() -> ApiError {
     ApiError::unavailable("The console has too many requests at once; try again.")
-}
-
-async fn read(body: Incoming, max_bytes: usize, too_large: &str) -> Result<Bytes, ApiError> {
-    match timeout(BODY_TIMEOUT, Limited::new(body, max_bytes).collect()).await {
-        Ok(Ok(body)) => Ok(body.to_bytes()),
-        Ok(Err(error)) if error.is::<LengthLimitError>() => {
-            Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, too_large))
-        }
-        Ok(Err(error)) => Err(ApiError::invalid(format!("The body cannot be read: {error}."))),
-        Err(_) => Err(ApiError::new(StatusCode::REQUEST_TIMEOUT, "The body did not arrive within 10 seconds.")),
-    }
 }
 
 pub(super) fn accepts_gzip(headers: &HeaderMap) -> bool {

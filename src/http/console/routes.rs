@@ -19,6 +19,7 @@ use super::{
 };
 use crate::Caller;
 use crate::query::decoded;
+use crate::request_body::parse_json;
 use crate::router::{self, Names, Pending, Route};
 use crate::v1::Requester;
 
@@ -178,8 +179,7 @@ pub(super) struct Sent<'a> {
 
 impl Sent<'_> {
     pub(super) fn json<T: DeserializeOwned>(self) -> Result<T, ApiError> {
-        let body = if self.body.is_empty() { b"{}" } else { self.body };
-        serde_json::from_slice(body).map_err(|why| ApiError::invalid(format!("The body is not understood: {why}.")))
+        parse_json(self.body)
     }
 
     /// Checks the body of a change without parameters. Ignoring a `dry_run` or `partition` field would delete records.

@@ -19,9 +19,9 @@ use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{Outcome, TransactionalId};
 
 use super::routes::{Audit, ChangeRoute, change, on};
-use super::transactions::SeenEpoch;
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
+use crate::admin::transactions::SeenEpoch;
 use crate::rights::{self, CLIENT_ID, id_prefix, ids_of};
 use crate::router::Pending;
 

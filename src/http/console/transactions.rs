@@ -17,7 +17,7 @@ use super::items::outcome_name;
 use super::parameters::{NUMBER, parse};
 use super::routes::{Audit, Change, ChangeRoute, FILTERED, ReadRoute, Sent, change, get, on, read};
 use super::{ApiError, ApiReply, ApiResult, Console};
-use crate::admin::transactions::{is_visible, named};
+use crate::admin::transactions::{SeenEpoch, is_visible, named};
 use crate::v1::{Action, BlockedPartition, DEFAULT_LIMIT, MAX_LIMIT, Requester, TopicPartition, Transaction};
 use crate::{Caller, rights};
 
@@ -81,13 +81,6 @@ fn act<'a>(
 #[serde(deny_unknown_fields)]
 struct Hanging {
     producer_id: i64,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct SeenEpoch {
-    /// If it is given, a page that is out of date cannot end the transaction of a later producer.
-    pub(super) producer_epoch: Option<i16>,
 }
 
 #[derive(Serialize)]
@@ -184,14 +177,7 @@ impl Console {
         requester: &Requester,
         caller: &Caller,
     ) -> ApiResult {
-        if let Some(epoch) = seen.producer_epoch
-            && epoch != self.ops.describe_transaction(id.to_owned()).await?.producer_epoch
-        {
-            let outdated = Err(ApiError::conflict("That producer has been fenced already."));
-            Audit::new(action.name(), id).log(requester, &outdated);
-            return outdated;
-        }
-        let acted = self.ops.execute_action(action, id.to_owned(), requester.clone(), caller).await?;
+        let acted = self.ops.execute_action(action, id.to_owned(), seen, requester.clone(), caller).await?;
         Ok(ApiReply::Json(acted.status(), self.json(acted)?))
     }
 
