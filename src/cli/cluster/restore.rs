@@ -158,7 +158,7 @@ impl Restore {
         };
         if restored.fenced == Fenced::Everybody && restored.has_journal {
             lines.push(format!(
-                "If anything was acknowledged after that time, which only a database that lags would lack, it {lost}."
+                "If the database is a copy that lagged behind, whatever was acknowledged after that time {lost}."
             ));
         } else if restored.fenced == Fenced::Everybody {
             lines.push(format!("Whatever was acknowledged after that time {lost}."));
