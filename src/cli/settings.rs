@@ -15,8 +15,12 @@ const SET: &str = "set";
 
 /// Adds the flags to the program and to all its subcommands that read settings.
 pub(super) fn add(program: Command) -> Command {
-    let reads_settings = |command: &Command| !CLIENT_COMMANDS.contains(&command.get_name());
-    with_flags(program).mut_subcommands(|command| if reads_settings(&command) { add_below(command) } else { command })
+    with_flags(program).mut_subcommands(|command| match command.get_name() {
+        name if CLIENT_COMMANDS.contains(&name) => command,
+        // `run` parses the flag only to explain why it refuses it.
+        "run" => with_flags(command).mut_arg(DATA_DIR, |flag| flag.hide(true)),
+        _ => add_below(command),
+    })
 }
 
 fn add_below(command: Command) -> Command {
