@@ -1,6 +1,6 @@
 # Builds a scratch image with one static binary and the few files that it needs.
 #
-#   docker build -t oncelog:dev .      needs BuildKit, which is the default since Docker 23
+#   docker build -t oncelog:release .  needs BuildKit, which is the default since Docker 23
 #
 #   --build-arg PROFILE=dev            not optimized, and compiled much sooner
 #   --build-arg LIBC=musl              with musl instead of glibc; our checks do not cover it
