@@ -212,7 +212,10 @@ fn admin(named: Option<&HostPort>, credentials: &Credentials, flags: &Flags) -> 
 /// Call this before a change, so that one at the wrong broker does not go unnoticed.
 fn announce(named: Option<&HostPort>, port: &AdminPort) {
     if named.is_none() {
-        cli::warn(&format!("using the admin port at {} (admin.bind); --admin names another", port.address));
+        cli::warn(&format!(
+            "using the admin port at {} (admin.bind); select another broker with --admin",
+            port.address
+        ));
     }
 }
 

@@ -35,7 +35,7 @@ impl Servers {
     /// Call this before a change. Another Kafka may listen at the default address.
     pub(super) fn announce(&self) {
         if self.is_default() {
-            warn(&format!("using the broker at localhost:9092; --bootstrap or {VARIABLE} names another"));
+            warn(&format!("using the broker at localhost:9092; select another broker with --bootstrap or {VARIABLE}"));
         }
     }
 }

@@ -37,7 +37,7 @@ The validated values of cluster mode as YAML, which is empty for a single node. 
     {{- end }}
   {{- end }}
   {{- if not $mount.name }}
-    {{- fail "the folder in cluster.bucket.url would be deleted with the Pod: mount a volume there with extraVolumes and extraVolumeMounts" }}
+    {{- fail "the directory in cluster.bucket.url would be deleted with the Pod: mount a volume there with extraVolumes and extraVolumeMounts" }}
   {{- end }}
 {{- else if and (eq $credentials "keys") (not $bucket.existingSecret) }}
   {{- fail "the bucket needs keys: set cluster.bucket.existingSecret, or cluster.bucket.credentials to web-identity or instance" }}
