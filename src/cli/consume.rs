@@ -51,6 +51,7 @@ pub(crate) struct Consume {
     from: Start,
     /// Start with the topic's last N visible records, counted across all partitions
     #[arg(long, value_name = "N", conflicts_with_all = ["from", "from_beginning", "group", "by_transaction"])]
+    #[arg(allow_negative_numbers = true)]
     tail: Option<usize>,
     /// Kafka's console consumer needs this for what is the default here
     #[arg(long, hide = true, conflicts_with = "from")]
