@@ -38,7 +38,8 @@ pub(super) const ROUTES: &[Route] = &[
 #[derive(Clone, Copy, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SeenEpoch {
-    /// If it is given, a caller whose view is out of date cannot end the transaction of a later producer.
+    /// If it is given, the action is refused once the id has another epoch. The check comes just before the action, so
+    /// it does not protect a producer that takes over in between.
     pub(crate) producer_epoch: Option<i16>,
 }
 
