@@ -286,7 +286,8 @@ fn a_leader_that_is_cut_off_sends_its_clients_away_and_goes_on_later() {
     waiting.send::<ProduceRequest>(9, &produce_request("t", 0, None, Batch::plain(1).bytes()));
     assert!(waiting.ended().received.is_empty(), "the request in flight gets no answer");
     eventually("not ready", || readiness(&broker).contains("cut off from the database").then_some(()));
-    assert!(client.ended().received.is_empty(), "an idle connection is closed too");
+    let end = client.try_receive_frame().unwrap_err().kind();
+    assert_eq!(end, std::io::ErrorKind::UnexpectedEof, "a served connection ends normally, since a reset can be lost");
     let mut late = broker.connect();
     late.send(9, &MetadataRequest::default());
     let end = late.try_receive_frame().unwrap_err().kind();

@@ -141,6 +141,13 @@ impl Network {
     pub const fn budget(&self) -> &RequestBudget {
         &self.budget
     }
+
+    /// If the stream ends before its first response, franz-go suspects missing SASL and gives up. After a reset it
+    /// asks another broker. All other connections end normally, because TCP does not send a lost reset again, and a
+    /// client would then wait for its response long after a network partition has healed.
+    pub(super) fn ends_with_reset(&self, peer: &Peer) -> bool {
+        self.service.only_redirects() && peer.state.has_been_served.get().is_none()
+    }
 }
 
 /// Serves one listener until `shutdown` becomes true or its sender is dropped. Requests in flight then have
@@ -274,9 +281,7 @@ async fn serve_connection(
             net.closed(peer, &reason);
         }
     }
-    // If the stream ends before its first response, franz-go suspects missing SASL and gives up. After a reset it
-    // asks another broker.
-    if net.service.only_redirects()
+    if net.ends_with_reset(peer)
         && let Err(error) = socket.reset()
     {
         tracing::debug!(address = %peer.address, "cannot reset the connection, so it is only closed: {error}");

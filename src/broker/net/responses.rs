@@ -54,7 +54,12 @@ pub(super) async fn write<W: AsyncWrite + Unpin>(
         }
         output.pieces.shrink_to(KEPT_PIECES);
         output.tail.shrink_to(SHORT_RESPONSE_BYTES);
-        (0..count).filter_map(|_| in_flight.0.pop_front()).for_each(|(slot, _)| pipeline.release(slot.api));
+        for (slot, _) in in_flight.0.drain(..count) {
+            pipeline.release(slot.api);
+            if slot.api != Api::ApiVersions {
+                peer.state.has_been_served.get_or_init(|| ());
+            }
+        }
         if has_waited {
             activity.touch();
             // These requests have waited for the client to read.

@@ -77,10 +77,11 @@ impl PendingConnection<'_> {
         principal: Principal,
     ) -> Result<CloseReason, CloseReason> {
         let net = self.net;
+        let peer = self.peer;
         let reason = self.admit(&mut stream, socket, principal).await;
         // Send the TLS `close_notify` only if the socket accepts it at once. The connection is closed either way.
-        // It would hide the reset with which a leader that is cut off ends its connections.
-        if !net.service.only_redirects() {
+        // It would hide a reset from the client.
+        if !net.ends_with_reset(peer) {
             drop(timeout(Duration::ZERO, stream.shutdown()).await);
         }
         reason
