@@ -386,6 +386,24 @@ fn wider_damage_changes_no_outcome_and_reuses_no_offset() {
     assert!(markers > 10 && asked > 0, "{markers} markers were written, and {asked} outcomes unknown");
 }
 
+/// Such a batch keeps its checksum, and claims the offset 0.
+#[test]
+fn zeros_that_end_in_a_base_offset_move_no_record_and_hide_no_loss() {
+    let sound = Data::written(1, End::Stopped);
+    let (truth, batches) = (sound.served(), sound.batches());
+    let first_segment = &batches[0].0;
+    for (path, batch, header) in batches.iter().skip(1).filter(|(path, ..)| path == first_segment) {
+        let case = format!("zeros up to the base offset {}", header.base_offset);
+        let mut data = sound.copy();
+        data.disk.damage(path, |bytes| bytes[..batch.start + size_of::<Offset>()].fill(0)).unwrap();
+        let mut restored = data.copy();
+        let repaired = restored.repair(&Repair::default(), Some(&sound), None);
+        check(&restored, &truth, &repaired, &case);
+        let repaired = data.give_up(None, &truth);
+        check(&data, &truth, &repaired, &case);
+    }
+}
+
 #[test]
 fn a_repair_that_is_interrupted_at_any_change_is_finished_by_the_next() {
     let mut points = 0;

@@ -82,11 +82,17 @@ fn compacted_end(layout: &Layout) -> Result<Offset, StoreError> {
         let mut reached = Some(*base);
         let mut has_gap = false;
         let mut ascends = true;
+        let mut follows_damage = false;
         while let Some(piece) = pieces.next()? {
             let Piece::Batch(batch) = piece else {
                 reached = None;
+                follows_damage = true;
                 continue;
             };
+            // The damage may extend into this batch's base offset, which then proves no gap.
+            if std::mem::take(&mut follows_damage) {
+                continue;
+            }
             has_gap |= reached.is_some_and(|reached| reached < batch.header.base_offset);
             ascends &= reached.is_none_or(|reached| reached <= batch.header.base_offset);
             reached = Some(batch.header.next_offset());

@@ -254,6 +254,14 @@ impl Survey {
         let own = header.base_offset;
         let start = self.next_offset;
         let follower = self.follower(0);
+        // Invalid bytes may extend into this batch's base offset. Zeros then give it a lower one that has room.
+        if self.invalid.is_some() && follower != Some(header.next_offset()) {
+            let expected = self.start_at(bytes.end, header.next_offset());
+            let is_contradicted = expected.zip(follower).is_some_and(|(expected, follower)| expected != follower);
+            if own == start || is_contradicted {
+                return None;
+            }
+        }
         let Some(exact) = self.start_at(bytes.start, start).filter(|_| self.invalid.is_none()) else {
             return self.place_in_gap(header);
         };
