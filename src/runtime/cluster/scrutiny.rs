@@ -21,6 +21,9 @@ const LATE_SIGN_MS: i64 = 2_000;
 const WATCHING: &str = "the database has been replaced, so this broker waits for a sign of life from the last leader";
 const DOUBT: &str = "the database is a promoted replica or another server, and the last leader has not resigned, so its last \
                      commits may be lost";
+const REPLACED_WHILE_VACANT: &str = "the database has been replaced since the last leader resigned, as in a planned move. If it is \
+                                     a copy that lacks the commits of a later leader, stop the brokers and run \
+                                     `oncelog cluster restore --gap OFFSETS`";
 
 /// Returns `None` if the bucket fails or takes too long. The claim goes ahead then, and the leader compares later.
 pub type ReadTraces = Box<dyn Fn(&Arc<Mirror>) -> Option<Traces> + Send>;
@@ -40,9 +43,18 @@ pub(super) struct Scrutiny {
     /// The last that were read. They still count when the bucket has stopped answering.
     traces: Traces,
     behind: Option<Behind>,
-    doubt: Option<Doubt>,
+    finding: Finding,
     watch: Option<Watch>,
     look_mono_ms: i64,
+}
+
+/// What a claim must act on.
+#[derive(Clone, Copy)]
+enum Finding {
+    Nothing,
+    /// A copy that ends with a resignation looks like a planned move, if the bucket lacks the next leader's signs too.
+    ReplacedWhileVacant,
+    Doubt(Doubt),
 }
 
 /// The wait for a newer sign than this one.
@@ -60,7 +72,7 @@ impl Scrutiny {
             timeline: Timeline::default(),
             traces: Traces::default(),
             behind: None,
-            doubt: None,
+            finding: Finding::Nothing,
             watch: None,
             look_mono_ms: i64::MIN,
         }
@@ -94,11 +106,17 @@ impl Scrutiny {
             return Ok(Some(behind.to_string()));
         }
 
-        self.doubt = None;
+        self.finding = Finding::Nothing;
         let sign = self.traces.sign();
         let noted = follower.noted_timeline().filter(|_| !sign.is_some_and(|sign| sign.is_of_earlier_release()));
         let is_replaced = noted.is_some_and(|noted| noted != self.timeline);
-        if !is_replaced || follower.is_vacant() || is_in(Bug::DoubtIgnored) {
+        if !is_replaced || is_in(Bug::DoubtIgnored) {
+            return Ok(None);
+        }
+        if follower.is_vacant() {
+            if !follower.mirror().is_marked_restored() {
+                self.finding = Finding::ReplacedWhileVacant;
+            }
             return Ok(None);
         }
         if let Some(watch) = self.watch {
@@ -118,13 +136,16 @@ impl Scrutiny {
         let checkpoint_wall_ms = follower.mirror().counts().last_checkpoint.map_or(0, |last| last.wall_ms);
         let since_wall_ms = sign.map_or(checkpoint_wall_ms, |sign| sign.wall_ms);
         // A sign that cannot be read may be the one that shows a loss.
-        self.doubt = Some(Doubt { since_wall_ms, fences: self.fences || self.traces.has_unread_sign() });
+        self.finding = Finding::Doubt(Doubt { since_wall_ms, fences: self.fences || self.traces.has_unread_sign() });
         Ok(None)
     }
 
     /// Acts on the last check, once the claim that has followed it is won.
     pub(super) fn conclude(&self, writer: &Arc<Writer>) -> Result<(), StoreError> {
-        if let Some(doubt) = self.doubt {
+        if let Finding::ReplacedWhileVacant = self.finding {
+            tracing::warn!(timeline = self.timeline.number, "{REPLACED_WHILE_VACANT}");
+        }
+        if let Finding::Doubt(doubt) = self.finding {
             let action = if doubt.fences {
                 "all clients are fenced as after a restore"
             } else {

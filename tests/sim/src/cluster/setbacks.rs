@@ -12,6 +12,7 @@ use oncelog_cluster::{
 };
 use oncelog_config::{Config, DatabaseReplication};
 use oncelog_engine::Now;
+use oncelog_engine::log::loss::GapSize;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::cluster::{Candidacy, Candidate, Leadership, Signing};
 use oncelog_runtime::harness::Harness;
@@ -24,6 +25,8 @@ const TICK_MS: i64 = 500;
 const PACE: Pace = Pace { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS };
 /// By then a broker has repaired the loss, halted the cluster or claimed the lead, if any does.
 const SETTLED_MS: i64 = REPAIR_MS + 5 * LEASE_MS;
+/// This is more than any partition of a run receives.
+const ADVISED_GAP: i64 = 10_000;
 
 /// The database as a replica or a backup has it.
 pub struct DatabaseCopy {
@@ -230,6 +233,7 @@ impl Setback<'_> {
             self.cluster.journal.go_back_to(&copy.journal);
         }
         let followers = std::mem::take(&mut self.cluster.followers);
+        let mut gap_size = GapSize::Automatic;
         match self.cluster.dice.roll(3) {
             0 if database.is_none_or(|copy| copy.is_repaired_by(&leader.writer)) => leader.try_checkpoint(),
             1 => {
@@ -238,6 +242,11 @@ impl Setback<'_> {
                     self.add(*follower, process, false);
                 }
                 if let Some((writer, process)) = self.await_leader() {
+                    // Both copies can lack all traces of a later leader. The new one's warning then asks for a gap.
+                    let lacks_leader = database.is_some_and(|copy| copy.writer != leader.writer.mirror().writer_id());
+                    if lacks_leader && writer.mirror().doubt().is_none() {
+                        gap_size = GapSize::Offsets(ADVISED_GAP);
+                    }
                     self.sign(&writer);
                     leader = self.cluster.won(writer, process);
                     leader.try_checkpoint();
@@ -248,10 +257,10 @@ impl Setback<'_> {
         leader.writer.end(KILLED);
 
         // The operator has the object mended if a command names it.
-        let restored = self.restore_as_advised().or_else(|error| {
+        let restored = self.restore_as_advised(gap_size).or_else(|error| {
             let name = unreadable.as_ref().filter(|name| error.why().contains(*name)).ok_or(error)?;
             self.cluster.objects.set_unreadable(name, None);
-            self.restore_as_advised()
+            self.restore_as_advised(gap_size)
         });
         let restored = restored.unwrap_or_else(|error| panic!("a restore fails: {error}"));
         assert_eq!((restored.missing_objects, restored.fenced), (0, Fenced::Everybody), "{restored:?}");
@@ -277,8 +286,8 @@ impl Setback<'_> {
     }
 
     /// It needs `force` to skip the watch for a leader, but takes the whole state that is offered.
-    fn restore_as_advised(&mut self) -> Result<Restored, StoreError> {
-        let mut request = RestoreRequest { force: true, ..RestoreRequest::default() };
+    fn restore_as_advised(&mut self, gap_size: GapSize) -> Result<Restored, StoreError> {
+        let mut request = RestoreRequest { force: true, gap_size, ..RestoreRequest::default() };
         self.cluster.journal.clear_faults();
         let said = preview(&self.cluster.process().setup(), request, None, &|_| {})?.outcome;
         if said.missing_objects > 0 {
