@@ -46,3 +46,8 @@ def filled(expr, rate_interval="1m", span="30m", values=None):
 def queries(board):
     """Panel and target of each query."""
     return [(panel, target) for panel in panels(board) for target in panel.get("targets", [])]
+
+
+def in_young_cluster(expr: str) -> str:
+    """A cluster has erased nothing during its first history period, and the panel hides the 0 that says so."""
+    return re.sub(r"(oncelog_cluster_erased_until_timestamp_seconds\{[^}]*\}) > 0", r"\1", expr)

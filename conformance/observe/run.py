@@ -42,7 +42,7 @@ LONG_MS = 3_600_000
 
 def numbers(prometheus, target, span):
     """Runs the query as Grafana would."""
-    expr = boards.filled(target["expr"], rate_interval=RATE, span=f"{span}s")
+    expr = boards.filled(boards.in_young_cluster(target["expr"]), rate_interval=RATE, span=f"{span}s")
     now = time.time()
     if target["instant"]:
         found = prometheus.ask("query", query=expr, time=now)

@@ -97,7 +97,7 @@ class Screen:
             panel["title"]
             for _, board in boards.dashboards()
             for panel, target in boards.queries(board)
-            if not self.ask(boards.filled(target["expr"], rate_interval=RATE))
+            if not self.ask(boards.filled(boards.in_young_cluster(target["expr"]), rate_interval=RATE))
         ]
 
 
