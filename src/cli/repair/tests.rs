@@ -357,7 +357,8 @@ fn wreck(data: &Data, kind: usize, random: &mut Random) -> String {
 #[test]
 fn wider_damage_changes_no_outcome_and_reuses_no_offset() {
     let (mut markers, mut asked) = (0, 0);
-    for seed in seeds(6) {
+    // Seed 31 loses an abort marker, and has its last snapshot before the same producer's next abort.
+    for seed in [31].into_iter().chain(seeds(6)) {
         // Without a journal, nothing proves after a kill that a log was longer.
         let (mut random, end) = (Random(seed), ENDS[usize::try_from(seed % 2).unwrap()]);
         let sound = Data::written(seed, end);

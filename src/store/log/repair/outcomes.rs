@@ -206,6 +206,7 @@ impl<'a> Outcomes<'a> {
         let stretches = self.open.remove(&producer_id).unwrap_or_default();
         let mut outcome = marker.map(|(_, outcome)| outcome);
         let mut ended_by = marker.map_or(Offset::MAX, |(offset, _)| offset.saturating_add(1));
+        let mut marked_by = ended_by;
         let mut later: Option<&Stretch> = None;
         let mut lacking: Option<(Offset, Option<Outcome>, Records)> = None;
         for stretch in stretches.iter().rev() {
@@ -216,7 +217,10 @@ impl<'a> Outcomes<'a> {
             let markers = self.wanted.len();
             let mut state = stretch.state;
             if !losses.is_empty() {
-                outcome = self.resolve(stretch, losses, outcome, ended_by);
+                outcome = self.resolve(stretch, losses, outcome, ended_by, marked_by);
+                if let Some(wanted) = self.wanted.get(markers) {
+                    marked_by = wanted.offsets.end;
+                }
                 state = if later.is_none() { state.max(Records::MayLackSome) } else { state };
             }
             let is_same = |(_, of, _): &mut (_, Option<Outcome>, _)| *of == outcome && markers == self.wanted.len();
@@ -240,13 +244,15 @@ impl<'a> Outcomes<'a> {
     }
 
     /// Returns the outcome of a stretch that the `losses` with these numbers follow, and asks for a marker if it needs
-    /// one. Without a marker it would end as `otherwise` says. It is known to have ended below `ended_by`.
+    /// one. Without a marker it would end as `otherwise` says, below `marked_by`. It is known to have ended below
+    /// `ended_by`.
     fn resolve(
         &mut self,
         stretch: &Stretch,
         losses: Range<usize>,
         otherwise: Option<Outcome>,
         mut ended_by: Offset,
+        marked_by: Offset,
     ) -> Option<Outcome> {
         let id = stretch.producer.id;
         let last = stretch.last;
@@ -295,7 +301,9 @@ impl<'a> Outcomes<'a> {
                 }
             },
         };
-        if otherwise != Some(outcome) {
+        // A later abort does not cover these records if startup loads a snapshot from between the two aborts.
+        let is_separate_abort = outcome == Outcome::Abort && ended_by < marked_by;
+        if otherwise != Some(outcome) || is_separate_abort {
             self.wanted.push(Wanted { producer: stretch.producer, outcome, offsets });
         }
         Some(outcome)
