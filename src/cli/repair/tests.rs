@@ -315,9 +315,9 @@ fn a_flipped_bit_costs_one_batch_at_most_and_none_with_a_backup() {
             let mut restored = data.copy();
             let repaired = restored.repair(&Repair::default(), Some(&sound), None);
             check(&restored, &truth, &repaired, &case);
-            // The next start mends what the journal holds.
-            let is_journaled = end == End::Killed && repaired.text.is_empty();
-            assert!(is_journaled || restored.files(".log") == sound.files(".log"), "{case}\n{}", repaired.text);
+            // The next start mends what the journal holds, and writes a torn marker again.
+            let is_left_to_start = end != End::Stopped && repaired.text.is_empty();
+            assert!(is_left_to_start || restored.files(".log") == sound.files(".log"), "{case}\n{}", repaired.text);
 
             let repaired = data.repair(&give_up(), None, None);
             check(&data, &truth, &repaired, &case);
