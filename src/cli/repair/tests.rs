@@ -387,21 +387,30 @@ fn wider_damage_changes_no_outcome_and_reuses_no_offset() {
     assert!(markers > 10 && asked > 0, "{markers} markers were written, and {asked} outcomes unknown");
 }
 
-/// Such a batch keeps its checksum, and claims the offset 0.
+/// Such a batch keeps its checksum, and claims a lower offset.
 #[test]
 fn zeros_that_end_in_a_base_offset_move_no_record_and_hide_no_loss() {
-    let sound = Data::written(1, End::Stopped);
-    let (truth, batches) = (sound.served(), sound.batches());
-    let first_segment = &batches[0].0;
-    for (path, batch, header) in batches.iter().skip(1).filter(|(path, ..)| path == first_segment) {
-        let case = format!("zeros up to the base offset {}", header.base_offset);
-        let mut data = sound.copy();
-        data.disk.damage(path, |bytes| bytes[..batch.start + size_of::<Offset>()].fill(0)).unwrap();
-        let mut restored = data.copy();
-        let repaired = restored.repair(&Repair::default(), Some(&sound), None);
-        check(&restored, &truth, &repaired, &case);
-        let repaired = data.give_up(None, &truth);
-        check(&data, &truth, &repaired, &case);
+    let mut harness = Harness::new(HarnessOptions { segment_bytes: 1 << 20, ..HarnessOptions::default() });
+    harness.tracing = false;
+    let (part, producer) = (harness.topic("t", 1)[0], harness.init(NAMES[0]));
+    harness.add(NAMES[0], producer, &[part]);
+    for _ in 0..260 {
+        harness.plain("v", part).unwrap();
+    }
+    let one_segment = Data::left_by(harness, true, part, vec![(producer, 0)]);
+    for (sound, offsets) in [(Data::written(1, End::Stopped), 1..10), (one_segment, 257..260)] {
+        let (truth, batches) = (sound.served(), sound.batches());
+        for (offset, zeroed) in offsets.flat_map(|offset| [(offset, 7), (offset, 8)]) {
+            let case = format!("zeros end {zeroed} bytes into the batch at offset {offset}");
+            let (path, batch, _) = &batches[offset];
+            let mut data = sound.copy();
+            data.disk.damage(path, |bytes| bytes[..batch.start + zeroed].fill(0)).unwrap();
+            let mut restored = data.copy();
+            let repaired = restored.repair(&Repair::default(), Some(&sound), None);
+            check(&restored, &truth, &repaired, &case);
+            let repaired = data.give_up(None, &truth);
+            check(&data, &truth, &repaired, &case);
+        }
     }
 }
 

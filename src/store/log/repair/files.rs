@@ -28,8 +28,6 @@ pub(super) struct Files {
     pub(super) layout: Layout,
     progress: Option<Progress>,
     pub(super) evidence: Evidence,
-    /// The log is known to have been flushed up to this offset.
-    pub(super) reached: Offset,
 }
 
 impl Files {
@@ -38,19 +36,20 @@ impl Files {
         let reached = synced.max(facts.proven_end).max(facts.log_start);
         let epochs = LeaderEpochs::default();
         let starts = facts.starts.clone();
-        let mut layout = Layout { location, bases: Vec::new(), gaps_end: 0, epochs, epochs_end: synced, starts };
+        let mut layout =
+            Layout { location, bases: Vec::new(), gaps_end: 0, epochs, epochs_end: synced, starts, reached };
         let LogDir { disk, dir } = &layout.location;
         if !disk.exists(dir).map_err(|error| StoreError::from_read(&path_text(dir), &error))? {
-            return Ok(Self { layout, progress: None, evidence: Evidence::default(), reached });
+            return Ok(Self { layout, progress: None, evidence: Evidence::default() });
         }
         let names = list(&layout.location)?;
-        let reached = reached.max(proven_end(&names));
+        layout.reached = reached.max(proven_end(&names));
         layout.epochs = LeaderEpochs::from_text(&read_text(&**disk, &dir.join(EPOCHS_FILE))?).unwrap_or_default();
         layout.bases = DirListing::of(&layout.location, facts)?.bases.into_iter().collect();
         let progress = stored_progress(&layout.location)?;
         layout.gaps_end = progress.map_or_else(|| compacted_end(&layout), |progress| Ok(progress.gaps_end))?;
         let evidence = evidence(&layout.location, &names, layout.bases.first().copied().unwrap_or(0), facts)?;
-        Ok(Self { layout, progress, evidence, reached })
+        Ok(Self { layout, progress, evidence })
     }
 
     /// Opens the same log in a backup.

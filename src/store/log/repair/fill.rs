@@ -106,7 +106,7 @@ impl Planner<'_> {
             Found::Batch(batch) => (batch.segment, batch.bytes.start, batch.header.base_offset, false),
             Found::Hole(hole) => (hole.segment, hole.bytes.start, hole.offsets.start, hole.after.is_none()),
         };
-        if Some(&segment) != self.files.layout.bases.last() || offset < self.files.reached {
+        if Some(&segment) != self.files.layout.bases.last() || offset < self.files.layout.reached {
             return Ok(false);
         }
         let mut window = window(&self.files.layout.location, segment)?;
@@ -205,7 +205,7 @@ impl Planner<'_> {
         let facts = &self.state.facts;
         let start = hole.offsets.start;
         let snapshots = self.files.evidence.snapshots.keys().copied();
-        let known = snapshots.fold(self.files.reached, Offset::max).max(start);
+        let known = snapshots.fold(self.files.layout.reached, Offset::max).max(start);
         let is_at_point = facts.point.is_some_and(|point| {
             // A clean shutdown stores no point for a damaged log, so bytes beyond the point outweigh it.
             let hole_end = (hole.segment, hole.bytes.end);

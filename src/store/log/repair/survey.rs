@@ -11,7 +11,7 @@ use oncelog_engine::batch::Header;
 use oncelog_engine::log::segments::is_filler;
 use oncelog_engine::log::{Incarnations, LeaderEpochs};
 
-use super::pieces::{Piece, Pieces, Stored};
+use super::pieces::{Piece, Pieces, Stored, read};
 use crate::StoreError;
 use crate::log::open::size_of_segment;
 use crate::log::segment::LogDir;
@@ -51,6 +51,8 @@ pub(super) struct Layout {
     /// `epochs` is complete below this offset.
     pub(super) epochs_end: Offset,
     pub(super) starts: Incarnations,
+    /// The log is known to have been flushed up to this offset.
+    pub(super) reached: Offset,
 }
 
 enum Ahead {
@@ -128,6 +130,7 @@ impl Survey {
                 self.gaps = Some(GapList::read(location, base, size_of_segment(location, base)?)?);
             }
             match self.ahead.pop_front() {
+                Some(Ahead::Piece(Piece::Batch(batch))) if self.may_be_lowered(&batch)? => self.reject(batch.bytes),
                 Some(Ahead::Piece(Piece::Batch(batch))) => self.batch(batch),
                 Some(Ahead::Piece(Piece::Invalid(bytes))) => self.reject(bytes),
                 Some(Ahead::End(size)) => self.end_segment(size),
@@ -249,19 +252,30 @@ impl Survey {
         flipped.filter(|base| self.has_room(header, *base, start, end)).collect()
     }
 
+    /// Whether zeros before the batch may extend into its base offset, so that 400 reads as 144 or as 0.
+    fn may_be_lowered(&self, Stored { segment, header, bytes, .. }: &Stored) -> Result<bool, StoreError> {
+        // Most sound batches end with one zero byte.
+        let before = bytes.start.saturating_sub(2)..bytes.start;
+        if self.invalid.is_none() || read(&self.layout.location, *segment, &before)? != [0, 0] {
+            return Ok(false);
+        }
+        let own = header.base_offset;
+        let follower = self.follower(0);
+        // The batch leaves no offset for the invalid bytes, and nothing confirms that.
+        if own == self.next_offset && follower.is_none() {
+            return Ok(true);
+        }
+        let kept_bytes = (Offset::BITS - own.leading_zeros()).div_ceil(8);
+        let lowest_other = own.saturating_add(Offset::saturating_pow(256, kept_bytes));
+        let end = follower.or(self.segment_end()).unwrap_or(self.layout.reached);
+        Ok(self.has_room(header, lowest_other, self.next_offset, Some(end)))
+    }
+
     /// Returns the batch's true base offset, or `None` if that is in doubt.
     fn place(&mut self, Stored { header, bytes, .. }: &Stored) -> Option<Offset> {
         let own = header.base_offset;
         let start = self.next_offset;
         let follower = self.follower(0);
-        // Invalid bytes may extend into this batch's base offset. Zeros then give it a lower one that has room.
-        if self.invalid.is_some() && follower != Some(header.next_offset()) {
-            let expected = self.start_at(bytes.end, header.next_offset());
-            let is_contradicted = expected.zip(follower).is_some_and(|(expected, follower)| expected != follower);
-            if own == start || is_contradicted {
-                return None;
-            }
-        }
         let Some(exact) = self.start_at(bytes.start, start).filter(|_| self.invalid.is_none()) else {
             return self.place_in_gap(header);
         };
