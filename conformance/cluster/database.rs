@@ -159,6 +159,23 @@ pub(super) fn promoted_standby(cluster: &mut Cluster<'_>) {
     assert_eq!(cluster.nodes[0].metric("resent_groups_total"), 0.0, "the standby lacked confirmed frames");
 }
 
+pub(super) fn promoted_while_stopped(cluster: &mut Cluster<'_>) {
+    let mut database = cluster.own_database();
+    cluster.start();
+    let open = cluster.pairs.begin();
+    cluster.nodes[0].process.terminate().unwrap();
+    database.primary.stop();
+    database.standby().promote();
+    for _ in 0..2 {
+        cluster.lead(0);
+        assert_eq!(cluster.nodes[0].logged("has been replaced since the last leader resigned"), 1);
+        cluster.nodes[0].process.terminate().unwrap();
+    }
+    cluster.lead(0);
+    cluster.pairs.commit(&open);
+    cluster.pairs.check();
+}
+
 /// From here on the primary commits alone, as it does under a manager that falls back to asynchronous commits.
 pub(super) fn leave_standby_behind(database: &mut Postgres) {
     database.primary.set("synchronous_standby_names", "");

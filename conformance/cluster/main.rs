@@ -73,6 +73,7 @@ const FAILURES: &[Scenario] = &[
     ("wrong-string", renewal::wrong_string),
     ("database-restart", database::restart),
     ("promoted-standby", database::promoted_standby),
+    ("promoted-while-stopped", database::promoted_while_stopped),
     ("loss-repaired", database::loss_repaired),
     ("loss-halted", restore::loss_halted),
     ("journal-limit", bucket::journal_limit),
