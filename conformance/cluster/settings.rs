@@ -39,7 +39,7 @@ fn cases(cluster: &Cluster<'_>, closed: u16) -> Vec<Case> {
         (database(url.replace(cluster.name, "absent")), "has no database named absent"),
         (database(format!("{url}?sslmode=require")), "offers no TLS"),
         // The role does not own this database.
-        (database(url.replace(cluster.name, "postgres")), "right|may not create the schema"),
+        (database(url.replace(cluster.name, "postgres")), "a permission that it needs|may not create the schema"),
         (bucket("oncelog/prefix"), "s3://NAME/PREFIX"),
         (bucket("s3://absent/prefix"), "does not exist"),
         (endpoint(format!("http://127.0.0.1:{closed}")), "refuses connections"),
