@@ -20,7 +20,7 @@ use super::{SEEN_WITHIN, play_seeds, say, transactions};
 
 /// The bugs that few seeds show, and a seed that did. The search begins there, which only saves time.
 /// `SIM_CLUSTER_BUG=NAME` searches for one bug from `TEST_SEED` on.
-const RARE: &[(&str, u64)] = &[("trim-without-position", 940), ("trim-of-live-table", 302)];
+const RARE: &[(&str, u64)] = &[("trim-without-position", 332), ("trim-of-live-table", 353)];
 
 #[test]
 fn files_and_rows_survive_take_overs() {
