@@ -50,8 +50,9 @@ impl Default for Gate {
 }
 
 impl Gate {
+    /// The client counts as working, because it begins its attempts without waiting if the gate is open.
     pub fn registration(&self, name: &str) -> Registration<'_> {
-        self.inside.lock().places.insert(name.to_owned(), ClientState::Waiting);
+        self.inside.lock().places.insert(name.to_owned(), ClientState::Working);
         Registration { gate: self, name: name.to_owned() }
     }
 
@@ -124,5 +125,26 @@ impl Drop for Registration<'_> {
     fn drop(&mut self) {
         self.gate.inside.lock().places.insert(self.name.clone(), ClientState::Exited);
         self.gate.changed.notify_all();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_that_finds_the_gate_open_is_busy_until_it_waits() {
+        let gate = Gate::default();
+        gate.open();
+        let registration = gate.registration("late");
+        assert!(registration.is_open());
+        assert_eq!(gate.shut(Duration::ZERO), ["late (Working)"]);
+        let busy = std::thread::scope(|scope| {
+            scope.spawn(|| registration.wait());
+            let busy = gate.shut(crate::child::PATIENCE);
+            gate.close();
+            busy
+        });
+        assert!(busy.is_empty(), "{busy:?}");
     }
 }
