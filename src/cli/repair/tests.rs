@@ -387,18 +387,41 @@ fn wider_damage_changes_no_outcome_and_reuses_no_offset() {
     assert!(markers > 10 && asked > 0, "{markers} markers were written, and {asked} outcomes unknown");
 }
 
+/// A single segment with 260 batches of one record each, so that the last base offsets take two bytes.
+fn one_segment(end: End, value: &str) -> Data {
+    let journal_bytes = if end == End::KilledWithoutJournal { 0 } else { 1 << 20 };
+    let mut harness =
+        Harness::new(HarnessOptions { segment_bytes: 1 << 20, journal_bytes, ..HarnessOptions::default() });
+    harness.tracing = false;
+    let (part, producer) = (harness.topic("t", 1)[0], harness.init(NAMES[0]));
+    for offset in 0..260 {
+        if offset == 4 {
+            harness.stop();
+            harness.start(true);
+        }
+        harness.plain(value, part).unwrap();
+    }
+    harness.add(NAMES[0], producer, &[part]);
+    Data::left_by(harness, end == End::Stopped, part, vec![(producer, 0)])
+}
+
+/// A batch with an empty value ends in zeros of its own.
+#[test]
+fn a_flipped_bit_before_sound_zeros_does_not_cost_the_last_batch() {
+    let mut data = one_segment(End::KilledWithoutJournal, "");
+    let (truth, (path, batch, _)) = (data.served(), data.batches().swap_remove(258));
+    assert!(data.files(".log")[&path][batch.clone()].ends_with(&[0, 0]));
+    data.flip(&path, (batch.start + 30) * 8);
+    let repaired = data.give_up(None, &truth);
+    check(&data, &truth, &repaired, "a flipped timestamp");
+    assert_eq!(repaired.lost, [Range { start: 258, end: 259 }]);
+}
+
 /// Such a batch keeps its checksum, and claims a lower offset.
 #[test]
 fn zeros_that_end_in_a_base_offset_move_no_record_and_hide_no_loss() {
-    let mut harness = Harness::new(HarnessOptions { segment_bytes: 1 << 20, ..HarnessOptions::default() });
-    harness.tracing = false;
-    let (part, producer) = (harness.topic("t", 1)[0], harness.init(NAMES[0]));
-    harness.add(NAMES[0], producer, &[part]);
-    for _ in 0..260 {
-        harness.plain("v", part).unwrap();
-    }
-    let one_segment = Data::left_by(harness, true, part, vec![(producer, 0)]);
-    for (sound, offsets) in [(Data::written(1, End::Stopped), 1..10), (one_segment, 257..260)] {
+    let single_segments = ENDS.map(|end| (one_segment(end, "v"), 257..260));
+    for (sound, offsets) in single_segments.into_iter().chain([(Data::written(1, End::Stopped), 1..10)]) {
         let (truth, batches) = (sound.served(), sound.batches());
         for (offset, zeroed) in offsets.flat_map(|offset| [(offset, 7), (offset, 8)]) {
             let case = format!("zeros end {zeroed} bytes into the batch at offset {offset}");
@@ -406,8 +429,11 @@ fn zeros_that_end_in_a_base_offset_move_no_record_and_hide_no_loss() {
             let mut data = sound.copy();
             data.disk.damage(path, |bytes| bytes[..batch.start + zeroed].fill(0)).unwrap();
             let mut restored = data.copy();
-            let repaired = restored.repair(&Repair::default(), Some(&sound), None);
+            let repaired = restored.give_up(Some(&sound), &truth);
             check(&restored, &truth, &repaired, &case);
+            // After a kill, the log's end may be unknown, and a gap then follows the last record.
+            let is_gap_at_end = |lost: &Range<Offset>| !sound.is_clean && lost.start >= truth.end - 1;
+            assert!(repaired.lost.iter().all(is_gap_at_end), "{case}\n{}", repaired.text);
             let repaired = data.give_up(None, &truth);
             check(&data, &truth, &repaired, &case);
         }

@@ -36,8 +36,9 @@ impl Files {
         let reached = synced.max(facts.proven_end).max(facts.log_start);
         let epochs = LeaderEpochs::default();
         let starts = facts.starts.clone();
+        let point = facts.point;
         let mut layout =
-            Layout { location, bases: Vec::new(), gaps_end: 0, epochs, epochs_end: synced, starts, reached };
+            Layout { location, bases: Vec::new(), gaps_end: 0, epochs, epochs_end: synced, starts, reached, point };
         let LogDir { disk, dir } = &layout.location;
         if !disk.exists(dir).map_err(|error| StoreError::from_read(&path_text(dir), &error))? {
             return Ok(Self { layout, progress: None, evidence: Evidence::default() });

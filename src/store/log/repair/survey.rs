@@ -8,11 +8,13 @@ use std::ops::Range;
 
 use oncelog_engine::Offset;
 use oncelog_engine::batch::Header;
+use oncelog_engine::batch::remains::unflip;
 use oncelog_engine::log::segments::is_filler;
 use oncelog_engine::log::{Incarnations, LeaderEpochs};
 
-use super::pieces::{Piece, Pieces, Stored, read};
+use super::pieces::{MAX_BATCH_BYTES, Piece, Pieces, Stored, read};
 use crate::StoreError;
+use crate::log::RecoveryPoint;
 use crate::log::open::size_of_segment;
 use crate::log::segment::LogDir;
 use crate::log::verify::GapList;
@@ -53,6 +55,7 @@ pub(super) struct Layout {
     pub(super) starts: Incarnations,
     /// The log is known to have been flushed up to this offset.
     pub(super) reached: Offset,
+    pub(super) point: Option<RecoveryPoint>,
 }
 
 enum Ahead {
@@ -254,9 +257,11 @@ impl Survey {
 
     /// Whether zeros before the batch may extend into its base offset, so that 400 reads as 144 or as 0.
     fn may_be_lowered(&self, Stored { segment, header, bytes, .. }: &Stored) -> Result<bool, StoreError> {
+        let Some(invalid) = &self.invalid else { return Ok(false) };
+        let location = &self.layout.location;
         // Most sound batches end with one zero byte.
         let before = bytes.start.saturating_sub(2)..bytes.start;
-        if self.invalid.is_none() || read(&self.layout.location, *segment, &before)? != [0, 0] {
+        if read(location, *segment, &before)? != [0, 0] {
             return Ok(false);
         }
         let own = header.base_offset;
@@ -265,10 +270,17 @@ impl Survey {
         if own == self.next_offset && follower.is_none() {
             return Ok(true);
         }
+        // A marker or an empty value ends with more zeros, which are sound if one flipped bit explains the damage.
+        if invalid.end - invalid.start <= MAX_BATCH_BYTES && unflip(&read(location, *segment, invalid)?).is_some() {
+            return Ok(false);
+        }
         let kept_bytes = (Offset::BITS - own.leading_zeros()).div_ceil(8);
         let lowest_other = own.saturating_add(Offset::saturating_pow(256, kept_bytes));
-        let end = follower.or(self.segment_end()).unwrap_or(self.layout.reached);
-        Ok(self.has_room(header, lowest_other, self.next_offset, Some(end)))
+        // The recovery point limits only the offsets of the batches before it.
+        let later_point =
+            self.layout.point.filter(|point| (*segment, bytes.end) <= (point.active_base, point.synced_pos));
+        let end = follower.or(later_point.map(|point| point.synced_offset));
+        Ok(self.has_room(header, lowest_other, self.next_offset, end))
     }
 
     /// Returns the batch's true base offset, or `None` if that is in doubt.
