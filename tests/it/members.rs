@@ -419,6 +419,9 @@ fn the_admin_port_and_the_console_work_through_a_follower() {
     let upgraded = request(follower.admin, "POST /v1/cluster/upgrade", &OPERATOR, "").json();
     assert_eq!(upgraded, serde_json::json!({ "previous_format": 2, "format": 2 }));
     assert_eq!(request(reader.admin, "POST /v1/transactions/a/fence", &OPERATOR, "").status, 403);
+    for (body, status) in [(r#"{"producer_epoch": 7}"#, 409), (r#"{"producer_epoch": 0}"#, 200)] {
+        assert_eq!(request(follower.admin, "POST /v1/transactions/a/fence", &OPERATOR, body).status, status);
+    }
     let own = ["ready", "cluster_leader", "cluster_warm", "cluster_node_id"];
     assert_eq!(own.map(|name| metric(follower.admin, &format!("oncelog_{name}"))), [1.0, 0.0, 1.0, 2.0]);
 }

@@ -43,6 +43,12 @@ pub(crate) struct SeenEpoch {
     pub(crate) producer_epoch: Option<i16>,
 }
 
+/// Unlike the console's port, the admin port ignores other fields.
+#[derive(Deserialize)]
+struct ActionBody {
+    producer_epoch: Option<i16>,
+}
+
 async fn list(call: Call) -> RouteResult {
     let filter = Filter::of(&call.query().0).map_err(ApiError::invalid)?;
     ok(&call.ops()?.list_transactions(filter, &call.caller).await?)
@@ -61,7 +67,8 @@ async fn act(call: Call, action: Action) -> RouteResult {
     let body = request_body::read(call.body, MAX_BODY_BYTES, "The body is larger than 16 KiB.").await?;
     // Released versions accept any body here, so only a body that names the field must be valid.
     let seen = if String::from_utf8_lossy(&body).contains("producer_epoch") {
-        request_body::parse_json(&body)?
+        let ActionBody { producer_epoch } = request_body::parse_json(&body)?;
+        SeenEpoch { producer_epoch }
     } else {
         SeenEpoch { producer_epoch: None }
     };
