@@ -141,6 +141,11 @@ impl Candidate {
         self.follower.withdraw(writer)
     }
 
+    /// Whether the journal, as far as it has been read, ends without a leader.
+    pub fn is_vacant(&self) -> bool {
+        self.follower.is_vacant()
+    }
+
     /// After an error the process must restart.
     pub fn step(mut self: Box<Self>, now: Now) -> Result<Candidacy, StoreError> {
         match self.follow(now) {

@@ -94,6 +94,8 @@ struct Setback<'a> {
     candidates: Vec<(Box<Candidate>, Process)>,
     /// Whether a broker has said that the database is behind.
     is_told: bool,
+    /// The leader that has claimed a vacant journal, as after a resignation.
+    leader_after_vacancy: Option<i64>,
 }
 
 impl Cluster {
@@ -130,8 +132,15 @@ impl Cluster {
         let mut config = Config::builtin();
         config.cluster.lease_ms = LEASE_MS;
         let metrics = Arc::new(Metrics::new(&config, &[]).unwrap());
-        let mut setback =
-            Setback { cluster: self, config: Arc::new(config), metrics, now, candidates: Vec::new(), is_told: false };
+        let mut setback = Setback {
+            cluster: self,
+            config: Arc::new(config),
+            metrics,
+            now,
+            candidates: Vec::new(),
+            is_told: false,
+            leader_after_vacancy: None,
+        };
         let sequel = match *copies {
             Copies::Database(database) => setback.play(database),
             Copies::Bucket(bucket, database) => setback.play_with_bucket(bucket, database),
@@ -244,7 +253,7 @@ impl Setback<'_> {
                 if let Some((writer, process)) = self.await_leader() {
                     // Both copies can lack all traces of a later leader. The new one's warning then asks for a gap.
                     let lacks_leader = database.is_some_and(|copy| copy.writer != leader.writer.mirror().writer_id());
-                    if lacks_leader && writer.mirror().doubt().is_none() {
+                    if lacks_leader && self.leader_after_vacancy == Some(writer.mirror().writer_id()) {
                         gap_size = GapSize::Offsets(ADVISED_GAP);
                     }
                     self.sign(&writer);
@@ -346,7 +355,12 @@ impl Setback<'_> {
             self.cluster.set_time(self.now);
             has_started = has_started || self.start();
             for (candidate, process) in std::mem::take(&mut self.candidates) {
+                let was_vacant = candidate.is_vacant();
                 match candidate.step(self.now) {
+                    Ok(Candidacy::Leads(writer)) if was_vacant => {
+                        self.leader_after_vacancy = Some(writer.mirror().writer_id());
+                        return Some((writer, process));
+                    }
                     Ok(Candidacy::Leads(writer)) => return Some((writer, process)),
                     Ok(Candidacy::Follows(candidate, _)) => {
                         self.is_told |= candidate.status().contains(BEHIND);
