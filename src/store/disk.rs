@@ -72,6 +72,11 @@ pub trait File: Send + Sync {
         None
     }
 
+    /// Whether the file's own checksums prove that these bytes, which have been read, are as they were written.
+    fn is_verified(&self, _bytes: &Range<u64>) -> bool {
+        false
+    }
+
     fn size(&self) -> io::Result<u64>;
 
     /// Shortens the file, or extends it with zeros.

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::{Header, samples};
 use oncelog_engine::log::Incarnations;
 use oncelog_engine::{Outcome, PartitionId, Producer, SortedMap};
 use oncelog_runtime::harness::build::HarnessOptions;
@@ -387,19 +387,23 @@ fn wider_damage_changes_no_outcome_and_reuses_no_offset() {
     assert!(markers > 10 && asked > 0, "{markers} markers were written, and {asked} outcomes unknown");
 }
 
-/// A single segment with 260 batches of one record each, so that the last base offsets take two bytes.
-fn one_segment(end: End, value: &str) -> Data {
+/// A single segment with batches of these numbers of records. The broker restarts after the fourth batch.
+fn one_segment(end: End, counts: &[usize], value: &str) -> Data {
     let journal_bytes = if end == End::KilledWithoutJournal { 0 } else { 1 << 20 };
     let mut harness =
         Harness::new(HarnessOptions { segment_bytes: 1 << 20, journal_bytes, ..HarnessOptions::default() });
     harness.tracing = false;
     let (part, producer) = (harness.topic("t", 1)[0], harness.init(NAMES[0]));
-    for offset in 0..260 {
-        if offset == 4 {
+    for (number, count) in counts.iter().copied().enumerate() {
+        if number == 4 {
             harness.stop();
             harness.start(true);
         }
-        harness.plain(value, part).unwrap();
+        let records = vec![samples::Entry { value: Some(value.into()), ..samples::Entry::default() }; count];
+        let batch = samples::assemble(&samples::header(count.try_into().unwrap()), &samples::encode(&records));
+        let to = harness.send_batch(batch.into(), None, part);
+        harness.run_until_idle();
+        harness.produced(to).unwrap();
     }
     harness.add(NAMES[0], producer, &[part]);
     Data::left_by(harness, end == End::Stopped, part, vec![(producer, 0)])
@@ -408,19 +412,44 @@ fn one_segment(end: End, value: &str) -> Data {
 /// A batch with an empty value ends in zeros of its own.
 #[test]
 fn a_flipped_bit_before_sound_zeros_does_not_cost_the_last_batch() {
-    let mut data = one_segment(End::KilledWithoutJournal, "");
-    let (truth, (path, batch, _)) = (data.served(), data.batches().swap_remove(258));
-    assert!(data.files(".log")[&path][batch.clone()].ends_with(&[0, 0]));
-    data.flip(&path, (batch.start + 30) * 8);
-    let repaired = data.give_up(None, &truth);
-    check(&data, &truth, &repaired, "a flipped timestamp");
-    assert_eq!(repaired.lost, [Range { start: 258, end: 259 }]);
+    let sound = one_segment(End::KilledWithoutJournal, &[1; 6], "");
+    let (truth, (path, batch, _)) = (sound.served(), sound.batches().swap_remove(4));
+    assert!(sound.files(".log")[&path][batch.clone()].ends_with(&[0, 0]));
+    for byte in batch {
+        let mut data = sound.copy();
+        data.flip(&path, byte * 8);
+        let repaired = data.give_up(None, &truth);
+        check(&data, &truth, &repaired, &format!("byte {byte}"));
+        assert!(repaired.lost.iter().all(|lost| *lost == (4..5)), "byte {byte}\n{}", repaired.text);
+    }
+}
+
+/// Two zeros change only one bit of the large batch. The last batch is at offset 261, which seven zeros turn into 5.
+#[test]
+fn the_header_before_zeros_confirms_only_the_true_base_offset() {
+    for end in [End::Stopped, End::KilledWithoutJournal] {
+        let sound = one_segment(end, &[1, 1, 1, 1, 257, 3], "v\u{1}");
+        let (truth, batches) = (sound.served(), sound.batches());
+        let (path, last, _) = &batches[5];
+        let in_header = batches[4].1.start + 23;
+        for (zeros, is_kept) in [
+            (last.start - 512..last.start, true),
+            (last.start - 2..last.start + 7, false),
+            (in_header..last.start + 7, false),
+        ] {
+            let (mut data, case) = (sound.copy(), format!("{end:?}, zeros at {zeros:?}"));
+            data.disk.damage(path, |bytes| bytes[zeros].fill(0)).unwrap();
+            let repaired = data.give_up(None, &truth);
+            check(&data, &truth, &repaired, &case);
+            assert_eq!(repaired.lost.iter().all(|lost| lost.end <= 261), is_kept, "{case}\n{}", repaired.text);
+        }
+    }
 }
 
 /// Such a batch keeps its checksum, and claims a lower offset.
 #[test]
 fn zeros_that_end_in_a_base_offset_move_no_record_and_hide_no_loss() {
-    let single_segments = ENDS.map(|end| (one_segment(end, "v"), 257..260));
+    let single_segments = ENDS.map(|end| (one_segment(end, &[1; 260], "v"), 257..260));
     for (sound, offsets) in single_segments.into_iter().chain([(Data::written(1, End::Stopped), 1..10)]) {
         let (truth, batches) = (sound.served(), sound.batches());
         for (offset, zeroed) in offsets.flat_map(|offset| [(offset, 7), (offset, 8)]) {

@@ -280,6 +280,11 @@ impl File for Handle {
         Ok(filled)
     }
 
+    fn is_verified(&self, bytes: &Range<u64>) -> bool {
+        let lost = self.disk.0.lost.lock();
+        lost.get(&self.replicated.number).is_none_or(|lost| lost.within(bytes).next().is_none())
+    }
+
     fn read_at_nowait(&self, _buf: &mut [u8], _pos: u64) -> io::Result<Option<usize>> {
         Ok(None)
     }

@@ -167,3 +167,10 @@ pub(super) fn read(location: &LogDir, segment: Offset, bytes: &Range<u64>) -> Re
     found.truncate(count.map_err(|error| StoreError::from_read(&path_text(&path), &error))?);
     Ok(found)
 }
+
+/// See [`File::is_verified`](crate::disk::File::is_verified).
+pub(super) fn is_verified(location: &LogDir, segment: Offset, bytes: &Range<u64>) -> Result<bool, StoreError> {
+    let path = location.path(segment, FileKind::Log);
+    let file = location.disk.open(&path).map_err(|error| StoreError::from_read(&path_text(&path), &error))?;
+    Ok(file.is_verified(bytes))
+}

@@ -7,17 +7,17 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use oncelog_engine::Offset;
-use oncelog_engine::batch::Header;
-use oncelog_engine::batch::remains::unflip;
+use oncelog_engine::batch::{HEADER_BYTES, Header};
 use oncelog_engine::log::segments::is_filler;
 use oncelog_engine::log::{Incarnations, LeaderEpochs};
 
-use super::pieces::{MAX_BATCH_BYTES, Piece, Pieces, Stored, read};
+use super::pieces::{Piece, Pieces, Stored, is_verified, read};
 use crate::StoreError;
 use crate::log::RecoveryPoint;
 use crate::log::open::size_of_segment;
 use crate::log::segment::LogDir;
 use crate::log::verify::GapList;
+use crate::log::window::as_u64;
 
 /// The number of later batches that a batch is compared with.
 const LOOKAHEAD: usize = 2;
@@ -265,14 +265,13 @@ impl Survey {
             return Ok(false);
         }
         let own = header.base_offset;
+        if is_verified(location, *segment, bytes)? || self.is_confirmed_by(invalid, own)? {
+            return Ok(false);
+        }
         let follower = self.follower(0);
         // The batch leaves no offset for the invalid bytes, and nothing confirms that.
         if own == self.next_offset && follower.is_none() {
             return Ok(true);
-        }
-        // A marker or an empty value ends with more zeros, which are sound if one flipped bit explains the damage.
-        if invalid.end - invalid.start <= MAX_BATCH_BYTES && unflip(&read(location, *segment, invalid)?).is_some() {
-            return Ok(false);
         }
         let kept_bytes = (Offset::BITS - own.leading_zeros()).div_ceil(8);
         let lowest_other = own.saturating_add(Offset::saturating_pow(256, kept_bytes));
@@ -281,6 +280,22 @@ impl Survey {
             self.layout.point.filter(|point| (*segment, bytes.end) <= (point.active_base, point.synced_pos));
         let end = follower.or(later_point.map(|point| point.synced_offset));
         Ok(self.has_room(header, lowest_other, self.next_offset, end))
+    }
+
+    /// Whether the invalid bytes are one batch whose header says that the next batch begins at `offset`.
+    fn is_confirmed_by(&self, invalid: &Range<u64>, offset: Offset) -> Result<bool, StoreError> {
+        let head = invalid.start..invalid.start.saturating_add(as_u64(HEADER_BYTES));
+        let Some(header) = Header::read(&read(&self.layout.location, self.segment(), &head)?) else { return Ok(false) };
+        // Zeros that begin in the header's offsets cover its timestamps too.
+        if header.size().map(as_u64) != Some(invalid.end - invalid.start) || header.max_timestamp == 0 {
+            return Ok(false);
+        }
+        if self.start_at(invalid.end, header.next_offset()) == Some(offset) {
+            return Ok(true);
+        }
+        // The damage may be in the last offset delta, which the count repeats unless the segment is compacted.
+        let counted_end = header.base_offset.saturating_add(header.count.into());
+        Ok(self.segment() >= self.layout.gaps_end && header.count > 0 && counted_end == offset)
     }
 
     /// Returns the batch's true base offset, or `None` if that is in doubt.

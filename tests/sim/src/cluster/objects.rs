@@ -73,8 +73,7 @@ struct World<'a> {
     totals: &'a mut Totals,
 }
 
-/// Panics on a violation.
-pub fn run(seed: u64, totals: &mut Totals) {
+fn world(seed: u64, totals: &mut Totals) -> World<'_> {
     vfs::begin_again();
     let mut dice = Dice::new(!seed);
     let mut cluster = Cluster::new(seed, Rates { upgrades: dice.pick(&[0, 0, 1]), ..Rates::default() });
@@ -90,6 +89,31 @@ pub fn run(seed: u64, totals: &mut Totals) {
     let mut world =
         World { dice, cluster, harness, checkpointer, parts, clients: Vec::new(), transactions: Vec::new(), totals };
     world.start_clients();
+    world
+}
+
+/// Loses the four records of a committed transaction, and returns what a forced restore reports. The marker is the log's
+/// last batch, and directly follows the lost bytes.
+pub fn lose_all_but_a_marker(seed: u64) -> Vec<LogRepair> {
+    let mut totals = Totals::default();
+    let mut world = world(seed, &mut totals);
+    world.checkpoint();
+    for _ in 0..4 {
+        world.produce(0, 0);
+    }
+    world.checkpoint();
+    // This one trims the journal, from which a restore would take the records.
+    world.checkpoint();
+    let name = world.choose_with_records(1).remove(0);
+    world.end(0, Outcome::Commit);
+    world.writer().confirm().unwrap();
+    world.strike(&name, Fault::Missing);
+    world.restore(Vec::new())
+}
+
+/// Panics on a violation.
+pub fn run(seed: u64, totals: &mut Totals) {
+    let mut world = world(seed, totals);
     for _ in 0..ROUNDS {
         for _ in 0..3 {
             world.work(12);

@@ -150,6 +150,13 @@ fn a_faulty_object_costs_only_its_own_records() {
 }
 
 #[test]
+fn a_forced_restore_keeps_the_last_batch_after_a_lost_object() {
+    let repairs = objects::lose_all_but_a_marker(1);
+    let lost: Vec<_> = repairs.iter().flat_map(|log| &log.lost).collect();
+    assert_eq!(lost, [&(0..4)], "{repairs:?}");
+}
+
+#[test]
 fn claims_and_checkpoints_come_in_time() {
     let mut take_overs = 0;
     let is_enough = play_seeds("cluster-schedule", 10, |seed| take_overs += schedule::run(seed));
