@@ -60,8 +60,10 @@ impl<'a> Processor<'a> {
         let mut batch = Vec::new();
         while batch.len() < RECORDS {
             let polled = consumer.poll(SILENCE);
-            if consumer.context().changed.swap(false, Ordering::AcqRel) {
-                batch.clear();
+            if consumer.context().changed.swap(false, Ordering::AcqRel) && !batch.is_empty() {
+                // After an incremental rebalance, the partitions that stay keep their positions.
+                self.rewind();
+                return Vec::new();
             }
             match polled {
                 None => break,
