@@ -162,6 +162,9 @@ impl<'a> Poller<'a> {
     /// Returns the transactional ids with an unfinished transaction.
     pub fn open(&mut self) -> Option<Vec<String>> {
         let answer = self.line.ask(0, &ListTransactionsRequest::default())?;
+        if answer.error_code != 0 {
+            return None;
+        }
         let at_rest = ["Empty", "CompleteCommit", "CompleteAbort"];
         let open = answer.transaction_states.iter().filter(|txn| !at_rest.contains(&txn.transaction_state.as_str()));
         Some(open.map(|txn| format!("{} is {}", txn.transactional_id.as_str(), txn.transaction_state)).collect())
