@@ -250,6 +250,8 @@ STEPS = [
     simulation("soak-cluster-turns", SOAK, f"{SIMULATOR} --cluster --turns 10000000"),
     simulation("soak-turns", SOAK, f"{SIMULATOR} --turns 10000000"),
     simulation("soak-schedules", SOAK, "SIM_SEEDS=10000 cargo sim-test scheduler --skip known_bug"),
+    simulation("soak-objects", SOAK, "SIM_SEEDS=1000 cargo sim-test a_faulty_object"),
+    Step("soak-repairs", SOAK, 1.5, f"REPAIR_SEEDS=300 cargo test {ALL} repair", TESTS, ignores=PAGES),
     fresh("soak-tests", 1.5, f"{THREADS} {README_TEST}", TESTS),
     fresh("soak-fuzz", CORES, "tests/fuzz/run --seconds 600", ("build",)),
     fresh("soak-cluster-rounds", 1.5, f"{ON_RELEASE} cluster --rounds 200 rounds"),
