@@ -13,7 +13,7 @@ use oncelog_store::journal::{JournaledRows, StoredJournal};
 use oncelog_store::log::repair::MendKind;
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
 use oncelog_store::meta::{Boot, CacheTrust, DirContents};
-use oncelog_store::names::{EPOCHS_FILE, REPAIR_UNFINISHED, partition_file};
+use oncelog_store::names::{EPOCHS_FILE, REPAIR_UNFINISHED, THIS_BOOT, partition_file};
 use oncelog_store::this_boot::BootNotes;
 
 use super::*;
@@ -387,8 +387,12 @@ fn wider_damage_changes_no_outcome_and_reuses_no_offset() {
     assert!(markers > 10 && asked > 0, "{markers} markers were written, and {asked} outcomes unknown");
 }
 
+fn record(value: &str) -> samples::Entry {
+    samples::Entry { value: Some(value.into()), ..samples::Entry::default() }
+}
+
 /// A single segment with batches of these numbers of records. The broker restarts after the fourth batch.
-fn one_segment(end: End, counts: &[usize], value: &str) -> Data {
+fn one_segment(end: End, counts: &[usize], record: &samples::Entry) -> Data {
     let journal_bytes = if end == End::KilledWithoutJournal { 0 } else { 1 << 20 };
     let mut harness =
         Harness::new(HarnessOptions { segment_bytes: 1 << 20, journal_bytes, ..HarnessOptions::default() });
@@ -399,7 +403,7 @@ fn one_segment(end: End, counts: &[usize], value: &str) -> Data {
             harness.stop();
             harness.start(true);
         }
-        let records = vec![samples::Entry { value: Some(value.into()), ..samples::Entry::default() }; count];
+        let records = vec![record.clone(); count];
         let batch = samples::assemble(&samples::header(count.try_into().unwrap()), &samples::encode(&records));
         let to = harness.send_batch(batch.into(), None, part);
         harness.run_until_idle();
@@ -412,7 +416,7 @@ fn one_segment(end: End, counts: &[usize], value: &str) -> Data {
 /// A batch with an empty value ends in zeros of its own.
 #[test]
 fn a_flipped_bit_before_sound_zeros_does_not_cost_the_last_batch() {
-    let sound = one_segment(End::KilledWithoutJournal, &[1; 6], "");
+    let sound = one_segment(End::KilledWithoutJournal, &[1; 6], &record(""));
     let (truth, (path, batch, _)) = (sound.served(), sound.batches().swap_remove(4));
     assert!(sound.files(".log")[&path][batch.clone()].ends_with(&[0, 0]));
     for byte in batch {
@@ -424,16 +428,18 @@ fn a_flipped_bit_before_sound_zeros_does_not_cost_the_last_batch() {
     }
 }
 
-/// Two zeros change only one bit of the large batch. The last batch is at offset 261, which seven zeros turn into 5.
+/// A last byte of zero changes only one bit of the large batch. The last batch is at offset 261, which seven zeros turn into 5.
 #[test]
 fn the_header_before_zeros_confirms_only_the_true_base_offset() {
     for end in [End::Stopped, End::KilledWithoutJournal] {
-        let sound = one_segment(end, &[1, 1, 1, 1, 257, 3], "v\u{1}");
+        let with_header = samples::Entry { headers: vec![("k", Some("v\u{1}"))], ..record("v") };
+        let sound = one_segment(end, &[1, 1, 1, 1, 257, 3], &with_header);
         let (truth, batches) = (sound.served(), sound.batches());
         let (path, last, _) = &batches[5];
         let in_header = batches[4].1.start + 23;
         for (zeros, is_kept) in [
             (last.start - 512..last.start, true),
+            (last.start - 1..last.start + 7, false),
             (last.start - 2..last.start + 7, false),
             (in_header..last.start + 7, false),
         ] {
@@ -446,10 +452,20 @@ fn the_header_before_zeros_confirms_only_the_true_base_offset() {
     }
 }
 
+#[test]
+fn zeros_before_the_last_batch_are_not_taken_for_a_torn_tail_after_a_power_cut() {
+    let mut data = one_segment(End::KilledWithoutJournal, &[1; 6], &record("v"));
+    let (path, batch, _) = data.batches().swap_remove(4);
+    data.disk.damage(&path, |bytes| bytes[batch].fill(0)).unwrap();
+    data.disk.remove(Path::new(THIS_BOOT)).unwrap();
+    let repaired = data.repair(&give_up(), None, None);
+    assert!(repaired.is_done && repaired.text.contains("lost: "), "{}", repaired.text);
+}
+
 /// Such a batch keeps its checksum, and claims a lower offset.
 #[test]
 fn zeros_that_end_in_a_base_offset_move_no_record_and_hide_no_loss() {
-    let single_segments = ENDS.map(|end| (one_segment(end, &[1; 260], "v"), 257..260));
+    let single_segments = ENDS.map(|end| (one_segment(end, &[1; 260], &record("v")), 257..260));
     for (sound, offsets) in single_segments.into_iter().chain([(Data::written(1, End::Stopped), 1..10)]) {
         let (truth, batches) = (sound.served(), sound.batches());
         for (offset, zeroed) in offsets.flat_map(|offset| [(offset, 7), (offset, 8)]) {

@@ -18,6 +18,7 @@ use super::source::{Offer, Source};
 use super::survey::{Found, Hole, Survey};
 use super::{LogPlan, LogState, Losses, Mend, MendKind};
 use crate::StoreError;
+use crate::log::recover::next_valid_batch;
 use crate::log::tail::is_unfinished;
 use crate::log::window::as_u64;
 
@@ -116,7 +117,8 @@ impl Planner<'_> {
                 let expected = Expected { next_offset: offset, leader_epoch: 0 };
                 return Ok(is_last && is_unfinished(&mut window, pos, expected)?);
             }
-            Tail::MayBeTorn if is_last => {}
+            // The last hole may have a valid batch whose offsets are in doubt.
+            Tail::MayBeTorn if is_last && next_valid_batch(&mut window, pos, offset)?.is_none() => {}
             Tail::MayBeTorn if !self.state.is_transactional => return Ok(false),
             Tail::MayBeTorn => {
                 let bytes = pos..window.end();

@@ -259,13 +259,15 @@ impl Survey {
     fn may_be_lowered(&self, Stored { segment, header, bytes, .. }: &Stored) -> Result<bool, StoreError> {
         let Some(invalid) = &self.invalid else { return Ok(false) };
         let location = &self.layout.location;
-        // Most sound batches end with one zero byte.
-        let before = bytes.start.saturating_sub(2)..bytes.start;
-        if read(location, *segment, &before)? != [0, 0] {
+        let own = header.base_offset;
+        let expected = self.offset_after(invalid, own)?;
+        if expected == Some(own) || is_verified(location, *segment, bytes)? {
             return Ok(false);
         }
-        let own = header.base_offset;
-        if is_verified(location, *segment, bytes)? || self.is_confirmed_by(invalid, own)? {
+        // Most sound batches end with one zero byte, so that byte counts only if another offset is expected.
+        let least_zeros = if expected.is_some() { 1 } else { 2 };
+        let before = read(location, *segment, &(bytes.start.saturating_sub(least_zeros)..bytes.start))?;
+        if before.iter().any(|byte| *byte != 0) {
             return Ok(false);
         }
         let follower = self.follower(0);
@@ -282,20 +284,20 @@ impl Survey {
         Ok(self.has_room(header, lowest_other, self.next_offset, end))
     }
 
-    /// Whether the invalid bytes are one batch whose header says that the next batch begins at `offset`.
-    fn is_confirmed_by(&self, invalid: &Range<u64>, offset: Offset) -> Result<bool, StoreError> {
+    /// The base offset of the next batch, which claims `own`, if the invalid bytes are one batch whose header tells.
+    fn offset_after(&self, invalid: &Range<u64>, own: Offset) -> Result<Option<Offset>, StoreError> {
         let head = invalid.start..invalid.start.saturating_add(as_u64(HEADER_BYTES));
-        let Some(header) = Header::read(&read(&self.layout.location, self.segment(), &head)?) else { return Ok(false) };
+        let Some(header) = Header::read(&read(&self.layout.location, self.segment(), &head)?) else { return Ok(None) };
         // Zeros that begin in the header's offsets cover its timestamps too.
         if header.size().map(as_u64) != Some(invalid.end - invalid.start) || header.max_timestamp == 0 {
-            return Ok(false);
-        }
-        if self.start_at(invalid.end, header.next_offset()) == Some(offset) {
-            return Ok(true);
+            return Ok(None);
         }
         // The damage may be in the last offset delta, which the count repeats unless the segment is compacted.
         let counted_end = header.base_offset.saturating_add(header.count.into());
-        Ok(self.segment() >= self.layout.gaps_end && header.count > 0 && counted_end == offset)
+        if self.segment() >= self.layout.gaps_end && header.count > 0 && counted_end == own {
+            return Ok(Some(own));
+        }
+        Ok(self.start_at(invalid.end, header.next_offset()))
     }
 
     /// Returns the batch's true base offset, or `None` if that is in doubt.
