@@ -87,7 +87,8 @@ impl<'a> Session<'a> {
     }
 
     /// Polls until the batch is full or a poll times out. A rebalance discards the batch, because each partition's new
-    /// consumer reads it again from the committed offset.
+    /// consumer reads it again from the committed offset. That holds for eager rebalances, which are the default. With
+    /// `cooperative-sticky` or `group.protocol=consumer`, you must also seek back, as `abort` does.
     fn poll_batch(&mut self) -> Result<Batch, Stop> {
         let mut batch = Batch::default();
         while batch.payments.len() < self.options.batch {
