@@ -422,7 +422,8 @@ impl Planner<'_> {
         plan.markers = resolved.markers.iter().map(|(at, (producer, outcome))| (*at, producer.id, *outcome)).collect();
         plan.incomplete = resolved.incomplete;
         plan.unknown = resolved.unknown;
-        plan.obstacle = resolved.unplaced.first().map(|id| {
+        // An outcome that is still unknown can make another marker needless.
+        plan.obstacle = resolved.unplaced.first().filter(|_| plan.unknown.is_empty()).map(|id| {
             format!(
                 "its files disagree on the transactions of producer id {id}: the lost offsets have no room for a marker"
             )

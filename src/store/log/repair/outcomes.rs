@@ -210,7 +210,7 @@ impl<'a> Outcomes<'a> {
         let mut later: Option<&Stretch> = None;
         let mut lacking: Option<(Offset, Option<Outcome>, Records)> = None;
         for stretch in stretches.iter().rev() {
-            if let Some(later) = later.filter(|later| later.producer.epoch > stretch.producer.epoch) {
+            if let Some(later) = later.filter(|later| self.are_separate(stretch, later)) {
                 ended_by = later.first;
             }
             let losses = stretch.losses_before..stretch.losses_before_next.unwrap_or(self.losses.len());
@@ -233,6 +233,13 @@ impl<'a> Outcomes<'a> {
         if let Some((first, outcome, state)) = lacking {
             self.report(producer_id, first, outcome, state);
         }
+    }
+
+    /// Whether an epoch bump or a stored decision proves that a transaction has ended between these stretches.
+    fn are_separate(&self, earlier: &Stretch, later: &Stretch) -> bool {
+        let mut decided = self.state.decided.iter().filter(|it| it.producer_id == earlier.producer.id);
+        later.producer.epoch > earlier.producer.epoch
+            || decided.any(|it| earlier.last < it.sealed_end && it.sealed_end <= later.first)
     }
 
     fn report(&mut self, producer_id: i64, offset: Offset, outcome: Option<Outcome>, state: Records) {
@@ -283,6 +290,8 @@ impl<'a> Outcomes<'a> {
         let decided = self.state.decided.iter().filter(|it| it.producer_id == id && it.sealed_end > last);
         let decided = decided.min_by_key(|it| it.sealed_end).filter(|it| it.sealed_end <= first_lost);
         let was_marked = stretch.losses_before_next.is_some() || ended_by < Offset::MAX;
+        // If an ended transaction stayed open, startup would apply its stored decision to the producer's next one too.
+        let would_stay_open = ended_by < Offset::MAX && marked_by == Offset::MAX;
         let outcome = match (decided, otherwise) {
             // Startup writes this marker. That is too late if a snapshot or the producer's next transaction follows.
             (Some(decided), None) if !was_marked => return Some(decided.outcome),
@@ -291,6 +300,11 @@ impl<'a> Outcomes<'a> {
             (None, Some(Outcome::Commit)) if lost_end <= evidence.listed_end => Outcome::Commit,
             // No record depends on the outcome, but the transaction must not stay open.
             (None, None) if stretch.state == Records::LackAll && !self.state.ongoing.contains(&id) => Outcome::Abort,
+            (None, _) if stretch.state == Records::LackAll && would_stay_open => {
+                // It may be committed in its other partitions.
+                self.report(id, stretch.first, None, Records::LackAll);
+                Outcome::Abort
+            }
             (None, _) if stretch.state == Records::LackAll => return otherwise,
             (None, _) => match self.state.chosen.get(&stretch.first) {
                 Some(Some(outcome)) => *outcome,
@@ -303,7 +317,7 @@ impl<'a> Outcomes<'a> {
         };
         // A later abort does not cover these records if startup loads a snapshot from between the two aborts.
         let is_separate_abort = outcome == Outcome::Abort && ended_by < marked_by;
-        if otherwise != Some(outcome) || is_separate_abort {
+        if otherwise != Some(outcome) || is_separate_abort || would_stay_open {
             self.wanted.push(Wanted { producer: stretch.producer, outcome, offsets });
         }
         Some(outcome)
