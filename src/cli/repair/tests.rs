@@ -477,7 +477,8 @@ fn zeros_that_end_in_a_base_offset_move_no_record_and_hide_no_loss() {
             let repaired = restored.give_up(Some(&sound), &truth);
             check(&restored, &truth, &repaired, &case);
             // After a kill, the log's end may be unknown, and a gap then follows the last record.
-            let is_gap_at_end = |lost: &Range<Offset>| !sound.is_clean && lost.start >= truth.end - 1;
+            let is_gap_at_end =
+                |lost: &Range<Offset>| !sound.is_clean && lost.start >= batches.last().unwrap().2.next_offset();
             assert!(repaired.lost.iter().all(is_gap_at_end), "{case}\n{}", repaired.text);
             let repaired = data.give_up(None, &truth);
             check(&data, &truth, &repaired, &case);
