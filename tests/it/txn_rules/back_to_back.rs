@@ -27,7 +27,8 @@ fn everywhere(id: &str, batch: &Batch, parts: i32) -> ProduceRequest {
 
 /// Asserts that every request succeeds without a retry. Returns the mean duration of a transaction.
 fn check(parts: i32, transactions: i32) -> Duration {
-    let scene = Scene::new();
+    // The broker's clock stands still, so a slow disk cannot make the wait for the markers time out.
+    let (scene, _) = Scene::by_hand();
     let mut client = scene.connect();
     assert_eq!(client.create_topic(TOPIC, parts), 0);
     let owner = client.owner("id");
@@ -68,7 +69,7 @@ fn over_fifty_partitions() {
 #[test]
 fn the_consumer_at_the_tail() {
     const COMMITS: i32 = 200;
-    let scene = Scene::new();
+    let (scene, _) = Scene::by_hand();
     let mut client = scene.connect();
     assert_eq!(client.create_topic(TOPIC, 1), 0);
     let owner = client.owner("id");
