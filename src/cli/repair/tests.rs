@@ -187,6 +187,11 @@ impl Data {
         self.disk.damage(path, |bytes| bytes[bit / 8] ^= 1 << (bit % 8)).unwrap();
     }
 
+    fn overwrite_batch(&self, offset: Offset) {
+        let (path, bytes, _) = self.batches().into_iter().find(|(.., it)| it.base_offset == offset).unwrap();
+        self.disk.damage(&path, |found| found[bytes].fill(0xff)).unwrap();
+    }
+
     fn remove(&self, path: &Path) {
         self.disk.remove(path).and_then(|()| self.disk.sync_dir(Path::new(DIR))).unwrap();
     }
@@ -225,7 +230,7 @@ impl Data {
         let mut repaired = Repaired {
             text: report::plan(&plan),
             lost: mends().filter(|it| matches!(it.kind, MendKind::Lost(_))).map(|it| it.offsets.clone()).collect(),
-            unknown: plan.logs.iter().flat_map(|log| &log.plan.unknown).map(|(_, offset)| *offset).collect(),
+            unknown: plan.logs.iter().flat_map(|log| &log.plan.unknown).map(|it| it.offset).collect(),
             is_done: report::verdict(&plan, Path::new("data"), flags).is_ok(),
         };
         if plan.changes_anything() {
@@ -537,8 +542,7 @@ fn an_outcome_that_nothing_tells_is_asked_for_and_not_guessed() {
         harness.run_for(1_000);
         let mut data = Data::left_by(harness, false, part, written.producers.clone());
         let truth = data.served();
-        let (path, bytes, _) = data.batches().into_iter().find(|(.., it)| it.base_offset == firsts[0] + 1).unwrap();
-        data.disk.damage(&path, |found| found[bytes].fill(0xff)).unwrap();
+        data.overwrite_batch(firsts[0] + 1);
         let before = data.files("");
         let refused = data.repair(&give_up(), None, None);
         assert!(
@@ -550,6 +554,51 @@ fn an_outcome_that_nothing_tells_is_asked_for_and_not_guessed() {
         let repaired = data.give_up(None, &truth);
         check(&data, &truth, &repaired, &format!("seed {seed}"));
     }
+}
+
+#[test]
+fn a_transaction_that_is_known_to_have_ended_cannot_be_declared_open() {
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    enum Proof {
+        NewEpoch,
+        Snapshot,
+        Coordinator,
+    }
+    let mut believed = Vec::new();
+    for (proof, outcome) in
+        [(Proof::NewEpoch, Outcome::Abort), (Proof::Snapshot, Outcome::Abort), (Proof::Coordinator, Outcome::Commit)]
+    {
+        let mut harness = Harness::new(HarnessOptions { journal_bytes: 0, ..HarnessOptions::default() });
+        let (part, other) = (harness.topic("t", 1)[0], harness.topic("u", 1)[0]);
+        let first = harness.init("a");
+        harness.add("a", first, &[part]);
+        harness.produce("a", (first, 0), part);
+        harness.end("a", first, outcome).unwrap();
+        harness.plain("v", part).unwrap();
+        let (next, next_part) = match proof {
+            Proof::NewEpoch => ((harness.init("a"), 0), part),
+            Proof::Snapshot => ((first, 1), part),
+            Proof::Coordinator => ((first, 0), other),
+        };
+        harness.add("a", next.0, &[next_part]);
+        harness.produce("a", next, next_part);
+        harness.run_for(1_000);
+        let mut data = Data::left_by(harness, proof == Proof::Snapshot, part, vec![next]);
+        let truth = data.served();
+        data.overwrite_batch(1);
+        data.files(".txnindex").keys().for_each(|path| data.remove(path));
+        let before = data.files("");
+        let refused = data.repair(&Repair { open: vec![(DIR.to_owned(), 0)], ..give_up() }, None, None);
+        if refused.is_done {
+            believed.push((proof, refused.text));
+            continue;
+        }
+        assert!(refused.text.contains("--open does not apply"), "{proof:?}: {}", refused.text);
+        assert_eq!(data.files(""), before);
+        let repaired = data.give_up(None, &truth);
+        check(&data, &truth, &repaired, &format!("{proof:?}"));
+    }
+    assert_eq!(believed, []);
 }
 
 #[test]

@@ -18,7 +18,9 @@ use oncelog_engine::log::epochs::is_nearly;
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_engine::{Offset, PartitionId, SortedSet};
 use oncelog_store::disk::Disk;
-use oncelog_store::log::repair::{self, Chosen, Incomplete, LogPlan, LogState, Losses, MendKind, Wording};
+use oncelog_store::log::repair::{
+    self, Chosen, Incomplete, LogPlan, LogState, Losses, MendKind, UnknownOutcome, Wording,
+};
 use oncelog_store::log::{DirOwner, LogFacts, Tail, dir_owner};
 use oncelog_store::meta::encode_commit;
 use oncelog_store::{StoreError, damage_notes};
@@ -46,7 +48,7 @@ pub struct LogRepair {
     /// See [`LogPlan`].
     pub incomplete: Vec<Incomplete>,
     pub unnamed: Vec<Range<Offset>>,
-    pub unknown: Vec<(i64, Offset)>,
+    pub unknown: Vec<UnknownOutcome>,
     /// What `oncelog repair` would print.
     pub lines: Vec<String>,
 }

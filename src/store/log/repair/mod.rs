@@ -135,6 +135,16 @@ pub struct Incomplete {
     pub is_certain: bool,
 }
 
+/// A transaction whose outcome no file shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct UnknownOutcome {
+    pub producer_id: i64,
+    /// The first offset that is known to belong to it.
+    pub offset: Offset,
+    /// Whether it is known not to continue after the lost offsets.
+    pub has_ended: bool,
+}
+
 /// Whether offsets may be given up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Losses {
@@ -151,8 +161,8 @@ pub struct LogPlan {
     pub incomplete: Vec<Incomplete>,
     /// The lost offsets that may have had whole transactions, of which nothing is left to name them.
     pub unnamed: Vec<Range<Offset>>,
-    /// The transactions whose outcome the operator must name, by producer id and first offset.
-    pub unknown: Vec<(i64, Offset)>,
+    /// The transactions whose outcome the operator must name.
+    pub unknown: Vec<UnknownOutcome>,
     /// Why the log cannot be repaired at all.
     pub obstacle: Option<String>,
     edits: Edits,

@@ -9,7 +9,7 @@ use oncelog_engine::batch::{Header, add_sequence};
 use oncelog_engine::partition::{Aborted, OpenTransaction};
 use oncelog_engine::{Offset, Outcome, Producer, SortedMap};
 
-use super::{Incomplete, LogState};
+use super::{Incomplete, LogState, UnknownOutcome};
 
 /// What a log's other files say about its transactions.
 #[derive(Default)]
@@ -76,8 +76,7 @@ pub(super) struct Outcomes<'a> {
 pub(super) struct Resolved {
     pub(super) markers: SortedMap<Offset, (Producer, Outcome)>,
     pub(super) incomplete: Vec<Incomplete>,
-    /// The transactions whose outcome nothing tells, by producer id and first offset.
-    pub(super) unknown: Vec<(i64, Offset)>,
+    pub(super) unknown: Vec<UnknownOutcome>,
     /// The producers for whose markers the lost offsets have no room, so what is known contradicts itself.
     pub(super) unplaced: Vec<i64>,
 }
@@ -217,7 +216,8 @@ impl<'a> Outcomes<'a> {
             let markers = self.wanted.len();
             let mut state = stretch.state;
             if !losses.is_empty() {
-                outcome = self.resolve(stretch, losses, outcome, ended_by, marked_by);
+                let next_batch = later.map(|later| later.first).or(marker.map(|(offset, _)| offset));
+                outcome = self.resolve(stretch, losses, outcome, ended_by, marked_by, next_batch);
                 if let Some(wanted) = self.wanted.get(markers) {
                     marked_by = wanted.offsets.end;
                 }
@@ -252,7 +252,7 @@ impl<'a> Outcomes<'a> {
 
     /// Returns the outcome of a stretch that the `losses` with these numbers follow, and asks for a marker if it needs
     /// one. Without a marker it would end as `otherwise` says, below `marked_by`. It is known to have ended below
-    /// `ended_by`.
+    /// `ended_by`. `next_batch` is the offset of the producer's next known batch or marker.
     fn resolve(
         &mut self,
         stretch: &Stretch,
@@ -260,6 +260,7 @@ impl<'a> Outcomes<'a> {
         otherwise: Option<Outcome>,
         mut ended_by: Offset,
         marked_by: Offset,
+        next_batch: Option<Offset>,
     ) -> Option<Outcome> {
         let id = stretch.producer.id;
         let last = stretch.last;
@@ -271,9 +272,10 @@ impl<'a> Outcomes<'a> {
         }
         let mut open_until = last.saturating_add(1);
         for (at, open) in evidence.snapshots.range(open_until..) {
-            match open.get(&id).is_some_and(|open| open.first_offset <= last) {
-                true => open_until = *at,
-                false => ended_by = ended_by.min(*at),
+            match open.get(&id) {
+                Some(same) if same.first_offset <= last => open_until = *at,
+                Some(next) => ended_by = ended_by.min(next.first_offset),
+                None => ended_by = ended_by.min(*at),
             }
         }
         ended_by = ended_by.min(next_abort.map_or(Offset::MAX, |entry| entry.first_offset));
@@ -288,7 +290,12 @@ impl<'a> Outcomes<'a> {
         let otherwise =
             next_abort.filter(|entry| entry.last_offset < lost_end).map_or(otherwise, |_| Some(Outcome::Abort));
         let decided = self.state.decided.iter().filter(|it| it.producer_id == id && it.sealed_end > last);
-        let decided = decided.min_by_key(|it| it.sealed_end).filter(|it| it.sealed_end <= first_lost);
+        let decided = decided.min_by_key(|it| it.sealed_end);
+        let has_ended = match next_batch {
+            Some(next) => ended_by <= next,
+            None => ended_by < Offset::MAX || (decided.is_none() && !self.state.ongoing.contains(&id)),
+        };
+        let decided = decided.filter(|it| it.sealed_end <= first_lost);
         let was_marked = stretch.losses_before_next.is_some() || ended_by < Offset::MAX;
         // If an ended transaction stayed open, startup would apply its stored decision to the producer's next one too.
         let would_stay_open = ended_by < Offset::MAX && marked_by == Offset::MAX;
@@ -308,9 +315,9 @@ impl<'a> Outcomes<'a> {
             (None, _) if stretch.state == Records::LackAll => return otherwise,
             (None, _) => match self.state.chosen.get(&stretch.first) {
                 Some(Some(outcome)) => *outcome,
-                Some(None) => return otherwise,
-                None => {
-                    self.resolved.unknown.push((id, stretch.first));
+                Some(None) if !has_ended => return otherwise,
+                _ => {
+                    self.resolved.unknown.push(UnknownOutcome { producer_id: id, offset: stretch.first, has_ended });
                     return Some(Outcome::Abort);
                 }
             },

@@ -6,7 +6,7 @@ use std::path::Path;
 use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::{Offset, Outcome};
 
-use super::{Incomplete, LogPlan, Losses, Mend, MendKind};
+use super::{Incomplete, LogPlan, Losses, Mend, MendKind, UnknownOutcome};
 
 /// What the lines depend on, besides the plan.
 pub struct Wording<'a> {
@@ -44,12 +44,13 @@ impl LogPlan {
                 offsets_text(offsets)
             )
         }));
-        lines.extend(self.unknown.iter().map(|(id, offset)| {
+        lines.extend(self.unknown.iter().map(|UnknownOutcome { producer_id, offset, has_ended }| {
+            let open =
+                if *has_ended { "; --open does not apply, because the transaction has ended" } else { " or --open" };
             format!(
                 "unknown: {dir}: no file shows how the transaction of {} at offset {offset} ended: find out from its \
-                 other partitions or its application, and add --commit {dir}:{offset}, or the same with --abort or \
-                 --open",
-                wording.writer(*id)
+                 other partitions or its application, and add --commit {dir}:{offset}, or the same with --abort{open}",
+                wording.writer(*producer_id)
             )
         }));
         lines

@@ -421,7 +421,7 @@ impl World<'_> {
     fn true_outcomes(&self, repairs: &[LogRepair]) -> Vec<Chosen> {
         let mut chosen = Vec::new();
         for log in repairs {
-            for (_, offset) in &log.unknown {
+            for offset in log.unknown.iter().map(|it| &it.offset) {
                 let is_it = |(index, own): &(usize, Offset)| log.dir == format!("t-{index}") && own == offset;
                 let outcome = self.transactions.iter().find(|it| it.records.iter().any(is_it)).unwrap().outcome;
                 chosen.push(Chosen { dir: log.dir.clone().into(), offset: *offset, outcome });
