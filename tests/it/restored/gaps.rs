@@ -478,15 +478,20 @@ fn retention_keeps_a_gap_until_a_record_behind_it_expires() {
                 });
             }
         };
-        pass(&mut client, 7_200_000);
-        assert_eq!(earliest(&mut client, topic, 0), 10, "T-755: {topic}, {gap}");
+        // Each partition deletes its own segments, so `clock` can be done before the topic is.
+        let expire_up_to = |client: &mut Client, start: i64| {
+            pass(client, 7_200_000);
+            eventually("the deletion", || (earliest(client, topic, 0) >= start).then_some(()));
+            pass(client, 0);
+            assert_eq!(earliest(client, topic, 0), start, "T-755: {topic}, {gap}");
+        };
+        expire_up_to(&mut client, 10);
         let new = Batch { timestamp: clock.now().wall_ms, ..Batch::plain(1).values("new", 1) };
         let new = client.produce(topic, 0, None, &new).base_offset;
         assert_eq!(new, 11 + gap.parse::<i64>().unwrap(), "T-753: {topic}");
         pass(&mut client, 600_000);
         assert_eq!(values_from(&mut client, topic, 10), ["new-0"], "T-755: {topic}, {gap}");
-        pass(&mut client, 7_200_000);
-        assert_eq!(earliest(&mut client, topic, 0), new + 1, "T-755: {topic}, {gap}");
+        expire_up_to(&mut client, new + 1);
     }
 }
 
