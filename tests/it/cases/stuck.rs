@@ -226,8 +226,11 @@ fn c_44_an_offset_of_an_open_transaction_is_not_forgotten() {
         assert_eq!(client.offset_fetch(group, FREE, 0, false), (0, before), "{group}");
     }
     client.end_txn_surely("id", owner, true);
-    clock.advance(DAY_MS);
-    scene.crash_and_start(|parts| parts.clock = clock.clone());
+    // The day passes after the crash. Before it, a thread would begin to erase `meta.db-wal`, and outlive the crash.
+    scene.crash_and_start(|parts| {
+        clock.advance(DAY_MS);
+        parts.clock = clock.clone();
+    });
     client = scene.connect();
     for group in ["new", "old"] {
         assert_eq!(client.offset_fetch(group, FREE, 0, true), (0, 8), "{group}");
