@@ -11,6 +11,7 @@ pub mod fields;
 pub mod frame;
 pub mod guard;
 pub mod header;
+pub mod last_requests;
 pub mod otlp;
 pub mod produce;
 pub mod sasl;
@@ -19,7 +20,6 @@ pub mod skim;
 pub mod staged_offsets;
 pub mod streams;
 pub mod transactions;
-pub mod unacked;
 
 pub use apis::{Api, Order};
 pub use cursor::Malformed;

@@ -13,6 +13,7 @@ mod backup;
 mod bad_batches;
 mod cases;
 mod client_metrics;
+mod closing_members;
 mod cluster;
 mod cluster_ages;
 mod cluster_objects;

@@ -16,6 +16,7 @@ use serde_json::json;
 use uuid::Uuid;
 
 use crate::broker::TestBroker;
+use crate::closing_members::{CLOSES, send_and_close};
 use crate::process::child::eventually;
 use crate::process::serve_among;
 use crate::raw::batch::Batch;
@@ -57,20 +58,24 @@ impl Worker {
     }
 
     fn send(&mut self, acks: &[(RangeInclusive<i64>, i8)], max_records: i32, max_wait_ms: i32) -> Sent {
+        let request = self.request(acks, max_records, max_wait_ms);
+        self.epoch += 1;
+        self.client.send(1, &request)
+    }
+
+    fn request(&self, acks: &[(RangeInclusive<i64>, i8)], max_records: i32, max_wait_ms: i32) -> ShareFetchRequest {
         let batch = |(offsets, verdict): &(RangeInclusive<i64>, i8)| {
             let batch = AcknowledgementBatch::default().with_acknowledge_types(vec![*verdict]);
             batch.with_first_offset(*offsets.start()).with_last_offset(*offsets.end())
         };
         let partition = FetchPartition::default().with_acknowledgement_batches(acks.iter().map(batch).collect());
-        let request = ShareFetchRequest::default()
+        ShareFetchRequest::default()
             .with_group_id(Some(text("g").into()))
             .with_member_id(Some(text(self.id)))
             .with_share_session_epoch(self.epoch)
             .with_max_wait_ms(max_wait_ms)
             .with_max_records(max_records)
-            .with_topics(vec![FetchTopic::default().with_topic_id(self.topic).with_partitions(vec![partition])]);
-        self.epoch += 1;
-        self.client.send(1, &request)
+            .with_topics(vec![FetchTopic::default().with_topic_id(self.topic).with_partitions(vec![partition])])
     }
 
     fn response(&mut self, sent: Sent) -> ShareFetchResponse {
@@ -109,6 +114,23 @@ fn prepare(mut client: Client, configs: &[(&str, &str)]) -> Client {
 fn with_manual_clock() -> (TestBroker, Clock) {
     let clock = Clock::manual(Batch::plain(1).timestamp);
     (TestBroker::on(|_| {}, |parts| parts.clock = clock.clone()), clock)
+}
+
+#[test]
+fn the_acknowledgments_that_close_a_session_outlive_their_connection() {
+    for close in CLOSES {
+        let (broker, _clock) = with_manual_clock();
+        let mut control = prepare(broker.connect(), &[]);
+        assert_eq!(control.produce("t", 0, None, &Batch::plain(3)).code, 0);
+        let mut worker = Worker::join(broker.connect(), "a");
+        assert_eq!(worker.fetch(10), [(0..=2, 1)]);
+        let last = worker.request(&[(0..=1, ACCEPT)], 0, NO_WAIT).with_share_session_epoch(-1);
+        let frame = worker.client.framed(1, &last);
+        send_and_close(&mut control, worker.client, &frame, close, |_| {});
+        let mut next = Worker::join(control, "b");
+        let sent = next.send(&[], 10, LONG_WAIT);
+        assert_eq!(next.receive(sent), [(2..=2, 2)], "V-134: {close:?}");
+    }
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! A request of a closed connection does nothing (V-134).
+//! A request of a closed connection does nothing, unless `wire::last_requests` names it (V-134).
 //!
 //! A client closes its connection to give up its requests, and goes on without them. One that is applied later could
 //! join the client's next transaction. So after every wait that comes before a request is applied, [`Presence`] asks

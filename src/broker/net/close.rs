@@ -64,6 +64,14 @@ impl CloseReason {
         if error.kind() == io::ErrorKind::UnexpectedEof { Self::ClientClosed } else { Self::Broken(error) }
     }
 
+    /// Whether the client has closed its socket. Its system resets the connection if a response is unread or arrives later.
+    pub(super) fn is_hangup(&self) -> bool {
+        if let Self::Broken(error) = self {
+            return matches!(error.kind(), io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe);
+        }
+        matches!(self, Self::ClientClosed)
+    }
+
     /// Returns the label for metrics and logs.
     pub const fn cause(&self) -> &'static str {
         match self {

@@ -3,7 +3,7 @@
 use oncelog_runtime::waiting::futures::{noting_wait, unless, when_woken, within};
 use oncelog_wire::frame::{self, FrameKind, LENGTH_BYTES};
 use oncelog_wire::skim::{KEPT_BYTES, Skim};
-use oncelog_wire::{Api, Malformed, guard, header, unacked};
+use oncelog_wire::{Api, Malformed, guard, header, last_requests};
 
 use super::budget::RequestMemory;
 use super::close::CloseReason;
@@ -72,13 +72,13 @@ impl FrameAction {
     }
 
     /// Whether this is a request that a close does not cancel.
-    pub(super) fn is_unacked(&self) -> bool {
-        matches!(self, Self::Dispatch { request, .. } if is_unacked(request))
+    pub(super) fn outlives_close(&self) -> bool {
+        matches!(self, Self::Dispatch { request, .. } if outlives_close(request))
     }
 }
 
-fn is_unacked(request: &Incoming) -> bool {
-    request.api == Api::Produce && unacked::is_body(request.version, &request.body)
+fn outlives_close(request: &Incoming) -> bool {
+    last_requests::outlives_close(request.api, request.version, &request.body)
 }
 
 /// Whether a request is short work that gains from sharing a commit or a write with others, or is sent between those.
@@ -102,7 +102,7 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
     pipeline: &Pipeline,
     mut shutdown: watch::Receiver<bool>,
 ) -> CloseReason {
-    let mut is_last_unacked = false;
+    let mut last_outlives_close = false;
     peer.state.presence.set_aborts_before(net.service.abort_count());
     let mut stopping = pin!(when_woken(stopped(&mut shutdown)));
     let reason = loop {
@@ -133,7 +133,7 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
                 }
                 (action, _) => (action, None),
             };
-            is_last_unacked = action.is_unacked();
+            last_outlives_close = action.outlives_close();
             let has_waited = take(&mut reader.has_waited);
             let since = if has_waited { Instant::now() } else { reader.read_at };
             pipeline.push(ReadyRequest { action, frame_bytes: length, has_waited, since });
@@ -143,8 +143,8 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
             break reason;
         }
     };
-    if is_last_unacked && matches!(reason, CloseReason::ClientClosed) {
-        // A producer with acks=0 has left, and its last requests may take any time to be stored.
+    if last_outlives_close && reason.is_hangup() {
+        // The client has left, and its last requests may take any time to be stored.
         return unless(stopping, pin!(pipeline.idle())).await.map_or(CloseReason::Stopping, |()| reason);
     }
     reason
@@ -356,10 +356,10 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
         }
     }
 
-    /// Goes on after a clean close only for the sake of a Produce with acks=0. The writer drops every other request.
+    /// Goes on after a close only for the sake of a request that outlives it. The writer drops every other request.
     fn outlive(&self, reason: CloseReason, read: Option<&Incoming>) -> Result<(), CloseReason> {
-        let has_unacked = || read.is_some_and(is_unacked) || unacked::is_among(&self.ahead);
-        if !matches!(reason, CloseReason::ClientClosed) || !has_unacked() {
+        let has_work = read.is_some_and(outlives_close) || last_requests::any_outlives_close(&self.ahead);
+        if !reason.is_hangup() || !has_work {
             return Err(reason);
         }
         self.presence.set_gone();

@@ -42,6 +42,7 @@ pub(super) async fn write<W: AsyncWrite + Unpin>(
 ) -> CloseReason {
     let mut in_flight = InFlightRequests::default();
     let mut output = Output::default();
+    let mut close = CloseReason::ClientClosed;
     while poll_fn(|context| in_flight.poll_responses(pipeline, peer, net, context)).await {
         let now = activity.touch();
         let (count, end) = output.frame(&mut in_flight, now, net);
@@ -49,7 +50,17 @@ pub(super) async fn write<W: AsyncWrite + Unpin>(
             Poll::Ready(written) => (written.map_err(CloseReason::Broken), false),
             Poll::Pending => noting_wait(writer.write(output.all_pieces(), now, net, activity)).await,
         };
-        if let Some(end) = written.err().or(end) {
+        match written {
+            Ok(()) => {}
+            // The client's last requests may still be unread. The reader meets the close after them.
+            Err(reason) if reason.is_hangup() => {
+                peer.state.presence.set_gone();
+                output = Output::default();
+                close = reason;
+            }
+            Err(reason) => return reason,
+        }
+        if let Some(end) = end {
             return end;
         }
         output.pieces.shrink_to(KEPT_PIECES);
@@ -68,7 +79,7 @@ pub(super) async fn write<W: AsyncWrite + Unpin>(
             }
         }
     }
-    CloseReason::ClientClosed
+    close
 }
 
 /// Whether a request must not start (V-134). The socket is asked only now that the whole frame is read, because the end
@@ -77,7 +88,7 @@ fn is_given_up(ready: &ReadyRequest, peer: &Peer) -> bool {
     if ready.has_waited {
         peer.state.presence.look();
     }
-    peer.state.presence.is_gone() && !ready.action.is_unacked()
+    peer.state.presence.is_gone() && !ready.action.outlives_close()
 }
 
 fn start(ready: ReadyRequest, peer: &Arc<Peer>, net: &Network) -> (RequestSlot, RequestState) {

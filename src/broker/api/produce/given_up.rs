@@ -1,6 +1,6 @@
 //! Recognizes a Produce that its client has given up while it waited (V-134).
 
-use oncelog_wire::unacked;
+use oncelog_wire::last_requests::outlives_close;
 
 use super::Validated;
 use crate::api::service::Handled;
@@ -22,7 +22,7 @@ impl<'a> Interest<'a> {
     /// Fails with what becomes of the request if none of the batches may be stored.
     pub(super) fn check(&self, validated: &[Validated]) -> Result<(), Handled> {
         let presence = &self.call.peer.state.presence;
-        if presence.is_gone() && !unacked::is_body(self.call.version, &self.call.body()) {
+        if presence.is_gone() && !outlives_close(self.call.api, self.call.version, &self.call.body()) {
             return Err(Handled::Nothing);
         }
         let producer_id = validated.iter().find_map(|validated| match validated {

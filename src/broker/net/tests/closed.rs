@@ -102,7 +102,7 @@ async fn a_request_that_waited_starts_only_if_its_client_is_still_there() {
 }
 
 #[tokio::test]
-async fn only_a_produce_without_acks_and_transaction_outlives_its_connection() {
+async fn a_produce_outlives_its_connection_only_without_acks_and_transaction() {
     let mut transactional = BytesMut::from(&[0, 1, b'x', 0, 0, 0, 0, 0, 9][..]);
     transactional.put_slice(&produce(0, 10)[22..]);
     for (wait, bytes) in WAITS.into_iter().flat_map(|wait| [10, 9_000].map(|bytes| (wait, bytes))) {
@@ -118,6 +118,20 @@ async fn only_a_produce_without_acks_and_transaction_outlives_its_connection() {
         }
         [4, 5].into_iter().for_each(|id| broker.reply(id, Handled::Nothing));
         broker.expect(Event::Ended("left")).await;
+    }
+}
+
+#[tokio::test]
+async fn a_leave_outlives_its_connection_after_every_kind_of_wait() {
+    for wait in WAITS {
+        for bytes in [10, 9_000] {
+            println!("{wait:?}, {bytes} bytes");
+            let leave = frame(Api::LeaveGroup, 2, 2, &[0, 1, b'g', 0, 1, b'm']);
+            let (mut broker, _client) = after_wait(wait, &[produce(1, bytes), leave, alone(3)].concat(), true).await;
+            broker.expect_started([2]).await;
+            broker.respond(2);
+            broker.expect(Event::Ended("left")).await;
+        }
     }
 }
 
