@@ -15,7 +15,7 @@ pub use markers::{AdminMarker, AppendedMarker, Grant, MarkerRequest, MarkerStep}
 pub use open::{Aborted, OpenTransaction};
 pub use produce::{Admission, NotAdmitted};
 pub use producers::{RETAINED_BATCHES, TxnProtocol};
-pub use retries::PendingRetries;
+pub use retries::{PendingRetries, RetryCause};
 pub use snapshot::{EMPTY_SNAPSHOT_BYTES, InvalidSnapshot};
 
 use markers::Grants;

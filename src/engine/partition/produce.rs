@@ -17,6 +17,7 @@
 //! | INVALID_PRODUCER_ID_MAPPING | The grant is for another transactional id. | `check_grant` |
 //! | OUT_OF_ORDER_SEQUENCE_NUMBER | The sequence is not the next one. | `check_sequence`, `retries.rs` |
 //! | OUT_OF_ORDER_SEQUENCE_NUMBER | The sequences are those of an aborted batch. | `check_duplicate` |
+//! | KAFKA_STORAGE_ERROR | An earlier batch got this error, and has not been sent again. | `retries.rs` |
 //! | POLICY_VIOLATION | The partition has too many producers. | `check_limit` |
 //!
 //! The owner calls `check_limit`, `check_ownership` and `admit`, in this order.
@@ -24,7 +25,7 @@
 use super::Partition;
 use super::markers::{GrantEntry, GrantState};
 use super::producers::{ProducerEntry, RetainedBatch, TxnProtocol};
-use super::retries::PendingRetries;
+use super::retries::{PendingRetries, RetryCause};
 use crate::batch::{Header, add_sequence};
 use crate::known_bugs::{Bug, is_in};
 use crate::{Epoch, Now, Offset, Producer, Refusal, TransactionalId};
@@ -85,9 +86,14 @@ impl Partition {
                 self.pending_retries.remove(header.producer_id);
                 Ok(Admission::Append { base_offset })
             }
+            Err(NotAdmitted::Refused(Refusal::OutOfOrderSequence))
+                if self.pending_retries.follows_storage_error(header, now) =>
+            {
+                Err(Refusal::KafkaStorageError.into())
+            }
             Err(error) => {
                 if matches!(error, NotAdmitted::Unverified | NotAdmitted::Deciding) {
-                    self.pending_retries.record(header, now);
+                    self.pending_retries.record(header, RetryCause::Other, now);
                 }
                 Err(error)
             }

@@ -1,4 +1,4 @@
-//! Keeps a new producer's batches in order when its first batch gets a retriable error.
+//! Keeps a producer's batches in order when one of them gets a retriable error.
 //!
 //! An unknown producer may start at any sequence, because its state may have expired. If it has two batches in flight
 //! and only the second is accepted, the retry of the first can never succeed (KAFKA-14920). So the second gets
@@ -6,6 +6,10 @@
 //!
 //! Only batches sent before the client saw the error can overtake. The hold is therefore limited in count and time,
 //! which lets a client continue after it gives up on the first batch.
+//!
+//! If the batch was refused with KAFKA_STORAGE_ERROR, the later ones get that error too, also those of a known producer.
+//! librdkafka answers OUT_OF_ORDER_SEQUENCE_NUMBER with a new epoch. It then sends the unacknowledged batches of all its
+//! partitions again under that epoch, and no broker can tell that some of them are stored already.
 
 use std::cmp::Ordering;
 
@@ -23,6 +27,14 @@ const RETRY_WINDOW_MS: i64 = 30_000;
 /// any further batch after it has seen the error.
 const MAX_HELD_BACK: usize = RETAINED_BATCHES.saturating_sub(1);
 
+/// Why a batch must be sent again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RetryCause {
+    /// It got KAFKA_STORAGE_ERROR, as on a full disk.
+    Storage,
+    Other,
+}
+
 /// The earliest refused batch of each producer id.
 #[derive(Debug, Clone, Default)]
 pub struct PendingRetries(SortedMap<i64, RefusedBatch>);
@@ -31,6 +43,7 @@ pub struct PendingRetries(SortedMap<i64, RefusedBatch>);
 struct RefusedBatch {
     epoch: Epoch,
     sequence: i32,
+    cause: RetryCause,
     refused_at: Now,
     /// The number of later batches of this epoch that were held back.
     held_back: usize,
@@ -50,7 +63,7 @@ impl RefusedBatch {
 impl PendingRetries {
     /// Records a batch that got a retriable error. A batch that will not be retried must not be recorded, because later
     /// ones would be held back in vain.
-    pub fn record(&mut self, header: &Header, now: Now) {
+    pub fn record(&mut self, header: &Header, cause: RetryCause, now: Now) {
         let Some(producer) = header.producer().filter(|_| header.base_sequence >= 0) else { return };
         let mut sequence = header.base_sequence;
         if let Some(known) = self.0.get(&producer.id).filter(|known| !known.is_expired(now)) {
@@ -63,7 +76,8 @@ impl PendingRetries {
             }
         }
         self.evict_if_full(producer.id, now);
-        self.0.insert(producer.id, RefusedBatch { epoch: producer.epoch, sequence, refused_at: now, held_back: 0 });
+        let refused = RefusedBatch { epoch: producer.epoch, sequence, cause, refused_at: now, held_back: 0 };
+        self.0.insert(producer.id, refused);
     }
 
     /// Adds the entries of `other` for producers that have none here.
@@ -88,6 +102,15 @@ impl PendingRetries {
                 waits
             }
         }
+    }
+
+    /// Whether an earlier batch of this producer and epoch got a storage error, and is still to be retried.
+    pub(super) fn follows_storage_error(&self, header: &Header, now: Now) -> bool {
+        let Some(first) = self.0.get(&header.producer_id) else { return false };
+        first.cause == RetryCause::Storage
+            && first.epoch == header.producer_epoch
+            && first.is_before(header.base_sequence)
+            && !first.is_expired(now)
     }
 
     /// Ends the hold once a batch of the producer is accepted. The normal sequence check applies from then on.

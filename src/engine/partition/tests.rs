@@ -75,9 +75,11 @@ enum Step {
     Reload,
     /// A batch was refused on its way here.
     Miss(Sent),
+    /// The same, for lack of space.
+    NoSpace(Sent),
 }
 
-use Step::{Abort, End, Grant as Give, Idle, Miss, Reload, Seal, Send, Start, Unseal};
+use Step::{Abort, End, Grant as Give, Idle, Miss, NoSpace, Reload, Seal, Send, Start, Unseal};
 
 pub(super) fn now(ms: i64) -> Now {
     Now { mono_ms: ms, wall_ms: 1_700_000_000_000 + ms }
@@ -139,7 +141,8 @@ fn check(story: &str, steps: &[Step]) {
                 partition.expire(now(ms), 1000);
             }
             Start(offset) => partition.set_log_start(offset),
-            Miss(sent) => partition.pending_retries().record(&header(&sent), now(ms)),
+            Miss(sent) => partition.pending_retries().record(&header(&sent), RetryCause::Other, now(ms)),
+            NoSpace(sent) => partition.pending_retries().record(&header(&sent), RetryCause::Storage, now(ms)),
             Reload => {
                 let mut loaded = Partition::new(partition.log_start(), partition.log_end());
                 loaded.restore(&partition.snapshot(), now(ms)).unwrap();
@@ -150,6 +153,7 @@ fn check(story: &str, steps: &[Step]) {
 }
 
 const GAP: Expected = No(Refusal::OutOfOrderSequence);
+const FULL: Expected = No(Refusal::KafkaStorageError);
 const OLD: Expected = No(Refusal::InvalidProducerEpoch);
 const MAX: i32 = i32::MAX;
 
@@ -225,7 +229,25 @@ const OVERTAKING: &[(&str, &[Step])] = &[
         Give(0, 1), Seal(1, 0), Send(txn(0, 0, 1), Deciding), Unseal(1), Send(txn(0, 1, 1), GAP),
         Send(txn(0, 0, 1), At(0)), Send(txn(0, 1, 1), At(1)),
     ]),
-    ("disk full, or too large: merely idempotent", &[
+    ("disk full: a new producer", &[
+        NoSpace(plain(0, 0, 3)), Send(plain(0, 3, 1), FULL), Send(plain(0, 0, 3), At(0)), Send(plain(0, 3, 1), At(3)),
+    ]),
+    ("disk full: a known producer, whose duplicates and true gaps are still found", &[
+        Send(plain(0, 0, 1), At(0)), NoSpace(plain(0, 1, 1)), Send(plain(0, 2, 1), FULL), Send(plain(0, 3, 1), FULL),
+        Send(plain(0, 0, 1), Repeat(0)), Send(plain(0, 1, 1), At(1)), Send(plain(0, 3, 1), GAP), Send(plain(0, 2, 1), At(2)),
+    ]),
+    ("disk full: the first batch of a new epoch", &[
+        Send(plain(0, 0, 1), At(0)), NoSpace(plain(1, 0, 1)), Send(plain(1, 1, 1), FULL), Send(plain(2, 1, 1), GAP),
+        Send(plain(1, 0, 1), At(1)),
+    ]),
+    ("disk full: the refused batch was a duplicate", &[
+        Send(plain(0, 0, 1), At(0)), NoSpace(plain(0, 0, 1)), Send(plain(0, 1, 1), At(1)),
+    ]),
+    ("disk full: a client that has given the batch up learns of the gap", &[
+        Give(0, 1), Send(txn(0, 0, 1), At(0)), NoSpace(txn(0, 1, 1)), Idle(29_000), Send(txn(0, 2, 1), FULL),
+        Idle(1000), Send(txn(0, 2, 1), GAP),
+    ]),
+    ("too large: merely idempotent", &[
         Miss(plain(0, 0, 3)), Send(plain(0, 3, 1), GAP), Send(plain(0, 0, 3), At(0)), Send(plain(0, 3, 1), At(3)),
     ]),
     ("cut into smaller ones", &[
@@ -275,7 +297,7 @@ fn pending_retries_are_bounded() {
     let mut partition = Partition::new(0, 0);
     let sent = |id, sequence| header(&Sent { id, ..plain(0, sequence, 1) });
     for id in 0..5000 {
-        partition.pending_retries().record(&sent(id, 0), now(id));
+        partition.pending_retries().record(&sent(id, 0), RetryCause::Other, now(id));
     }
     assert_eq!(answer(partition.admit(&sent(4999, 1), None, TxnProtocol::Classic, now(5000))), GAP);
     assert_eq!(answer(partition.admit(&sent(4000, 1), None, TxnProtocol::Classic, now(5000))), GAP);

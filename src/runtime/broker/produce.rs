@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use oncelog_engine::batch::Header;
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::partition::TxnProtocol;
+use oncelog_engine::partition::{RetryCause, TxnProtocol};
 use oncelog_engine::{Offset, PartitionId, Refusal, ReplyTo, TransactionalId};
 use oncelog_metrics::Verified;
 use oncelog_store::space::SpaceLevel;
@@ -98,7 +98,7 @@ impl Broker {
         is_wanted: impl Fn() -> bool + Copy + Send + Unpin + 'a,
     ) -> impl Future<Output = Result<Produced, AppendRefusal>> + Unpin + 'a {
         let mut storing = if self.is_disk_low() {
-            self.report_missed(part, &batch.header);
+            self.report_missed(part, &batch.header, RetryCause::Storage);
             Storing::DiskLow
         } else {
             Storing::Appending(self.append(part, &batch))
@@ -162,9 +162,9 @@ impl Broker {
 
     /// Reports a batch that was refused before it reached the partition, so that later batches of its producer cannot
     /// overtake the retry.
-    pub fn report_missed(&self, part: PartitionId, header: &Header) {
+    pub fn report_missed(&self, part: PartitionId, header: &Header, cause: RetryCause) {
         if header.producer().is_some() {
-            self.router.deliver(Outgoing::Partition(part, PartitionMessage::Missed(Box::new(*header))));
+            self.router.deliver(Outgoing::Partition(part, PartitionMessage::Missed(Box::new(*header), cause)));
         }
     }
 

@@ -6,7 +6,7 @@ use oncelog_engine::batch::check::TimestampType;
 use oncelog_engine::batch::{Header, marker};
 use oncelog_engine::log::{Retention, SegmentSettings};
 use oncelog_engine::partition::TxnProtocol;
-use oncelog_engine::partition::{AdminMarker, Grant, MarkerRequest};
+use oncelog_engine::partition::{AdminMarker, Grant, MarkerRequest, RetryCause};
 use oncelog_engine::{Offset, ReplyTo, TransactionalId};
 use oncelog_store::log::RecoveryPoint;
 
@@ -16,7 +16,7 @@ use crate::messages::CompactionRequest;
 pub enum PartitionMessage {
     Append(Box<Append>),
     /// A batch was refused before it reached the partition, and its producer may send it again.
-    Missed(Box<Header>),
+    Missed(Box<Header>, RetryCause),
     /// Allows a transaction to write to the partition.
     Grant(Grant),
     /// Closes the grant of transaction `number`. Batches that are behind this message in the mailbox are refused.
@@ -94,7 +94,7 @@ impl PartitionMessage {
     /// Returns how many bytes the message appends, or `None` if it may need other disk work.
     pub(crate) fn light_bytes(&self) -> Option<usize> {
         match self {
-            Self::Grant(_) | Self::Seal { .. } | Self::Unseal { .. } | Self::Missed(_) => Some(0),
+            Self::Grant(_) | Self::Seal { .. } | Self::Unseal { .. } | Self::Missed(..) => Some(0),
             Self::Append(append) => Some(append.batch.len()),
             Self::WriteMarkers(orders) => Some(orders.len() * marker::MARKER_BYTES),
             Self::AdminMarker { .. }

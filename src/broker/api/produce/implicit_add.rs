@@ -39,7 +39,7 @@ pub(super) async fn add(ctx: &Ctx, call: &Call, validated: &mut [Validated]) {
     for one in validated {
         let Some((part, batch)) = transactional(one) else { continue };
         if codes::is_retriable(call.code(refusal)) {
-            ctx.broker.report_missed(part, &batch.header);
+            ctx.broker.report_missed(part, &batch.header, super::retry::cause_of(call.code(refusal)));
         }
         *one = Validated::Refused(refusal.into());
     }

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use oncelog_engine::batch::{Header, checksum};
+use oncelog_engine::partition::RetryCause;
 use oncelog_engine::{PartitionId, Refusal};
 use oncelog_wire::codes;
 
@@ -12,8 +13,12 @@ use crate::api::{Call, Ctx};
 /// Reports a batch that was refused with `code` to its partition, if the client will retry it.
 pub(super) fn report(ctx: &Ctx, part: PartitionId, records: Option<&Bytes>, code: i16) {
     if let Some(header) = retried_header(records, code) {
-        ctx.broker.report_missed(part, &header);
+        ctx.broker.report_missed(part, &header, cause_of(code));
     }
+}
+
+pub(super) fn cause_of(code: i16) -> RetryCause {
+    if code == codes::code(Refusal::KafkaStorageError) { RetryCause::Storage } else { RetryCause::Other }
 }
 
 /// Returns the header of a refused batch if its producer will retry it.

@@ -3,6 +3,7 @@
 
 use oncelog_engine::batch::Header;
 use oncelog_engine::batch::samples::header;
+use oncelog_engine::partition::RetryCause;
 use oncelog_engine::{PartitionId, Producer, Refusal, ReplyTo};
 use oncelog_store::disk::Disk;
 use oncelog_store::faults::{DiskFault, Operation, Rule};
@@ -41,7 +42,7 @@ fn send(harness: &mut Harness, kind: Kind, batch: (Producer, i32), part: Partiti
 /// Checks that the second batch is refused until the first one has been sent again.
 fn in_order(harness: &mut Harness, kind: Kind, producer: Producer, part: PartitionId) {
     let end = harness.high_watermark(part);
-    assert_eq!(send(harness, kind, (producer, 1), part), Err(Refusal::OutOfOrderSequence), "{kind:?}");
+    assert_eq!(send(harness, kind, (producer, 1), part), Err(DISK_FULL), "{kind:?}");
     assert_eq!(send(harness, kind, (producer, 0), part), Ok(end), "{kind:?}");
     assert_eq!(send(harness, kind, (producer, 1), part), Ok(end + 1), "{kind:?}");
 }
@@ -104,8 +105,27 @@ fn when_the_first_batch_was_refused_before_the_partition() {
         let (mut harness, p, _, a) = ready(HarnessOptions::default());
         harness.add("a", a, &[p]);
         let missed = Header { producer_id: a.id, producer_epoch: a.epoch, base_sequence: 0, ..header(1) };
-        harness.deliver(Outgoing::Partition(p, PartitionMessage::Missed(Box::new(missed))));
+        harness.deliver(Outgoing::Partition(p, PartitionMessage::Missed(Box::new(missed), RetryCause::Storage)));
         harness.run_until_idle();
         in_order(&mut harness, kind, a, p);
+    }
+}
+
+#[test]
+fn the_later_batches_of_a_known_producer_get_the_storage_error_too() {
+    for kind in [Kind::Transactional, Kind::Idempotent] {
+        let (mut harness, p, _, a) = ready(HarnessOptions::default());
+        harness.add("a", a, &[p]);
+        let first = send(&mut harness, kind, (a, 0), p).unwrap();
+        let dir = format!("{}/", harness.log_dir(p).display());
+        harness.disk.faults().add(Rule::always(Operation::Write, &dir, DiskFault::NoSpace));
+        assert_eq!(send(&mut harness, kind, (a, 1), p), Err(DISK_FULL), "{kind:?}");
+        harness.disk.faults().clear();
+        for sequence in 2..=5 {
+            assert_eq!(send(&mut harness, kind, (a, sequence), p), Err(DISK_FULL), "{kind:?}");
+        }
+        for sequence in 1..=5 {
+            assert_eq!(send(&mut harness, kind, (a, sequence), p), Ok(first + i64::from(sequence)), "{kind:?}");
+        }
     }
 }

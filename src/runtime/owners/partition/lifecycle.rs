@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::known_bugs::{Bug, is_in};
-use oncelog_engine::partition::{MarkerRequest, PendingRetries};
+use oncelog_engine::partition::{MarkerRequest, PendingRetries, RetryCause};
 use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, SortedMap};
 use oncelog_store::StoreError;
 use oncelog_store::error::{Damage, DamageCause};
@@ -426,9 +426,9 @@ impl Lifecycle {
         };
         for message in refused {
             if let PartitionMessage::Append(append) = message {
-                missed.record(&append.header, now);
-            } else if let PartitionMessage::Missed(header) = message {
-                missed.record(header, now);
+                missed.record(&append.header, RetryCause::Storage, now);
+            } else if let PartitionMessage::Missed(header, cause) = message {
+                missed.record(header, *cause, now);
             }
         }
     }

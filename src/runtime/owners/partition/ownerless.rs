@@ -52,7 +52,7 @@ fn reply_without_owner(
         }
         PartitionMessage::Grant(_)
         | PartitionMessage::Unseal { .. }
-        | PartitionMessage::Missed(_)
+        | PartitionMessage::Missed(..)
         | PartitionMessage::Configure(_)
         | PartitionMessage::ApplyRetention
         | PartitionMessage::Unlink

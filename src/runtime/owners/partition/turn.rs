@@ -200,7 +200,7 @@ impl PartitionOwner {
     ) -> Result<(), StoreError> {
         match message {
             PartitionMessage::Append(append) => self.admit(*append, now, buffer),
-            PartitionMessage::Missed(header) => self.engine.pending_retries().record(&header, now),
+            PartitionMessage::Missed(header, cause) => self.engine.pending_retries().record(&header, cause, now),
             PartitionMessage::Grant(grant) => self.grant(grant),
             PartitionMessage::Seal { id, producer_id, number, attempt } => {
                 let end = self.flushed_end_of(producer_id).unwrap_or(self.engine.log_end());

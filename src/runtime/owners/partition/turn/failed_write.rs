@@ -1,6 +1,7 @@
 //! What an owner does after a failed write, until its memory matches its files again.
 
 use oncelog_engine::Refusal;
+use oncelog_engine::partition::RetryCause;
 use oncelog_store::StoreError;
 
 use super::{SEALED_DAMAGED, TurnBuffer, seal_report};
@@ -27,7 +28,7 @@ impl PartitionOwner {
         turn.at_once.extend(buffer.on_failure.drain(..).map(|(to, reply)| Outgoing::Reply(to, reply)));
         let reloaded = self.reload();
         for header in &buffer.sequenced {
-            self.engine.pending_retries().record(header, self.last_turn);
+            self.engine.pending_retries().record(header, RetryCause::Storage, self.last_turn);
         }
         let result = match reloaded {
             Ok(()) | Err(StoreError::Full(_) | StoreError::Busy(_)) => MarkerStatus::Failed(Refusal::KafkaStorageError),
@@ -106,9 +107,11 @@ impl PartitionOwner {
                 turn.at_once.extend(to.map(|to| Outgoing::Reply(to, Reply::LogStart(log_start))));
             }
             PartitionMessage::Configure(config) => self.configure(config),
-            PartitionMessage::Missed(header) => self.engine.pending_retries().record(&header, self.last_turn),
+            PartitionMessage::Missed(header, cause) => {
+                self.engine.pending_retries().record(&header, cause, self.last_turn)
+            }
             PartitionMessage::Append(append) => {
-                self.engine.pending_retries().record(&append.header, self.last_turn);
+                self.engine.pending_retries().record(&append.header, RetryCause::Storage, self.last_turn);
                 turn.at_once.extend(reply_unopened(self.part, PartitionMessage::Append(append)));
             }
             message @ (PartitionMessage::ApplyRetention
