@@ -1,6 +1,5 @@
 //! A bucket that is slow or away, or has lost objects.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -123,7 +122,6 @@ pub(super) fn take_over_without(cluster: &mut Cluster<'_>) {
 pub(super) fn journal_limit(cluster: &mut Cluster<'_>) {
     let relay = cluster.relay_bucket();
     cluster.start_for_bulk();
-    cluster.run.refuses.store(true, Ordering::Release);
     let (mut bulk, load, open) = (Bulk::create(cluster.run, "bulk"), Load::start(cluster.run), cluster.pairs.begin());
     relay.set(Link::Cut);
     wait("a refusal", || {

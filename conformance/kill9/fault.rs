@@ -70,14 +70,6 @@ impl Fault {
         }
     }
 
-    /// Whether it makes the broker refuse single batches.
-    pub(crate) fn refuses(self) -> bool {
-        match self {
-            Self::Fill | Self::FillAndKill => true,
-            Self::Kill | Self::KillTwice | Self::KillInStart | Self::Freeze | Self::Terminate => false,
-        }
-    }
-
     /// Injects the fault and returns when the broker serves again. `probe` runs while the disk is full.
     pub(crate) fn inject(
         self,

@@ -1,9 +1,8 @@
 //! An idempotent producer that writes the processors' input.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::producer::{InFlight, Producer};
+use super::producer::Producer;
 use super::{Client, INPUTS, Run};
 use crate::dice::Dice;
 use crate::history::{Kind, Part, Topic};
@@ -17,7 +16,7 @@ pub(super) struct Feeder<'a> {
     run: &'a Run,
     name: String,
     dice: Dice,
-    producer: Option<(InFlight, Producer)>,
+    producer: Option<Producer>,
 }
 
 impl<'a> Feeder<'a> {
@@ -28,11 +27,7 @@ impl<'a> Feeder<'a> {
 
 impl Client for Feeder<'_> {
     fn attempt(&mut self) {
-        let in_flight = if self.run.refuses.load(Ordering::Acquire) { InFlight::One } else { InFlight::Five };
-        // No request is in flight between rounds, so the producer can be replaced.
-        self.producer.take_if(|(had, _)| *had != in_flight);
-        let make = || (in_flight, Producer::plain(self.run, in_flight));
-        let (_, producer) = self.producer.get_or_insert_with(make);
+        let producer = self.producer.get_or_insert_with(|| Producer::plain(self.run));
         let attempt = self.run.history.lock().begin(&self.name, Kind::Plain);
         for _ in 0..RECORDS {
             let part = Part { topic: Topic::In, number: self.dice.partition(INPUTS) };
@@ -53,7 +48,7 @@ impl Client for Feeder<'_> {
     }
 
     fn rest(&mut self) {
-        if let Some((_, producer)) = &self.producer {
+        if let Some(producer) = &self.producer {
             producer.flush(self.run, self.run.allow(LONGEST));
         }
     }

@@ -8,7 +8,7 @@ pub mod queue;
 mod raw;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -72,8 +72,6 @@ pub struct Run {
     pub offers_version_2: bool,
     /// How many transactions raw clients have ended with that version.
     pub version_2_ends: AtomicU32,
-    /// Whether this round refuses single batches; see [`producer::InFlight`].
-    pub refuses: AtomicBool,
     /// How often raw clients got each error code.
     pub refusals: Mutex<BTreeMap<i16, u32>>,
 }
@@ -93,7 +91,6 @@ impl Run {
             group_protocol: "classic".to_owned(),
             offers_version_2: false,
             version_2_ends: AtomicU32::new(0),
-            refuses: AtomicBool::new(false),
             refusals: Mutex::default(),
         }
     }

@@ -40,35 +40,20 @@ impl ProducerContext for Reports {
     }
 }
 
-/// How many requests a non-transactional producer may have in flight.
-///
-/// With several, a refused batch leaves a sequence gap. librdkafka then bumps its epoch and resends all unacknowledged
-/// batches of all partitions. If the connection drops at that point, it duplicates stored batches, which no broker can
-/// detect. Rounds that refuse batches therefore use one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum InFlight {
-    One,
-    Five,
-}
-
 pub(super) struct Producer {
     pub(super) client: ThreadedProducer<Reports>,
 }
 
 impl Producer {
     /// Creates an idempotent producer without transactions.
-    pub(super) fn plain(run: &Run, in_flight: InFlight) -> Self {
+    pub(super) fn plain(run: &Run) -> Self {
         let mut config = librdkafka::client(&run.bootstrap());
-        let in_flight = match in_flight {
-            InFlight::One => "1",
-            InFlight::Five => "5",
-        };
         config
             .set("linger.ms", "1")
             .set("enable.idempotence", "true")
-            .set("max.in.flight.requests.per.connection", in_flight)
-            // A record that times out makes librdkafka bump its epoch too, so this outlasts every outage.
-            .set("message.timeout.ms", "120000");
+            .set("max.in.flight.requests.per.connection", "5")
+            // A record that times out makes librdkafka bump its epoch, and send stored batches again under the new one.
+            .set("message.timeout.ms", "0");
         Self { client: config.create_with_context(Reports::default()).unwrap() }
     }
 
