@@ -57,6 +57,7 @@ impl<'a> Checker<'a> {
                 is_read.then_some(())
             })?;
         }
+        self.poller.explain_duplicates();
         rest.processors = (GROUP.to_owned(), BTreeMap::new());
         for number in 0..INPUTS {
             let stands = patiently(patience, "a group's offset", || self.poller.group(GROUP, number))?;

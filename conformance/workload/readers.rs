@@ -159,6 +159,18 @@ impl<'a> Poller<'a> {
         true
     }
 
+    /// Looks up the producer epochs of the duplicates that were found.
+    pub fn explain_duplicates(&mut self) {
+        let copies = self.run.history.lock().unnamed_copies();
+        for (part, offset) in copies {
+            let request = fetch_request(part.topic.name(), part.number, offset, isolation(View::Uncommitted));
+            let Some(answer) = self.line.ask(12, &request.with_max_bytes(1)) else { return };
+            if let Some(batch) = Fetched::of(&answer).batches().first() {
+                self.run.history.lock().name_producer(part, offset, batch.producer.id, batch.producer.epoch);
+            }
+        }
+    }
+
     /// Returns the transactional ids with an unfinished transaction.
     pub fn open(&mut self) -> Option<Vec<String>> {
         let answer = self.line.ask(0, &ListTransactionsRequest::default())?;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{Ack, History};
+use super::{Ack, History, Part};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AnomalyKind {
@@ -40,6 +40,8 @@ pub struct Anomaly {
     /// The round in which it was found.
     pub round: u32,
     pub detail: String,
+    /// The copies of a duplicate whose producer is not in `detail` yet. Consumers do not see it.
+    pub(super) unnamed: Vec<(Part, i64)>,
 }
 
 impl fmt::Display for Anomaly {
@@ -49,6 +51,21 @@ impl fmt::Display for Anomaly {
 }
 
 impl History {
+    /// Returns the places of duplicates that [`name_producer`](Self::name_producer) has not been given.
+    pub fn unnamed_copies(&self) -> Vec<(Part, i64)> {
+        self.anomalies.iter().flat_map(|anomaly| anomaly.unnamed.clone()).collect()
+    }
+
+    /// Adds the producer of a copy to the reports of its duplicate.
+    pub fn name_producer(&mut self, part: Part, offset: i64, id: i64, epoch: i16) {
+        for anomaly in &mut self.anomalies {
+            if anomaly.unnamed.contains(&(part, offset)) {
+                anomaly.unnamed.retain(|place| *place != (part, offset));
+                anomaly.detail.push_str(&format!("; {part} {offset} is from producer {id} with epoch {epoch}"));
+            }
+        }
+    }
+
     pub(super) fn describe(&self, number: usize) -> String {
         let Some(attempt) = self.attempts.get(number) else { return format!("no attempt {number}") };
         let mut text = format!(

@@ -273,7 +273,12 @@ impl History {
     /// Records an anomaly.
     pub fn wrong(&mut self, what: AnomalyKind, value: Option<Value>, detail: String) {
         let about = value.map(|value| format!("; {}", self.describe(value.attempt))).unwrap_or_default();
-        self.anomalies.push(Anomaly { what, round: self.round, detail: format!("{detail}{about}") });
+        self.anomalies.push(Anomaly {
+            what,
+            round: self.round,
+            detail: format!("{detail}{about}"),
+            unnamed: Vec::new(),
+        });
     }
 
     fn saw(&mut self, view: View, part: Part, offset: i64, payload: &str) {
@@ -295,8 +300,10 @@ impl History {
         }
         let place = *self.places.entry(value).or_insert((part, offset));
         if place != (part, offset) {
-            let detail = format!("{value} is at {part} {offset} and at {} {}", place.0, place.1);
-            self.wrong(AnomalyKind::Duplicate, Some(value), detail);
+            let about = self.describe(value.attempt);
+            let detail = format!("{value} is at {part} {offset} and at {} {}; {about}", place.0, place.1);
+            let unnamed = vec![place, (part, offset)];
+            self.anomalies.push(Anomaly { what: AnomalyKind::Duplicate, round: self.round, detail, unnamed });
         }
         if view == View::Committed && self.shown.insert((part, offset)) {
             self.showed(value, part, offset);

@@ -206,6 +206,11 @@ fn a_duplicate_is_found() {
             let values = fixture.attempt(Kind::Plain, KnownOutcome::Nothing, &[A]);
             fixture.both(A, 0, values[0]);
             fixture.seen(View::Uncommitted, A, 1, values[0]);
+            assert_eq!(fixture.history.unnamed_copies(), [(A, 0), (A, 1)]);
+            fixture.history.name_producer(A, 0, 7, 3);
+            fixture.history.name_producer(A, 1, 7, 4);
+            let report = fixture.history.anomalies()[0].to_string();
+            assert!(report.contains("0 is from producer 7 with epoch 3") && report.ends_with("epoch 4"), "{report}");
         },
         &[AnomalyKind::Duplicate],
     );
