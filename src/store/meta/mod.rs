@@ -30,6 +30,7 @@ use journal::{BesideJournal, change_tables};
 pub use redo::{CatalogChange, catalog_change, changes_rules, deletes_topic};
 pub use replica::{ClientRules, Replica, Startup, encode_commit};
 
+use std::io::IoSlice;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -48,6 +49,8 @@ use crate::StoreError;
 const CHECKPOINT_FORCED_BYTES: u64 = 12 << 20;
 /// Asking SQLite for that length costs about as much as a commit, so under load it is done once in this many commits.
 const MEASURE_COMMITS: u64 = 32;
+/// An erasure leaves the write-ahead log up to this much of its space, in which commits go on when the disk is full.
+const KEPT_WAL_BYTES: usize = 1 << 20;
 
 /// The sizes of the file header and of each frame header in SQLite's write-ahead log.
 const WAL_HEADER: i64 = 32;
@@ -210,7 +213,12 @@ impl Meta {
             blanked.map_err(|error| write_error(&*self.disk, "erasure of the recent commits", &error))?;
         }
         self.checkpointed = self.written;
+        let length = self.wal.file.size().map_err(|error| StoreError::from_read("meta.db-wal", &error))?;
         truncate_wal(&self.db, &*self.disk)?;
+        // SQLite takes a log of zeros for an empty one, and writes over it.
+        let zeros = vec![0; usize::try_from(length).unwrap_or(usize::MAX).min(KEPT_WAL_BYTES)];
+        let kept = self.wal.file.write_at(&[IoSlice::new(&zeros)], 0);
+        kept.map_err(|error| StoreError::from_write("meta.db-wal", &error))?;
         self.erasure = Erasure::Done;
         Ok(())
     }
@@ -465,7 +473,7 @@ impl CoordinatorStore for StoreWithReserve {
         self.store.checkpoint_if_due(idle)
     }
 
-    /// An erasure gives up the space of the write-ahead log, in which commits go on when the disk is full.
+    /// An erasure gives up the space of the write-ahead log for a moment, and might not get it back on a full disk.
     fn request_erasure(&mut self) {
         if self.space.level() == SpaceLevel::Ample {
             self.store.request_erasure();

@@ -127,8 +127,11 @@ fn an_erasure_leaves_no_copy_of_a_deleted_row() {
         if !is_idle {
             meta.request_erasure();
         }
+        let allocated = || std::fs::metadata(root.path().join("meta.db-wal")).unwrap().len();
+        let room = allocated();
         meta.checkpoint_if_due(is_idle).unwrap();
         assert!(!has_mark(), "{marks} marks");
+        assert!(allocated() >= room.min(1 << 20), "the log keeps its room for commits on a full disk");
         meta.commit(&rows(&[(3, 2, 1, true)], 3, 3)).unwrap();
         drop(meta);
         assert_eq!(start(root.path(), journal_bytes).unwrap().0.load().unwrap().offsets.len(), 2);

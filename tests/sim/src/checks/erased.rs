@@ -15,7 +15,8 @@ const END_FRONT: [u8; 5] = [2, 0, 0, 0, 32];
 pub fn check(harness: &mut Harness) {
     harness.erase_all();
     assert_eq!(harness.broken, None, "P8: an erasure ends the process");
-    assert_eq!(harness.disk.content(Path::new(META_WAL)).unwrap().len(), 0, "{META_WAL} is not erased");
+    let wal = harness.disk.content(Path::new(META_WAL)).unwrap();
+    assert!(wal.iter().all(|byte| *byte == 0), "{META_WAL} is not erased");
     for name in FILES {
         // Some runs have no journal.
         let Ok(content) = harness.disk.content(Path::new(name)) else { continue };
