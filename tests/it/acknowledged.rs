@@ -4,7 +4,7 @@ use crate::broker::TestBroker;
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
-use crate::raw::data::{Appended, LATEST, produce_request};
+use crate::raw::data::{Appended, EARLIEST, LATEST, list_offsets_request, produce_request};
 
 const MAX_TIMESTAMP: i64 = -3;
 const ROUNDS: i64 = 60;
@@ -44,4 +44,18 @@ fn the_record_is_found_by_its_time() {
 #[test]
 fn the_offset_behind_the_record_is_not_out_of_range() {
     after_each_write(1, |client, offset, _| client.fetch("t", 0, offset + 1, ReadUncommitted).code == 0);
+}
+
+#[test]
+fn delete_records_includes_the_record() {
+    after_each_write(1, |client, offset, _| client.delete_records(2, "t", 0, -1) == (0, offset + 1));
+    after_each_write(300_000, |client, offset, _| client.delete_records(2, "t", 0, offset + 1) == (0, offset + 1));
+}
+
+#[test]
+fn the_current_leader_epoch_ends_after_the_record() {
+    after_each_write(300_000, |client, offset, _| {
+        let listed = client.call(7, &list_offsets_request("t", 0, EARLIEST, ReadUncommitted));
+        client.epoch_end("t", listed.topics[0].partitions[0].leader_epoch) == offset + 1
+    });
 }

@@ -46,7 +46,8 @@ async fn end(
     part: Result<Option<PartitionId>, Refusal>,
     requested: &OffsetForLeaderPartition,
 ) -> Result<(i32, Offset), Refusal> {
-    let readable = ctx.broker.reader().readable(part?.ok_or(Refusal::UnknownTopicOrPartition)?).await?;
+    let readable =
+        ctx.broker.reader().readable_with_acknowledged(part?.ok_or(Refusal::UnknownTopicOrPartition)?).await?;
     let current = readable.leader_epoch();
     check_leader_epoch(requested.current_leader_epoch, current)?;
     let bounds = whole_bounds(&readable.published)?;

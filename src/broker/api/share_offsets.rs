@@ -109,7 +109,7 @@ fn started<'a>(
 }
 
 async fn lag(ctx: &Ctx, part: PartitionId, progress: &ShareProgress) -> Result<i64, Refusal> {
-    let log = ctx.broker.reader().readable(part).await?;
+    let log = ctx.broker.reader().readable_with_acknowledged(part).await?;
     let bounds = whole_bounds(&log.published)?;
     Ok(progress.lag(bounds.log_start, bounds.high_watermark, &log.unused()))
 }

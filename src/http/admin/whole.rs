@@ -67,7 +67,7 @@ impl Ops {
     }
 
     async fn producer_of(&self, part: PartitionId, offset: Offset) -> Result<i64, ApiError> {
-        let log = self.broker.reader().readable(part).await?;
+        let log = self.broker.reader().readable_with_acknowledged(part).await?;
         let broker = Arc::clone(&self.broker);
         let absent = || ApiError::unknown("There is no record at this offset.");
         if !(log.published.log_start..log.published.high_watermark).contains(&offset) {

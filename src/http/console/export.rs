@@ -121,7 +121,7 @@ impl Console {
         let permit = permit.map_err(|_| ApiError::unavailable("Two exports run already. Wait until one has ended."))?;
         let mut view = Vec::new();
         for (index, part) in self.parts(topic, partition)? {
-            let log = self.broker.reader().readable(part).await?;
+            let log = self.broker.reader().readable_with_acknowledged(part).await?;
             whole_bounds(&log.published)?;
             view.push(Left {
                 index,

@@ -135,7 +135,7 @@ impl Console {
             if expected.is_some_and(|expected| expected != before) {
                 return Err(Refusal::UnstableOffsetCommit.into());
             }
-            let log = self.broker.reader().readable(part).await?;
+            let log = self.broker.reader().readable_with_acknowledged(part).await?;
             let bounds = whole_bounds(&log.published)?;
             let offset = match (offset, time_unix_ms) {
                 (Some(offset), None) => offset.min(bounds.high_watermark).max(bounds.log_start),

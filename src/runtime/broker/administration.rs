@@ -137,6 +137,7 @@ impl Broker {
         part: PartitionId,
         offset: Offset,
     ) -> Result<Offset, Refusal> {
+        self.reader.await_acknowledged(part).await?;
         let Some(author) = by.cloned() else { return move_log_start(self.router(), part, offset).await };
         let catalog = self.catalog();
         let (topic, index) = catalog.part(part).ok_or(Refusal::UnknownTopicOrPartition)?;

@@ -28,6 +28,12 @@ impl FetchReader {
 
     /// Like [`readable`](Self::readable), with a view that has every record that was acknowledged before the call (T-532).
     pub async fn readable_with_acknowledged(&self, part: PartitionId) -> Result<Readable, Refusal> {
+        self.await_acknowledged(part).await?;
+        self.readable(part).await
+    }
+
+    /// Waits until the high watermark has passed every record that was acknowledged before the call.
+    pub(crate) async fn await_acknowledged(&self, part: PartitionId) -> Result<(), Refusal> {
         if let Some(shared) = self.shared(part) {
             let end = shared.acknowledged_end();
             let mut watch = shared.watch();
@@ -42,7 +48,7 @@ impl FetchReader {
                 return Err(Refusal::NotLeaderOrFollower);
             }
         }
-        self.readable(part).await
+        Ok(())
     }
 
     /// Like [`readable`](Self::readable), but waits only until `timeout` or shutdown, so that one partition does not

@@ -3,8 +3,6 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use kafka_protocol::messages::OffsetForLeaderEpochRequest;
-use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use oncelog_clock::Clock;
 use oncelog_cluster::RestoreRequest;
 use oncelog_config::DatabaseReplication;
@@ -23,12 +21,12 @@ use crate::console::fields;
 use crate::import;
 use crate::operators::series;
 use crate::process::copies::copy_dir;
+use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 use crate::raw::data::LATEST;
 use crate::raw::streams::{counting, join};
 use crate::raw::txn::Member;
-use crate::raw::{self, Client};
 use crate::retention::{earliest, names};
 
 const OFFSET_OUT_OF_RANGE: i16 = 1;
@@ -55,12 +53,6 @@ fn values_from(client: &mut Client, topic: &str, position: i64) -> Vec<String> {
 
 fn is_refused(client: &mut Client, topic: &str, position: i64) -> bool {
     client.fetch(topic, 0, position, ReadCommitted).code == OFFSET_OUT_OF_RANGE
-}
-
-fn epoch_end(client: &mut Client, topic: &str, epoch: i32) -> i64 {
-    let partition = OffsetForLeaderPartition::default().with_leader_epoch(epoch);
-    let topic = OffsetForLeaderTopic::default().with_topic(raw::text(topic).into()).with_partitions(vec![partition]);
-    client.call(4, &OffsetForLeaderEpochRequest::default().with_topics(vec![topic])).topics[0].partitions[0].end_offset
 }
 
 impl Stage {
@@ -168,7 +160,7 @@ fn a_marker_carries_readers_across_and_the_old_leader_epoch_ends_with_the_restor
         let batches = client.fetch("debits", 0, position, isolation).batches();
         assert_eq!(Vec::from_iter(batches.iter().map(|it| (it.base_offset, it.marker))), [(marker, Some(false))]);
     }
-    assert_eq!(epoch_end(&mut client, "debits", old_epoch), 10);
+    assert_eq!(client.epoch_end("debits", old_epoch), 10);
 }
 
 #[test]

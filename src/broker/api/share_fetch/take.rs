@@ -203,9 +203,9 @@ impl<'a> Taker<'a> {
             let end = whole_bounds(&log.watch.borrow()).map(|bounds| bounds.high_watermark);
             let offset = match (seen, end) {
                 (Position::Unstarted, _) => {
-                    self.start(&log.readable, view.settings.offset_reset, self.isolation(view, part)).await
+                    self.start(part, view.settings.offset_reset, self.isolation(view, part)).await
                 }
-                (Position::At(position), Ok(end)) if position > end => {
+                (Position::At(position), Ok(end)) if position > end && !log.readable.has_acknowledged(position) => {
                     let group = self.ticket.key.group.as_str();
                     tracing::info!(?group, part = part.0, position, end, "a share group returns to the end of a log");
                     Ok(end)
@@ -232,7 +232,8 @@ impl<'a> Taker<'a> {
     }
 
     /// With `read_committed`, the latest offset is the last stable one, so that no open transaction is read in part.
-    async fn start(&self, readable: &Readable, reset: OffsetReset, isolation: Isolation) -> Result<Offset, Refusal> {
+    async fn start(&self, part: PartitionId, reset: OffsetReset, isolation: Isolation) -> Result<Offset, Refusal> {
+        let readable = &self.ctx.broker.reader().readable_with_acknowledged(part).await?;
         let bounds = whole_bounds(&readable.published)?;
         let latest = bounds.limit(isolation);
         match reset {

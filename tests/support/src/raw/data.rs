@@ -4,9 +4,11 @@ use bytes::Bytes;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::AbortedTransaction;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{
-    BrokerId, FetchRequest, FetchResponse, ListOffsetsRequest, ProduceRequest, ProduceResponse,
+    BrokerId, FetchRequest, FetchResponse, ListOffsetsRequest, OffsetForLeaderEpochRequest, ProduceRequest,
+    ProduceResponse,
 };
 
 use super::batch::{self, Batch, Stored};
@@ -144,6 +146,14 @@ impl Client {
         let answer = self.call(8, &list_offsets_request(topic, part, timestamp, isolation));
         let result = &answer.topics[0].partitions[0];
         (result.error_code, result.offset, result.timestamp)
+    }
+
+    /// Returns the offset at which a leader epoch ends in partition 0.
+    pub fn epoch_end(&mut self, topic: &str, epoch: i32) -> i64 {
+        let partition = OffsetForLeaderPartition::default().with_leader_epoch(epoch);
+        let topic = OffsetForLeaderTopic::default().with_topic(text(topic).into()).with_partitions(vec![partition]);
+        let response = self.call(4, &OffsetForLeaderEpochRequest::default().with_topics(vec![topic]));
+        response.topics[0].partitions[0].end_offset
     }
 }
 
