@@ -63,6 +63,7 @@ pub(crate) const SWAP_SUFFIX: &str = ".swap";
 /// These end the names that record the gap of a restore.
 pub(crate) const OPEN_GAP_SUFFIX: &str = ".skipped";
 pub(crate) const REFUSING_GAP_SUFFIX: &str = ".refused";
+pub(crate) const HIDDEN_GAP_SUFFIX: &str = ".hidden";
 
 /// What `oncelog backup` does with a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -112,6 +113,7 @@ const IN_PARTITION: &[(Name, InBackup)] = &[
     (Name::Numbered(SWAP_SUFFIX), InBackup::Whole),
     (Name::Numbered(OPEN_GAP_SUFFIX), InBackup::Whole),
     (Name::Numbered(REFUSING_GAP_SUFFIX), InBackup::Whole),
+    (Name::Numbered(HIDDEN_GAP_SUFFIX), InBackup::Whole),
     (Name::Matching(is_cleaned), InBackup::Absent),
     (Name::Numbered(TORN_SUFFIX), InBackup::Absent),
     (Name::Numbered(REMOVED_SUFFIX), InBackup::Absent),

@@ -13,7 +13,7 @@ const RATE_FACTOR: i64 = 10;
 const LEAST_OFFSETS: i64 = 1_000;
 /// No changelog gets this many records in a second, because one thread writes it.
 const ANY_RATE: i64 = 10_000_000;
-/// Kafka Streams gives this ending to the changelogs that it creates.
+/// Kafka Streams and Faust give this ending to the changelogs that they create.
 const CHANGELOG_SUFFIX: &str = "-changelog";
 
 /// Where a log ended before the restore.
@@ -205,12 +205,32 @@ fn read_end(reader: &mut Reader<'_>) -> Option<LostEnd> {
     Some(if reader.u8()? == 1 { LostEnd::Certain(reader.i64()?) } else { LostEnd::AtLeast(reader.i64()?) })
 }
 
+/// How much speaks for a topic being the changelog of an exactly-once store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Changelog {
+    No,
+    /// Only its name does.
+    ByName,
+    /// It belongs to an application of Kafka Streams, and has had no transaction.
+    OfStreams,
+    Certain,
+}
+
+/// What a restored log ends with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LastBatch {
+    None,
+    Plain,
+    /// A log with an open transaction counts as this too, because its marker is still to come.
+    Transactional,
+}
+
 /// What one log may have lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogLoss {
     /// The number of the latest note.
     pub note: i64,
-    pub kind: GapKind,
+    changelog: Changelog,
     pub since_wall_ms: i64,
     size: GapSize,
     end: LostEnd,
@@ -218,21 +238,56 @@ pub struct LogLoss {
 
 /// A partition as the notes name it.
 #[derive(Debug, Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub struct NotedPartition<'a> {
     pub id: PartitionId,
     pub dir: &'a str,
     pub topic: &'a str,
     /// Whether the topology of a streams group has the topic as a changelog.
     pub is_stated_changelog: bool,
+    /// Whether any partition of the topic was ever added to a transaction.
+    pub has_had_transactions: bool,
+    /// The [ids](streams_application) of all exactly-once applications of Kafka Streams.
+    pub applications: &'a SortedSet<String>,
+}
+
+impl NotedPartition<'_> {
+    fn changelog(&self, notes: &[LossNote]) -> Changelog {
+        if notes.iter().any(|note| note.changelogs.contains(self.topic)) {
+            return Changelog::Certain;
+        }
+        if !self.is_stated_changelog && !self.topic.ends_with(CHANGELOG_SUFFIX) {
+            return Changelog::No;
+        }
+        let mut prefixes = self.topic.match_indices('-').filter_map(|(at, _)| self.topic.get(..at));
+        if self.has_had_transactions {
+            Changelog::Certain
+        } else if self.is_stated_changelog || prefixes.any(|prefix| self.applications.contains(prefix)) {
+            Changelog::OfStreams
+        } else {
+            Changelog::ByName
+        }
+    }
+}
+
+/// Returns the application id in a transactional id of Kafka Streams, which is `APPLICATION-UUID-THREAD`.
+pub fn streams_application(transactional_id: &str) -> Option<&str> {
+    let (mut rest, thread) = transactional_id.rsplit_once('-')?;
+    thread.parse::<u32>().ok()?;
+    for digits in [12, 4, 4, 4, 8] {
+        let (front, part) = rest.rsplit_once('-')?;
+        if part.len() != digits || !part.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return None;
+        }
+        rest = front;
+    }
+    Some(rest)
 }
 
 impl LogLoss {
     /// Returns what each note says about a partition, oldest first. It is empty if the partition needs no gap.
     pub fn of(notes: &[LossNote], part: NotedPartition<'_>) -> Vec<Self> {
-        let is_changelog = part.is_stated_changelog
-            || part.topic.ends_with(CHANGELOG_SUFFIX)
-            || notes.iter().any(|note| note.changelogs.contains(part.topic));
-        let kind = if is_changelog { GapKind::Refusing } else { GapKind::Open };
+        let changelog = part.changelog(notes);
         let mut losses = Vec::new();
         for note in notes.iter().filter(|note| note.parts_end.is_none_or(|end| part.id.0 < end)) {
             let end = note.end_of(part.dir);
@@ -240,7 +295,7 @@ impl LogLoss {
                 losses.clear();
             } else if end != LostEnd::NOTHING_LOST || note.size != GapSize::Automatic {
                 let since_wall_ms = note.since_wall_ms.unwrap_or(0);
-                losses.push(Self { note: note.number, kind, since_wall_ms, size: note.size, end });
+                losses.push(Self { note: note.number, changelog, since_wall_ms, size: note.size, end });
             }
         }
         losses
@@ -256,6 +311,18 @@ impl LogLoss {
         })
     }
 
+    /// An exactly-once store needs the refusal even if its changelog is empty, while a marker stalls a table of Faust.
+    pub fn kind(&self, last: LastBatch) -> GapKind {
+        match (self.changelog, last) {
+            (Changelog::Certain, _)
+            | (Changelog::OfStreams, LastBatch::None | LastBatch::Transactional)
+            | (Changelog::ByName, LastBatch::Transactional) => GapKind::Refusing,
+            (Changelog::No, LastBatch::Transactional) => GapKind::Open,
+            (Changelog::OfStreams, LastBatch::Plain)
+            | (Changelog::ByName | Changelog::No, LastBatch::None | LastBatch::Plain) => GapKind::Hidden,
+        }
+    }
+
     /// Returns the offset of the marker for a log whose records end at `end`, or `None` if it has lost nothing.
     /// `peak_rate` gives the most records that the log has got in a second. It is called only for an estimate.
     ///
@@ -263,6 +330,7 @@ impl LogLoss {
     /// the first one's gap and the records that have followed it.
     pub fn marker<E>(
         &self,
+        kind: GapKind,
         end: Offset,
         now_wall_ms: i64,
         peak_rate: &dyn Fn() -> Result<i64, E>,
@@ -273,8 +341,8 @@ impl LogLoss {
             (GapSize::Automatic, LostEnd::Certain(lost_end)) if lost_end <= end => return Ok(None),
             (GapSize::Automatic, LostEnd::Certain(_)) => 0,
             (GapSize::Automatic, LostEnd::AtLeast(_)) => {
-                let rate = match self.kind {
-                    GapKind::Open => peak_rate()?.saturating_mul(RATE_FACTOR).saturating_add(1),
+                let rate = match kind {
+                    GapKind::Open | GapKind::Hidden => peak_rate()?.saturating_mul(RATE_FACTOR).saturating_add(1),
                     GapKind::Refusing => ANY_RATE,
                 };
                 let lost_ms = now_wall_ms.saturating_sub(self.since_wall_ms).max(0);

@@ -1,7 +1,7 @@
 //! The offsets that a log has left unused after a restore, because lost records may have had them (T-753 to T-755).
 //!
 //! In the segments, batches without records take up a gap, so that every release and Kafka's tools can read the log. A marker
-//! follows them, and carries readers to the gap's end. These gaps are unrelated to those of compaction and of a repair.
+//! follows them, and carries readers to the gap's end unless the gap is hidden. These gaps are unrelated to those of compaction and of a repair.
 
 use std::ops::Range;
 
@@ -18,6 +18,9 @@ pub enum GapKind {
     Open,
     /// It is refused, so that Kafka Streams rebuilds the store that has the lost records.
     Refusing,
+    /// It waits for the next record, and no reader gets the marker. A client that has never met a transaction may take a
+    /// marker for a record, or wait forever for a record at its offset.
+    Hidden,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,6 +32,16 @@ pub struct RestoreGap {
     /// The [number](super::loss::LossNote::number) of the restore's note.
     pub note: i64,
     pub kind: GapKind,
+}
+
+impl RestoreGap {
+    /// The first offset after the gap that a reader gets.
+    fn end(&self) -> Offset {
+        match self.kind {
+            GapKind::Open | GapKind::Refusing => self.marker,
+            GapKind::Hidden => self.marker.saturating_add(1),
+        }
+    }
 }
 
 /// A log's gaps in ascending order. Most logs have none.
@@ -51,9 +64,24 @@ impl RestoreGaps {
             if from < gap.start {
                 return from..gap.start;
             }
-            from = from.max(gap.marker);
+            from = from.max(gap.end());
         }
         from..Offset::MAX
+    }
+
+    /// Whether no reader gets the batch at this offset.
+    pub fn contains(&self, offset: Offset) -> bool {
+        self.stretch_from(offset).start != offset
+    }
+
+    /// Moves an end back over the hidden gaps that lead up to it, because no batch would take a reader there (T-756).
+    pub fn visible_end(&self, mut end: Offset, log_start: Offset) -> Offset {
+        for gap in self.0.iter().rev() {
+            if gap.kind == GapKind::Hidden && end <= gap.end() {
+                end = end.min(gap.start.max(log_start));
+            }
+        }
+        end
     }
 
     /// Whether a reader at this position has state from records that the restore has taken back (T-754). A reader of
@@ -127,6 +155,25 @@ mod tests {
             assert_eq!(gaps().stretch_from(from), stretch, "T-754: from {from}");
         }
         assert_eq!(gaps().stretch_from(301), 400..Offset::MAX);
+    }
+
+    #[test]
+    fn hidden_gaps_give_no_marker_and_do_not_end_a_log() {
+        let hidden = |start, marker| RestoreGap { start, marker, note: 0, kind: GapKind::Hidden };
+        let all = RestoreGaps::of([gaps().all(), &[hidden(401, 500), hidden(501, 600), hidden(610, 700)]].concat());
+        assert_eq!([400, 401, 600].map(|from| all.stretch_from(from)), [400..401, 601..610, 601..610]);
+        for (end, log_start, visible) in [
+            (101, 0, 101),
+            (401, 0, 401),
+            (500, 0, 401),
+            (601, 0, 401),
+            (601, 450, 450),
+            (601, 601, 601),
+            (602, 0, 602),
+            (701, 0, 610),
+        ] {
+            assert_eq!(all.visible_end(end, log_start), visible, "T-756: {log_start}..{end}");
+        }
     }
 
     #[test]

@@ -94,7 +94,8 @@ impl Ops {
             if view.availability != Availability::Open && !holds_back(&view) {
                 continue;
             }
-            widen(totals.lags.entry(topic.name.clone()).or_default(), &view, now.wall_ms);
+            let records = view.held_records(&slot.shared.unused());
+            widen(totals.lags.entry(topic.name.clone()).or_default(), &view, records, now.wall_ms);
             totals.held.partitions = totals.held.partitions.saturating_add(u64::from(holds_back(&view)));
             totals.held.late = totals.held.late.saturating_add(u64::from(self.is_late(part, &view, now.wall_ms)));
             if view.availability != Availability::Open {
@@ -215,8 +216,7 @@ pub(crate) fn held_ms(view: &Published, wall_ms: i64) -> i64 {
     view.oldest_open.map_or(0, |open| wall_ms.saturating_sub(open.started_wall_ms).max(0))
 }
 
-fn widen(lag: &mut StableLag, view: &Published, wall_ms: i64) {
-    let records = view.high_watermark.saturating_sub(view.last_stable);
+fn widen(lag: &mut StableLag, view: &Published, records: i64, wall_ms: i64) {
     lag.records = lag.records.max(records);
     if holds_back(view) {
         let behind = Duration::from_millis(u64::try_from(held_ms(view, wall_ms)).unwrap_or(0));

@@ -165,7 +165,7 @@ impl Ops {
                 last_stable_offset: view.last_stable,
                 watermark: view.high_watermark,
                 high_watermark: view.high_watermark,
-                held_records: view.high_watermark.saturating_sub(view.last_stable),
+                held_records: view.held_records(&self.broker.router().partitions.slot(part)?.shared.unused()),
                 held_ms: held_ms(&view, now.wall_ms),
                 holder,
             })

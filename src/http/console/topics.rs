@@ -262,7 +262,7 @@ impl Console {
             if holds_back(&view) {
                 let held = held.get_or_insert_default();
                 held.partitions += 1;
-                held.records += view.high_watermark - view.last_stable;
+                held.records += view.held_records(&slot.shared.unused());
                 held.held_ms = held.held_ms.max(held_ms(&view, self.now_ms()));
             }
             // The counts of an unloaded or unreadable partition are unknown unless it is empty. Readiness reports

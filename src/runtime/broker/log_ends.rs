@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use oncelog_engine::log::restore_gaps::UnusedOffsets;
+use oncelog_engine::log::restore_gaps::{RestoreGaps, UnusedOffsets};
 use oncelog_engine::{Offset, PartitionId, SortedMap};
-use oncelog_store::log::{end_of, unused_offsets_of};
+use oncelog_store::log::{end_of, restore_gaps_of};
 
 use crate::broker::Broker;
 use crate::owners::partition::published::{Availability, Published, SharedPartition};
@@ -31,8 +31,9 @@ impl LogEnds {
         })
     }
 
-    fn closed(log_start: Offset, end: Offset, unused: UnusedOffsets) -> Self {
-        Self { log_start, last_stable: end, high_watermark: end, unused }
+    fn closed(log_start: Offset, end: Offset, gaps: &RestoreGaps) -> Self {
+        let end = gaps.visible_end(end, log_start);
+        Self { log_start, last_stable: end, high_watermark: end, unused: gaps.unused() }
     }
 
     /// The number of offsets that the log has used.
@@ -63,12 +64,13 @@ fn closed_end(router: &Router, part: PartitionId) -> Option<LogEnds> {
     if view.availability == Availability::Damaged {
         let row = router.partitions.damaged_row(&slot)?;
         let end = row.point.map_or(0, |point| point.synced_offset).max(view.high_watermark);
-        return Some(LogEnds::closed(row.log_start, end, slot.shared.unused()));
+        let gaps = slot.shared.reader().map(|reader| reader.restore_gaps()).unwrap_or_default();
+        return Some(LogEnds::closed(row.log_start, end, &gaps));
     }
     let source = router.partitions.unopened(&slot).filter(|_| view.oldest_open.is_none())?;
     let end = end_of(&*source.disk, &source.dir, source.row.point);
-    match end.and_then(|end| Ok((end, unused_offsets_of(&*source.disk, &source.dir)?))) {
-        Ok((end, unused)) => end.map(|end| LogEnds::closed(source.row.log_start, end, unused)),
+    match end.and_then(|end| Ok((end, restore_gaps_of(&*source.disk, &source.dir)?))) {
+        Ok((end, gaps)) => end.map(|end| LogEnds::closed(source.row.log_start, end, &gaps)),
         Err(error) => {
             // Any damage is reported when the partition is opened.
             tracing::debug!(%error, part = part.0, "cannot find the end offset of a partition");

@@ -144,7 +144,7 @@ impl OpenLog {
         let start = row.log_start.min(self.log.next_offset());
         let end = self.log.next_offset();
         let last_stable = self.producers.engine.first_unstable().map_or(end, |first| first.max(start).min(end));
-        Published::open(start, end, last_stable, None)
+        Published::open(start, end, last_stable, None).visible_in(&self.log.reader())
     }
 
     fn is_due(&self) -> bool {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::incarnations::wall_ms_of;
-use oncelog_engine::log::loss::{LogLoss, LossNote, NotedPartition};
+use oncelog_engine::log::loss::{LogLoss, LossNote, NotedPartition, streams_application};
 use oncelog_engine::log::segments::partition_dir;
-use oncelog_engine::{PartitionId, Producer, SortedMap};
+use oncelog_engine::{PartitionId, Producer, SortedMap, SortedSet, TopicId};
 use oncelog_store::log::last_write;
 use oncelog_store::{StoreError, parallel, restored};
 
@@ -68,13 +68,24 @@ impl PartitionRecovery<'_> {
         let producer = Producer { id: self.coordinator.allocate_producer_id(), epoch: 0 };
         commit(self.coordinator, self.store)?;
         let changelogs = self.coordinator.stated_changelogs();
+        let ids = self.coordinator.txns.iter();
+        let applications: SortedSet<String> =
+            ids.filter_map(|(id, _)| streams_application(id.as_str()).map(str::to_owned)).collect();
+        let with_transactions: SortedSet<TopicId> =
+            self.coordinator.all_parts().filter(|(_, row)| row.transactional).map(|(_, row)| row.topic).collect();
         let mut may_commit = self.coordinator.may_commit();
         for (id, row) in self.coordinator.all_parts() {
             let Some(topic) = self.coordinator.stored_catalog().topic_by_id(row.topic) else { continue };
             let name = topic.name.as_str();
-            let dir = &partition_dir(name, row.index);
-            let is_stated_changelog = changelogs.contains(&topic.name);
-            let losses = LogLoss::of(notes, NotedPartition { id, dir, topic: name, is_stated_changelog });
+            let part = NotedPartition {
+                id,
+                dir: &partition_dir(name, row.index),
+                topic: name,
+                is_stated_changelog: changelogs.contains(&topic.name),
+                has_had_transactions: with_transactions.contains(&row.topic),
+                applications: &applications,
+            };
+            let losses = LogLoss::of(notes, part);
             let is_pending =
                 || self.coordinator.pending_decisions().any(|(_, pending)| pending.parts.contains_key(&id));
             if !losses.is_empty() && (!is_in(Bug::RestoreUsesOffsetsAgain) || is_pending()) {

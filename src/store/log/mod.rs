@@ -67,7 +67,7 @@ pub use prefetch::{prefetch_for_opening, uncached_for_opening};
 pub use reader::{LogRead, LogReader, ReadOutcome};
 pub use redo::Redo;
 pub use replay::Replay;
-pub use restore_gaps::unused_offsets_of;
+pub use restore_gaps::restore_gaps_of;
 pub use retention::{
     DroppedSegments, FilesLeft, bytes_of, end_of, has_deleted_segment, may_expire, unverified_bytes_of,
 };

@@ -27,7 +27,7 @@ use crate::log::reader::Hints;
 use crate::log::recover::{ScanOutcome, recover};
 use crate::log::recovery_point::{replace, write_epochs};
 use crate::log::replay::{Replay, replay};
-use crate::log::restore_gaps::parse_gap;
+use crate::log::restore_gaps::{parse_gap, recorded_gaps};
 use crate::log::retention::remove_saved_bytes;
 use crate::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
 use crate::log::txn_indexes::{are_complete_or_vouched_for, rebuild};
@@ -309,7 +309,7 @@ impl DirListing {
             }
         }
         found.proven_end = proven_end(&names);
-        found.restore_gaps = RestoreGaps::of(names.iter().filter_map(|name| parse_gap(name)).collect());
+        found.restore_gaps = recorded_gaps(&names);
         let bases: Vec<Offset> = found.bases.iter().copied().collect();
         found.remains = SwapRemains::find(location, &names, &bases)?;
         found.bases.retain(|base| !found.remains.superseded.contains(base));

@@ -79,7 +79,7 @@ enum FirstBatch {
 ///   file).
 /// * Browsing in the console: `heads` and `aborted_entries` (this file).
 /// * Compaction: `compaction_need` and `layout` (`compaction/`).
-/// * The gaps of restores: `restore_gaps` and `refuses` (`restore_gaps.rs`).
+/// * The gaps of restores: `restore_gaps`, `visible_end` and `refuses` (`restore_gaps.rs`).
 /// * Size and age: `bytes`, `segment_count` and `expired` (`retention.rs`).
 ///
 /// The groups are independent of each other. A read returns only verified batches (`chain.rs`). It stops before a damaged
@@ -299,7 +299,7 @@ impl LogReader {
                     Some(Peeked::Bytes(batch)) => marker::read(batch).and_then(|marker| marker.outcome),
                     Some(Peeked::Short | Peeked::WouldBlock) | None => None,
                 };
-                if header.base_offset < limit && gaps.stretch_from(header.base_offset).start == header.base_offset {
+                if header.base_offset < limit && !gaps.contains(header.base_offset) {
                     heads.push(BatchHead { header, marker });
                 }
                 chain.pass(&header, size);

@@ -3,31 +3,51 @@
 //! Fillers take up the gap's offsets, in segments of their own. Once they are durable, an empty file records the gap in its
 //! name, and the owner appends the marker. So a recorded gap never holds a record that a reader needs, whatever release has
 //! written to the log since. After a crash before the record, the next gap takes the fillers in.
+//!
+//! A hidden gap is recorded as an open one with a second file beside it, so a release that knows no hidden gaps still
+//! serves the log correctly.
 
 use std::path::Path;
 
 use oncelog_engine::Offset;
 use oncelog_engine::batch::{Header, remains};
-use oncelog_engine::log::restore_gaps::{GapKind, RestoreGap, RestoreGaps, UnusedOffsets};
+use oncelog_engine::log::loss::LastBatch;
+use oncelog_engine::log::restore_gaps::{GapKind, RestoreGap, RestoreGaps};
 use oncelog_engine::log::segments::is_filler;
 
 use crate::StoreError;
 use crate::disk::Disk;
 use crate::log::segment::{path_text, remove_if_there};
 use crate::log::{Log, LogReader};
-use crate::names::{OPEN_GAP_SUFFIX, REFUSING_GAP_SUFFIX};
+use crate::names::{HIDDEN_GAP_SUFFIX, OPEN_GAP_SUFFIX, REFUSING_GAP_SUFFIX};
 
 /// A log remembers this many gaps. Readers cross an older one by its fillers.
 const KEPT_GAPS: usize = 64;
 /// The number of headers that are read at a time.
 const HEADS: usize = 1_024;
 
-fn name_of(gap: &RestoreGap) -> String {
-    let suffix = match gap.kind {
-        GapKind::Open => OPEN_GAP_SUFFIX,
-        GapKind::Refusing => REFUSING_GAP_SUFFIX,
-    };
+/// Returns the suffixes of a gap's files in the order of their creation. The gap exists once the last one does.
+fn suffixes(kind: GapKind) -> &'static [&'static str] {
+    match kind {
+        GapKind::Open => &[OPEN_GAP_SUFFIX],
+        GapKind::Refusing => &[REFUSING_GAP_SUFFIX],
+        GapKind::Hidden => &[HIDDEN_GAP_SUFFIX, OPEN_GAP_SUFFIX],
+    }
+}
+
+fn name_of(gap: &RestoreGap, suffix: &str) -> String {
     format!("{:020}-{:020}-{}{suffix}", gap.start, gap.marker, gap.note)
+}
+
+/// Returns the gaps that the files of a partition's directory record.
+pub(super) fn recorded_gaps(names: &[String]) -> RestoreGaps {
+    let mut gaps: Vec<RestoreGap> = names.iter().filter_map(|name| parse_gap(name)).collect();
+    for gap in &mut gaps {
+        if gap.kind == GapKind::Open && names.contains(&name_of(gap, HIDDEN_GAP_SUFFIX)) {
+            gap.kind = GapKind::Hidden;
+        }
+    }
+    RestoreGaps::of(gaps)
 }
 
 pub(super) fn parse_gap(name: &str) -> Option<RestoreGap> {
@@ -40,13 +60,13 @@ pub(super) fn parse_gap(name: &str) -> Option<RestoreGap> {
     Some(RestoreGap { start: start.parse().ok()?, marker: marker.parse().ok()?, note: note.parse().ok()?, kind })
 }
 
-/// Returns the unused offsets of a log that is not open.
-pub fn unused_offsets_of(disk: &dyn Disk, dir: &Path) -> Result<UnusedOffsets, StoreError> {
+/// Returns the gaps of a log that is not open.
+pub fn restore_gaps_of(disk: &dyn Disk, dir: &Path) -> Result<RestoreGaps, StoreError> {
     let names = match disk.list(dir) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
         names => names.map_err(|error| StoreError::from_read(&path_text(dir), &error))?,
     };
-    Ok(RestoreGaps::of(names.iter().filter_map(|name| parse_gap(name)).collect()).unused())
+    Ok(recorded_gaps(&names))
 }
 
 impl Log {
@@ -64,6 +84,29 @@ impl Log {
         Ok(end)
     }
 
+    /// Returns the kind of the newest batch that ends a segment, apart from those of earlier gaps.
+    pub fn last_batch(&self) -> Result<LastBatch, StoreError> {
+        let reader = self.reader();
+        let unused = reader.restore_gaps().unused();
+        for span in self.extents().iter().rev() {
+            let last = span.end.saturating_sub(1).max(span.base)..span.end;
+            if unused.used_in(last.clone()) == 0 {
+                continue;
+            }
+            match reader.heads(&last, 1).as_deref() {
+                Ok([head]) if head.header.is_transactional() => return Ok(LastBatch::Transactional),
+                Ok([head]) if !is_filler(&head.header) => return Ok(LastBatch::Plain),
+                Ok(_) => {}
+                // A damaged batch must not keep the whole partition out of service.
+                Err(error @ StoreError::Damaged(_)) => {
+                    tracing::warn!(%error, "the choice of a restore's gap leaves out a segment");
+                }
+                Err(error) => return Err(error.clone()),
+            }
+        }
+        Ok(LastBatch::None)
+    }
+
     /// Takes up the offsets below the gap's marker, and records the gap durably. The caller then appends the marker. The
     /// fillers have the new leader epoch, so the old one ends with the restored records (T-753).
     pub fn leave_gap(&mut self, gap: RestoreGap, leader_epoch: i32, now_ms: i64) -> Result<(), StoreError> {
@@ -72,13 +115,17 @@ impl Log {
         self.append(&fillers, now_ms)?;
         self.sync_now()?;
         let location = &self.shared.location;
-        let path = location.dir.join(name_of(&gap));
-        location.disk.create(&path).map_err(|error| StoreError::from_write(&path_text(&path), &error))?;
-        location.sync_dir()?;
+        for suffix in suffixes(gap.kind) {
+            let path = location.dir.join(name_of(&gap, suffix));
+            location.disk.create(&path).map_err(|error| StoreError::from_write(&path_text(&path), &error))?;
+            location.sync_dir()?;
+        }
         let mut gaps = self.reader().restore_gaps().all().to_vec();
         gaps.push(gap);
         for old in gaps.drain(..gaps.len().saturating_sub(KEPT_GAPS)) {
-            remove_if_there(&*location.disk, &location.dir.join(name_of(&old)))?;
+            for suffix in suffixes(old.kind) {
+                remove_if_there(&*location.disk, &location.dir.join(name_of(&old, suffix)))?;
+            }
         }
         *self.shared.restore_gaps.write() = RestoreGaps::of(gaps);
         Ok(())
@@ -97,6 +144,11 @@ impl Log {
 impl LogReader {
     pub fn restore_gaps(&self) -> RestoreGaps {
         self.shared.restore_gaps.read().clone()
+    }
+
+    /// See [`RestoreGaps::visible_end`].
+    pub fn visible_end(&self, end: Offset, log_start: Offset) -> Offset {
+        self.shared.restore_gaps.read().visible_end(end, log_start)
     }
 
     /// See [`RestoreGaps::refuses`].

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use oncelog_engine::Offset;
 use oncelog_engine::batch::{CodecBudget, Header, RecordsError};
 use oncelog_engine::log::TimeEntry;
+use oncelog_engine::log::restore_gaps::RestoreGaps;
 use oncelog_engine::log::timestamps::first_at_or_after;
 
 use crate::StoreError;
@@ -107,7 +108,7 @@ impl LogReader {
             && let Some((header, size)) = chain.next_verified(&mut window)?
             && header.base_offset < within.end
         {
-            if header.max_timestamp >= wanted && gaps.stretch_from(header.base_offset).start == header.base_offset {
+            if header.max_timestamp >= wanted && !gaps.contains(header.base_offset) {
                 let Peeked::Bytes(batch) = window.view(chain.pos, size)? else {
                     return Err(segment.damaged(chain.pos, "cannot be read"));
                 };
@@ -133,6 +134,7 @@ impl LogReader {
 
     fn find_max_timestamp(&self, within: &Range<Offset>, reach: CodecBudget) -> Result<TimestampSearch, StoreError> {
         let mut largest = None;
+        let gaps = self.restore_gaps();
         let gaps_end = self.shared.progress.lock().gaps_end;
         let segments = self.shared.segments();
         for (at, segment) in segments.iter().enumerate() {
@@ -142,8 +144,10 @@ impl LogReader {
                 continue;
             }
             largest = largest.max(match segment.largest()? {
-                Some((timestamp, offset)) if offset < gaps_end && Some(timestamp) > largest => {
-                    largest_with_record(segment, timestamp, offset)?
+                Some((timestamp, offset))
+                    if (offset < gaps_end || gaps.contains(offset)) && Some(timestamp) > largest =>
+                {
+                    largest_with_record(segment, timestamp, offset, &gaps)?
                 }
                 found => found.map(|(timestamp, _)| timestamp),
             });
@@ -167,17 +171,23 @@ impl LogReader {
     }
 }
 
-/// Returns the largest timestamp of a compacted segment's records. The batch at `offset` has the segment's largest
-/// `timestamp`, but may have lost all its records.
-fn largest_with_record(segment: &Segment, timestamp: i64, offset: Offset) -> Result<Option<i64>, StoreError> {
-    if segment.batch_with(offset, segment.bytes())?.is_some_and(|header| header.count > 0) {
+/// Returns the largest timestamp of a segment's readable records. The batch at `offset` has the segment's largest
+/// `timestamp`, but may have lost all its records to compaction, or be in the gap of a restore.
+fn largest_with_record(
+    segment: &Segment,
+    timestamp: i64,
+    offset: Offset,
+    gaps: &RestoreGaps,
+) -> Result<Option<i64>, StoreError> {
+    let is_readable = |header: Header| header.count > 0 && !gaps.contains(header.base_offset);
+    if segment.batch_with(offset, segment.bytes())?.is_some_and(is_readable) {
         return Ok(Some(timestamp));
     }
     let mut window = segment.window(segment.bytes(), WALK_BYTES)?;
     let mut pos = 0_u64;
     let mut largest = None;
     while let Walked::Batch(header, size) = window.walk(pos)? {
-        largest = largest.max(Some(header.max_timestamp).filter(|timestamp| header.count > 0 && *timestamp >= 0));
+        largest = largest.max(Some(header.max_timestamp).filter(|timestamp| is_readable(header) && *timestamp >= 0));
         pos = pos.saturating_add(as_u64(size));
     }
     Ok(largest)

@@ -1,12 +1,16 @@
-//! A restore that loses records uses none of their offsets again (T-753 to T-755).
+//! A restore that loses records uses none of their offsets again (T-753 to T-756).
+
+mod hidden;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use bytes::Bytes;
 use oncelog_clock::Clock;
 use oncelog_cluster::RestoreRequest;
 use oncelog_config::DatabaseReplication;
 use oncelog_engine::log::loss::{Certainty, GapSize};
+use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_test_support::child::eventually;
 use serde_json::json;
 use tempfile::TempDir;
@@ -24,7 +28,7 @@ use crate::process::copies::copy_dir;
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
-use crate::raw::data::LATEST;
+use crate::raw::data::{LATEST, list_offsets_request};
 use crate::raw::streams::{counting, join};
 use crate::raw::txn::Member;
 use crate::retention::{earliest, names};
@@ -43,8 +47,29 @@ fn put(client: &mut Client, topic: &str, value: &str, count: usize) -> i64 {
     appended.base_offset
 }
 
+/// Returns the offset that the next record will get, also after a hidden gap.
+fn end_in(client: &mut Client, topic: &str, index: i32) -> i64 {
+    let request = list_offsets_request(topic, index, LATEST, ReadUncommitted);
+    let response = client.call(7, &request.with_unknown_tagged_field(UnusedOffsets::TAG, Bytes::new()));
+    let listed = &response.topics[0].partitions[0];
+    match listed.unknown_tagged_fields.get(&UnusedOffsets::TAG) {
+        Some(ranges) => listed.offset.max(i64::from_be_bytes(*ranges.last_chunk().unwrap())),
+        None => listed.offset,
+    }
+}
+
 fn end(client: &mut Client, topic: &str) -> i64 {
-    client.list_offsets(topic, 0, LATEST, ReadUncommitted).1
+    end_in(client, topic, 0)
+}
+
+/// Creates the topic if it is missing. A transaction in its second partition makes [`CHANGELOG`] an exactly-once one.
+fn create(client: &mut Client, topic: &str) {
+    client.create_topic(topic, if topic == CHANGELOG { 2 } else { 1 });
+    if topic == CHANGELOG {
+        let producer = client.owner("store");
+        assert_eq!(client.add_partitions("store", producer, &[(topic, 1)]), [0]);
+        client.end_txn_surely("store", producer, true);
+    }
 }
 
 fn values_from(client: &mut Client, topic: &str, position: i64) -> Vec<String> {
@@ -91,7 +116,7 @@ fn with_lost_records(topics: &[&str]) -> Stage {
     let mut stage = Stage::new(Way::Restore);
     let mut client = stage.broker.connect();
     for topic in topics {
-        client.create_topic(topic, 1);
+        create(&mut client, topic);
         put(&mut client, topic, "kept", 10);
     }
     let mut client = stage.save();
@@ -148,13 +173,20 @@ fn a_reader_beyond_the_restored_end_gets_every_new_record_also_after_a_second_re
 
 #[test]
 fn a_marker_carries_readers_across_and_the_old_leader_epoch_ends_with_the_restored_records() {
-    let mut stage = with_lost_records(&["debits"]);
+    let mut stage = Stage::new(Way::Restore);
+    let mut client = stage.broker.connect();
+    let producer = client.owner("last");
+    assert_eq!(client.add_partitions("last", producer, &[("debits", 0)]), [0]);
+    let batch = Batch { timestamp: Clock::system().now().wall_ms, ..Batch::transactional(producer, 0, 9) };
+    assert_eq!(client.produce("debits", 0, Some("last"), &batch).code, 0);
+    client.end_txn_surely("last", producer, true);
+    put(&mut stage.save(), "debits", "lost", 5);
     let old_epoch = stage.broker.connect().fetch("debits", 0, 0, ReadCommitted).batches()[0].leader_epoch;
     assert!(stage.lose_disk(&[]).contains(ESTIMATE));
     let (mut client, _) = stage.start_later(HOUR_MS);
     let marker = end(&mut client, "debits") - 1;
-    // Ten records in a second, for an hour and the few seconds of this test.
-    assert!((1_000 + 101 * 3_600..101 * 4_000).contains(&marker), "T-753: {marker}");
+    // Nine or ten offsets in a second, for an hour and the few seconds of this test.
+    assert!((1_000 + 91 * 3_600..101 * 4_000).contains(&marker), "T-753: {marker}");
     assert!((1_000 + 3_600..5_000).contains(&end(&mut client, "credits")), "T-753: an idle partition");
     for (position, isolation) in [(10, ReadCommitted), (15, ReadUncommitted), (marker, ReadCommitted)] {
         let batches = client.fetch("debits", 0, position, isolation).batches();
@@ -272,7 +304,7 @@ fn no_end_is_certain_that_the_replaced_directory_has_not_reached() {
         stage.start();
         stage.broker.stop();
         assert!(stage.replace(&[]).contains("estimate"), "{what}");
-        assert!(stage.start().list_offsets(topic, index, LATEST, ReadUncommitted).1 > saved_end + 1_000, "{what}");
+        assert!(end_in(&mut stage.start(), topic, index) > saved_end + 1_000, "{what}");
     }
 }
 
@@ -311,7 +343,12 @@ fn only_a_changelog_refuses_a_fetch_inside_its_gap() {
     let topics = [(CHANGELOG, true), ("changelog", true), ("named", true), ("debits", false)];
     for (topic, _) in topics {
         client.create_topic(topic, 1);
-        put(&mut client, topic, "kept", 10);
+        let producer = client.owner(topic);
+        let mut batch = Batch::transactional(producer, 0, 9);
+        batch.records.iter_mut().for_each(|(key, _)| *key = Some("kept".into()));
+        assert_eq!(client.add_partitions(topic, producer, &[(topic, 0)]), [0]);
+        assert_eq!(client.produce(topic, 0, Some(topic), &batch).code, 0);
+        client.end_txn_surely(topic, producer, true);
     }
     stage.save();
     let mistyped =
@@ -325,7 +362,7 @@ fn only_a_changelog_refuses_a_fetch_inside_its_gap() {
             assert_eq!(marker > 10_000_000, refuses, "T-753: {topic} at {marker}");
             let refused = [9, 10, 11, marker - 1, marker].map(|position| is_refused(&mut client, topic, position));
             assert_eq!(refused, [false, false, refuses, refuses, false], "T-754: {topic}");
-            assert_eq!(client.read_all(topic, 0, ReadCommitted).len(), 10, "{topic}");
+            assert_eq!(client.read_all(topic, 0, ReadCommitted).len(), 9, "{topic}");
         }
         stage.broker.crash();
     }
@@ -519,7 +556,7 @@ fn lags_and_counts_leave_a_gap_out() {
     assert_eq!(fields(&broker.get("topics/debits"), "offsets records"), json!([12, 12]));
     for from in ["oldest", "newest"] {
         let page = broker.get(&format!("topics/debits/records?from={from}"));
-        assert_eq!((page["items"].as_array().unwrap().len(), &page["next"]), (13, &json!(null)), "{from}");
+        assert_eq!((page["items"].as_array().unwrap().len(), &page["next"]), (12, &json!(null)), "{from}");
     }
 }
 
@@ -527,7 +564,7 @@ fn lags_and_counts_leave_a_gap_out() {
 fn leader_with_later_records() -> TestBroker {
     let (broker, mut client) = leader(|config| config.cluster.checkpoint_interval_ms = HOUR_MS);
     for topic in ["debits", "idle", CHANGELOG] {
-        assert_eq!(client.create_topic(topic, 1), 0);
+        create(&mut client, topic);
         put(&mut client, topic, "kept", 10);
     }
     checkpoint(&broker);
@@ -581,7 +618,7 @@ fn a_leader_that_fences_in_doubt_leaves_gaps() {
             config.cluster.checkpoint_interval_ms = 1_000;
             config.cluster.database_replication = replication;
         });
-        assert_eq!(client.create_topic(CHANGELOG, 1), 0);
+        create(&mut client, CHANGELOG);
         put(&mut client, "t", "kept", 10);
         eventually("a sign", || bucket(&broker.back_ends).last_sign().unwrap());
         crash(&mut broker);

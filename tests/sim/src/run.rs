@@ -174,7 +174,11 @@ impl Run {
 
     #[must_use]
     pub fn restore_totals(&self) -> RestoreTotals {
-        RestoreTotals { crossed_gaps: self.restores.unused.crossed, ..self.restores.totals }
+        RestoreTotals {
+            crossed_gaps: self.restores.unused.crossed,
+            crossed_hidden_gaps: self.restores.unused.crossed_hidden,
+            ..self.restores.totals
+        }
     }
 
     /// Runs to completion, and panics on a violation.

@@ -213,7 +213,9 @@ fn target_state(
         Some(_) => open.readable.has_written(from),
         None => open.readable.has_acknowledged(from),
     };
-    let end = if is_early { bounds.high_watermark.max(open.position.offset) } else { bounds.high_watermark };
+    let may_pass_end =
+        from > bounds.high_watermark && (is_early || open.readable.needed_end(from) <= bounds.high_watermark);
+    let end = if may_pass_end { from } else { bounds.high_watermark };
     let epoch_end = |epoch| open.readable.epoch_end(epoch, current, end);
     Ok(match check_position(&open.position, &ReadBounds { high_watermark: end, ..bounds }, current, epoch_end)? {
         PositionCheck::Valid if open.readable.refuses(open.position.offset, bounds.log_start) => {

@@ -77,7 +77,7 @@ pub(super) async fn catch_up(targets: &mut [FetchTarget]) {
     let deadline = Instant::now() + CATCH_UP;
     for target in targets {
         let FetchTarget::Open(open) = target else { continue };
-        let offset = open.position.offset;
+        let offset = open.readable.needed_end(open.position.offset);
         let mut watch = open.readable.watch();
         let has_reached = |view: &Published| view.high_watermark >= offset || view.availability != Availability::Open;
         drop(timeout_at(deadline, watch.wait_for(|view| has_reached(view) || open.readable.is_retired())).await);

@@ -1,3 +1,5 @@
+use std::sync::LazyLock;
+
 use super::LostEnd::{AtLeast, Certain};
 use super::*;
 use crate::log::restore_gaps::RestoreGap;
@@ -10,13 +12,21 @@ fn note(number: i64, size: GapSize, end: LostEnd) -> LossNote {
 }
 
 fn part(topic: &str) -> NotedPartition<'_> {
-    NotedPartition { id: PartitionId(5), dir: "t-0", topic, is_stated_changelog: false }
+    static APPLICATIONS: LazyLock<SortedSet<String>> = LazyLock::new(|| SortedSet::from(["my-app".to_owned()]));
+    NotedPartition {
+        id: PartitionId(5),
+        dir: "t-0",
+        topic,
+        is_stated_changelog: false,
+        has_had_transactions: false,
+        applications: &APPLICATIONS,
+    }
 }
 
 /// The log ends at 100.
 fn marker(notes: &[LossNote], topic: &str, rate: i64, now_ms: i64) -> Option<Offset> {
     let loss = LogLoss::uncovered(&LogLoss::of(notes, part(topic)), &RestoreGaps::default())?;
-    loss.marker::<()>(100, now_ms, &|| Ok(rate)).unwrap()
+    loss.marker::<()>(loss.kind(LastBatch::Transactional), 100, now_ms, &|| Ok(rate)).unwrap()
 }
 
 #[test]
@@ -80,15 +90,34 @@ fn a_note_gives_no_second_gap_and_none_to_a_later_partition() {
 }
 
 #[test]
-fn changelogs_are_found_by_name_by_topology_and_by_the_operator() {
+fn the_kind_of_gap_follows_from_the_topic_and_its_last_batch() {
+    use GapKind::{Hidden, Open, Refusing};
     let notes = [LossNote { changelogs: SortedSet::from(["named".to_owned()]), ..LossNote::unknown(0) }];
-    for (topic, is_stated_changelog, kind) in [
-        ("app-store-changelog", false, GapKind::Refusing),
-        ("stated", true, GapKind::Refusing),
-        ("named", false, GapKind::Refusing),
-        ("changelog-of-prices", false, GapKind::Open),
+    for (part, kinds) in [
+        (part("changelog-of-prices"), [Hidden, Hidden, Open]),
+        (part("my-app-output"), [Hidden, Hidden, Open]),
+        (NotedPartition { has_had_transactions: true, ..part("orders") }, [Hidden, Hidden, Open]),
+        (part("my-apple-table-changelog"), [Hidden, Hidden, Refusing]),
+        (part("my-app-store-changelog"), [Refusing, Hidden, Refusing]),
+        (NotedPartition { is_stated_changelog: true, ..part("stated") }, [Refusing, Hidden, Refusing]),
+        (NotedPartition { has_had_transactions: true, ..part("idle-store-changelog") }, [Refusing; 3]),
+        (part("named"), [Refusing; 3]),
     ] {
-        assert_eq!(LogLoss::of(&notes, NotedPartition { is_stated_changelog, ..part(topic) })[0].kind, kind, "{topic}");
+        let loss = LogLoss::of(&notes, part)[0];
+        let found = [LastBatch::None, LastBatch::Plain, LastBatch::Transactional].map(|last| loss.kind(last));
+        assert_eq!(found, kinds, "T-754, T-756: {}", part.topic);
+    }
+}
+
+#[test]
+fn a_transactional_id_of_kafka_streams_names_its_application() {
+    for (id, application) in [
+        ("my-app-0f8fad5b-d9cb-469f-a165-70867728950e-12", Some("my-app")),
+        ("my-app-0f8fad5b-d9cb-469f-a165-70867728950e", None),
+        ("0f8fad5b-d9cb-469f-a165-70867728950e-1", None),
+        ("shop-0-1", None),
+    ] {
+        assert_eq!(streams_application(id), application, "{id}");
     }
 }
 

@@ -191,7 +191,7 @@ pub(super) fn salvage(
             let synced = synced.or(source.replay_error.as_ref().map(|_| source.durable_end));
             let end = synced.map_or(salvaged.end, |synced| synced.clamp(start, salvaged.end));
             let last_stable = engine.first_unstable().unwrap_or(end).min(end);
-            let open = Published::open(start, end, last_stable, None);
+            let open = Published::open(start, end, last_stable, None).visible_in(&salvaged.reader);
             (Published { availability: Availability::Damaged, ..open }, Some(salvaged.reader))
         }
         Ok(_) => nothing,

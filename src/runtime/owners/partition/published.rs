@@ -65,6 +65,20 @@ impl Published {
         Self { availability: Availability::Open, log_start, high_watermark, last_stable, oldest_open }
     }
 
+    /// Moves both ends back over the hidden gaps of restores, so that readers can reach them (T-756).
+    pub(crate) fn visible_in(self, log: &LogReader) -> Self {
+        Self {
+            high_watermark: log.visible_end(self.high_watermark, self.log_start),
+            last_stable: log.visible_end(self.last_stable, self.log_start),
+            ..self
+        }
+    }
+
+    /// Counts the offsets that `read_committed` readers must wait for.
+    pub fn held_records(&self, unused: &UnusedOffsets) -> i64 {
+        unused.used_in(self.last_stable..self.high_watermark)
+    }
+
     pub fn unavailable(availability: Availability) -> Self {
         Self { availability, log_start: -1, high_watermark: -1, last_stable: -1, oldest_open: None }
     }

@@ -76,6 +76,11 @@ impl Readable {
         self.reader.as_ref().is_some_and(|reader| reader.refuses(position, log_start))
     }
 
+    /// Returns the high watermark from which on a position is valid. That is lower for a position in a hidden gap (T-756).
+    pub fn needed_end(&self, position: Offset) -> Offset {
+        self.reader.as_ref().map_or(position, |reader| reader.visible_end(position, 0))
+    }
+
     pub fn unused(&self) -> UnusedOffsets {
         self.shared.unused()
     }

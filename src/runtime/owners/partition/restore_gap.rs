@@ -4,7 +4,7 @@ use oncelog_engine::batch::Header;
 use oncelog_engine::batch::check::TimestampType;
 use oncelog_engine::batch::marker::{self, Marker};
 use oncelog_engine::log::incarnations::wall_ms_of;
-use oncelog_engine::log::loss::LogLoss;
+use oncelog_engine::log::loss::{LastBatch, LogLoss};
 use oncelog_engine::log::restore_gaps::{GapKind, RestoreGap};
 use oncelog_engine::partition::Partition;
 use oncelog_engine::{Now, Offset, Outcome, Producer, SortedMap};
@@ -42,12 +42,14 @@ impl GapWriter<'_> {
         };
         let end = self.log.end_of_records()?;
         let rate = || Ok::<_, StoreError>(self.log.peak_rate()?.max(self.average_rate(end, loss.since_wall_ms)));
-        let Some(marker) = loss.marker(end, self.now.wall_ms, &rate)? else { return Ok(()) };
-        let start = match loss.kind {
-            GapKind::Open => end,
+        let has_open = self.engine.first_unstable().is_some();
+        let kind = loss.kind(if has_open { LastBatch::Transactional } else { self.log.last_batch()? });
+        let Some(marker) = loss.marker(kind, end, self.now.wall_ms, &rate)? else { return Ok(()) };
+        let start = match kind {
+            GapKind::Open | GapKind::Hidden => end,
             GapKind::Refusing => self.end_without_aborted(end)?,
         };
-        let gap = RestoreGap { start, marker: marker.max(self.log.next_offset()), note: loss.note, kind: loss.kind };
+        let gap = RestoreGap { start, marker: marker.max(self.log.next_offset()), note: loss.note, kind };
         self.log.leave_gap(gap, self.source.leader_epoch(self.settings), self.now.wall_ms)?;
         let dir = self.source.dir.display();
         tracing::info!(%dir, start, marker = gap.marker, kind = ?gap.kind, "offsets are left unused after the restore");

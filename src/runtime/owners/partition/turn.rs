@@ -503,7 +503,7 @@ impl PartitionOwner {
         let last_stable = self.engine.first_unstable().unwrap_or(log_end).min(log_end);
         let oldest = self.engine.open_transactions().next();
         let oldest = oldest.map(|open| OldestOpen { producer: open.producer, started_wall_ms: open.started_wall_ms });
-        Published::open(self.engine.log_start(), log_end, last_stable, oldest)
+        Published::open(self.engine.log_start(), log_end, last_stable, oldest).visible_in(&self.log.reader())
     }
 }
 

@@ -1,7 +1,9 @@
 //! T-753: after a restore, no offset that a reader was given gets another record, if the loss is within the gap.
+//! T-756: a hidden gap shows no batch, and readers are told of no end that it keeps them from reaching.
 
 use std::collections::BTreeMap;
 
+use oncelog_engine::log::restore_gaps::GapKind;
 use oncelog_engine::{Offset, PartitionId};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::owners::partition::published::Availability;
@@ -21,6 +23,8 @@ pub struct UnusedOffsets {
     last_epoch: i32,
     /// How often a log has gone on beyond offsets that it had lost.
     pub crossed: u64,
+    /// How many of those gaps were hidden.
+    pub crossed_hidden: u64,
 }
 
 impl UnusedOffsets {
@@ -55,6 +59,14 @@ impl UnusedOffsets {
             let mut batches = harness.read_span(*part, view.log_start, view.high_watermark);
             // A backup can have an earlier gap without its marker, which then goes to the offset that it had in the lost time.
             let gaps = harness.parts[part].shared.reader().expect("an open log").restore_gaps();
+            for gap in gaps.all().iter().filter(|gap| gap.kind == GapKind::Hidden) {
+                let hidden = gap.start.max(view.log_start)..=gap.marker;
+                let is_shown = batches.iter().any(|batch| hidden.contains(&batch.header.base_offset));
+                assert!(!is_shown, "T-756: {part:?} shows a batch of {gap:?}");
+                for end in [view.last_stable, view.high_watermark] {
+                    assert!(!hidden.contains(&(end - 1)), "T-756: no reader of {part:?} can reach {end}: {gap:?}");
+                }
+            }
             for earlier in gaps.all().iter().rev().skip(1) {
                 batches.retain(|batch| !(batch.header.is_control() && batch.header.base_offset == earlier.marker));
             }
@@ -64,6 +76,7 @@ impl UnusedOffsets {
             let at = first.header.base_offset;
             assert!(at >= *least, "T-753: {part:?} uses offset {at} again, and readers had come to {least}");
             self.crossed += 1;
+            self.crossed_hidden += u64::from(gaps.all().last().is_some_and(|gap| gap.kind == GapKind::Hidden));
             false
         });
     }

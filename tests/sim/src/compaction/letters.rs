@@ -124,8 +124,8 @@ impl Letters {
     pub(super) fn check(&self, harness: &Harness, truth: &Records) -> Option<BTreeMap<Offset, bool>> {
         let view = Some(harness.published(self.part)).filter(|view| view.availability == Availability::Open)?;
         let mut lettered = BTreeMap::new();
-        // The gap of a restore ends with a marker.
-        for batch in harness.read_span(self.part, 0, view.high_watermark).iter().filter(|it| it.marker.is_none()) {
+        for batch in harness.read_span(self.part, 0, view.high_watermark) {
+            assert_eq!(batch.marker, None, "T-756: a restore shows a marker in a topic without transactions");
             let bytes = assemble(&batch.header, &batch.payload);
             for letter in Contents::of(&bytes, usize::MAX).unwrap().records().map(Result::unwrap) {
                 let (_, named) = letter.headers().find(|(name, _)| *name == OFFSET_HEADER.as_bytes()).unwrap();

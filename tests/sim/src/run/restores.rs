@@ -53,6 +53,7 @@ pub struct RestoreTotals {
     pub lost_batches: usize,
     /// How often a log has gone on beyond offsets that readers had been given.
     pub crossed_gaps: u64,
+    pub crossed_hidden_gaps: u64,
 }
 
 impl Restores {

@@ -37,6 +37,18 @@ fn restores_lose_writes_and_are_repeated() {
 }
 
 #[test]
+fn readers_cross_hidden_gaps() {
+    for mode in [Mode::Node, Mode::Cluster] {
+        let crosses = |seed| {
+            let verdict = run_in(mode, seed, None, false);
+            assert_eq!(verdict.violation, None, "{mode:?}, seed {seed}");
+            verdict.restores.crossed_hidden_gaps > 0
+        };
+        assert!((1..=50).any(crosses), "{mode:?}: no run crosses a hidden gap");
+    }
+}
+
+#[test]
 fn every_known_bug_of_restores_is_seen() {
     for mode in [Mode::Node, Mode::Cluster] {
         for (bug, name) in OF_RESTORES {
