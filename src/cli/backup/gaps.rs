@@ -52,35 +52,28 @@ impl GapFlags {
 }
 
 pub(in crate::cli) fn effect_on_offsets(size: GapSize, ends: Certainty) -> String {
-    const ESTIMATE: &str = "ten times the partition's peak rate for the lost time, and at least 1,000 offsets";
-    const CERTAIN: &str = "The end offsets before the restore are known, so each partition that has lost records \
-        continues just after its old end offset. The other partitions get no gap.";
+    const CERTAIN: &str = "The end offsets before the restore are known, and new records continue after them.";
     let gaps = match (size, ends) {
         (GapSize::NoGap, _) => {
             return "The lost offsets are used again, as --gap 0 asks. Delete the local state of all Kafka Streams \
                     applications, and reset every position that a reader keeps outside the broker."
                 .to_owned();
         }
-        (GapSize::Offsets(offsets), _) => format!(
-            "Each partition continues after a gap of {offsets} offsets, as --gap asks, or after its old end offset \
-             if that is known and higher."
-        ),
+        (GapSize::Offsets(offsets), _) => {
+            format!("New records follow a gap of {offsets} offsets, or the old end offset if that is known and higher.")
+        }
         (GapSize::Automatic, Certainty::Certain) => CERTAIN.to_owned(),
         (GapSize::Automatic, Certainty::Partial) => {
-            format!(
-                "{CERTAIN} Where the old end offset is unknown, as in a topic that had been deleted, the gap is an \
-                 estimate: {ESTIMATE}."
-            )
+            format!("{CERTAIN} An unknown end, as of a topic that had been deleted, gets an estimate.")
         }
-        (GapSize::Automatic, Certainty::Estimated) => format!(
-            "The end offsets before the restore are not certain, so each partition continues after a gap of unused \
-             offsets. Its size is an estimate: {ESTIMATE}. The gap covers every old offset that could still be \
-             found, and --gap sets another size."
-        ),
+        (GapSize::Automatic, Certainty::Estimated) => {
+            "New records follow a gap of unused offsets. Its size is an estimate, and --gap sets another.".to_owned()
+        }
     };
     format!(
-        "{gaps}\nKafka Streams rebuilds its exactly-once stores by itself. Delete the local state of global tables and of \
-         at-least-once stores. Reset readers of topics that are newer than the restored state, and check the checkpoints of \
-         Spark. A sink keeps the rows that it has from lost records."
+        "{gaps}\n\
+         Start producers before consumers. Delete the local state of Kafka Streams' global tables and at-least-once stores.\n\
+         Check Spark's checkpoints, and reset the readers of topics that are newer than the restored data.\n\
+         Sinks keep the rows of lost records, and Kafka UIs page slowly through a gap. See docs/reference/backup.md."
     )
 }

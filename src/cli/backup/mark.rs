@@ -71,9 +71,8 @@ pub(in crate::cli) fn effect_on_clients(completeness: Completeness) -> &'static 
     match completeness {
         Completeness::Final => "The move is final, so nobody is fenced: clients continue as after a restart.",
         Completeness::MayLackWrites => {
-            "The data may lack acknowledged writes, so the next start aborts all open transactions, fences all \
-             transactional producers and makes all group members rejoin. docs/reference/backup.md says what each \
-             client sees."
+            "The next start aborts all open transactions, fences all transactional producers and makes all group \
+             members rejoin."
         }
     }
 }
