@@ -2,14 +2,17 @@
 
 The Java ones take these commands:
 
-    count NAME PROTOCOL FOLDER COMMIT_MS     Kafka Streams counts the keys of NAME-in into NAME-out
-    stop NAME                                it commits and stops
-    read TOPIC OFFSET EPOCH RESET LAST       a consumer reads from that position up to the value LAST
+    count NAME PROTOCOL FOLDER COMMIT_MS STORES    Kafka Streams counts the keys of NAME-in into NAME-out
+    state NAME                                     its state, such as RUNNING
+    stop NAME                                      it commits and stops
+    read TOPIC OFFSET EPOCH RESET LAST             a consumer reads from that position up to the value LAST
 """
 
+import json
 import os
 import re
 import sys
+from enum import StrEnum, auto
 from pathlib import Path
 
 import psycopg
@@ -23,12 +26,19 @@ from programs import block
 from topics import Topics, expect
 
 SPARK_OPTIONS = Path(__file__).parents[1] / "clients" / "spark" / "jvm.options"
+FAUST_TABLE = Path(__file__).parents[1] / "clients" / "last-tombstone" / "faust_table.py"
 GUIDE = ("guide/databases.md", "From a topic to a table")
 SOON_MS, NEVER_MS = 100, 800_000
 
 
 def numbered(word: str, count: int) -> list[str]:
     return [f"{word}-{number}" for number in range(count)]
+
+
+def shown(reader: Process) -> list[str]:
+    """Returns the values that a reader has printed."""
+    reader.check_alive()
+    return re.findall(r"^Offset:\d+\t(.*)\n", reader.output(), re.MULTILINE)
 
 
 KEPT, LOST, LATER = numbered("kept", 10), numbered("lost", 5), numbered("later", 8)
@@ -60,19 +70,28 @@ class Application:
         pass
 
 
+class Changelog(StrEnum):
+    """How a store's changelog ends in the backup."""
+
+    COMMITTED = auto()
+    OPEN = auto()
+    EMPTY = auto()
+
+
 class Counter(Application):
     """An exactly-once application of Kafka Streams, whose first instance has counted records that get lost."""
 
-    def __init__(self, protocol: str, is_open: bool, stage: Stage, topics: Topics) -> None:
-        super().__init__(f"stopped-{protocol}-{'open' if is_open else 'ahead'}", stage, topics)
-        self.protocol, self.is_open = protocol, is_open
+    def __init__(self, protocol: str, changelog: Changelog, stores: str, stage: Stage, topics: Topics) -> None:
+        super().__init__(f"stopped-{protocol}-{changelog}-{stores}", stage, topics)
+        self.protocol, self.changelog, self.stores = protocol, changelog, stores
+        self.is_open = changelog is Changelog.OPEN
         self.input, self.output = f"{self.name}-in", f"{self.name}-out"
         topics.create(self.input, self.output)
         self.driver = Driver(self.name, [*JAVA, "conformance.Stopped"], stage.broker.address, stage.folder)
 
     def start(self, instance: str, commit_ms: int = SOON_MS) -> None:
         folder = str(self.stage.folder / f"{self.name}-{instance}")
-        self.driver.must("count", self.name, self.protocol, folder, str(commit_ms))
+        self.driver.must("count", self.name, self.protocol, folder, str(commit_ms), self.stores)
 
     def stop(self) -> None:
         self.driver.must("stop", self.name)
@@ -84,6 +103,9 @@ class Counter(Application):
 
     def before_saving(self) -> None:
         self.start("first")
+        if self.changelog is Changelog.EMPTY:
+            until(f"{self.name} runs", lambda: self.driver.must("state", self.name) == ["RUNNING"], TIMEOUT_S, 1)
+            return
         self.count("own", 10)
         if self.is_open:
             self.stop()
@@ -234,18 +256,14 @@ class Spark(Application):
         self.process = Process([*java, *job], stage.folder / "spark.log", os.environ | {"SPARK_LOCAL_IP": "127.0.0.1"})
 
     def read(self, values: list[str]) -> None:
-        def shown() -> list[str]:
-            self.process.check_alive()
-            return re.findall(r"^Offset:\d+\t(.*)\n", self.process.output(), re.MULTILINE)
-
         def batches(kind: str) -> int:
             return len(list((self.checkpoint / kind).glob("[0-9]*")))
 
         self.topics.write(self.name, values)
         with self.process:
-            until(f"Spark has read {values[-1]}", lambda: values[-1] in shown(), 3 * TIMEOUT_S)
+            until(f"Spark has read {values[-1]}", lambda: values[-1] in shown(self.process), 3 * TIMEOUT_S)
             until("Spark has finished its batch", lambda: batches("commits") == batches("offsets"), TIMEOUT_S)
-            expect("the records that Spark has read", shown(), values)
+            expect("the records that Spark has read", shown(self.process), values)
         self.report = [f"goes on, in {batches('commits')} batches in all"]
 
     def before_saving(self) -> None:
@@ -258,7 +276,68 @@ class Spark(Application):
         self.read(LATER)
 
 
+class Faust(Application):
+    """It recovers its table only if a record leads it to the changelog's end."""
+
+    def __init__(self, stage: Stage, topics: Topics) -> None:
+        super().__init__("faust", stage, topics)
+        topics.create("faust-commands", "faust-values", "faust-table-changelog")
+        command = [os.environ["FAUST_PYTHON"], FAUST_TABLE, stage.broker.address, stage.folder / "faust"]
+        self.process = Process(command, stage.folder / "faust.log")
+
+    def ask(self, do: str, value: str = "") -> str:
+        def answers(topic: str = "faust-values") -> list[str]:
+            self.process.check_alive()
+            return self.topics.read(topic)
+
+        before = len(answers())
+        self.topics.write("faust-commands", [json.dumps({"do": do, "key": "key", "value": value})], '"key"')
+        with self.process:
+            until("Faust has answered", lambda: len(answers()) > before, TIMEOUT_S, 1)
+            until("Faust has stored", lambda: value in "".join(answers("faust-table-changelog")), TIMEOUT_S, 1)
+            end = self.topics.records("faust-commands")[-1].offset() + 1
+            until("Faust has committed", lambda: self.topics.committed("faust", "faust-commands") >= end, TIMEOUT_S, 1)
+            self.process.stop()
+        return json.loads(answers()[-1])["value"]
+
+    def before_saving(self) -> None:
+        self.ask("set", "kept")
+
+    def after_saving(self) -> None:
+        self.ask("set", "lost")
+
+    def after_restore(self) -> None:
+        expect("the value in Faust's table", self.ask("get"), "kept")
+        self.report.append("recovers its table")
+
+
+class KafkaGo(Application):
+    """It would take a marker for a record. It starts before the first new record."""
+
+    def __init__(self, stage: Stage, topics: Topics) -> None:
+        super().__init__("kafka-go", stage, topics)
+        topics.create(self.name)
+        command = [f"{os.environ['CACHE']}/go-reader", "kafka-go", stage.broker.address, self.name, self.name, ""]
+        self.process = Process(command, stage.folder / "kafka-go.log")
+
+    def before_saving(self) -> None:
+        self.topics.write(self.name, KEPT)
+
+    def after_saving(self) -> None:
+        self.topics.write(self.name, LOST)
+
+    def after_restore(self) -> None:
+        with self.process:
+            until("kafka-go has the restored records", lambda: KEPT[-1] in shown(self.process), TIMEOUT_S)
+            self.topics.write(self.name, LATER)
+            until("kafka-go has the later records", lambda: LATER[-1] in shown(self.process), TIMEOUT_S)
+            expect("the records that kafka-go has read", shown(self.process), KEPT + LATER)
+        self.report.append("gets only records that were written")
+
+
 def stopped_applications(stage: Stage, topics: Topics) -> list[Application]:
     protocols = ("classic", "streams") if stage.knows_streams_groups else ("classic",)
-    counters = [Counter(protocol, is_open, stage, topics) for protocol in protocols for is_open in (False, True)]
-    return [*counters, Consumers(stage, topics), Sink(stage, topics), Spark(stage, topics)]
+    kinds = [(protocol, changelog, "ordinary") for protocol in protocols for changelog in Changelog]
+    kinds.append(("classic", Changelog.COMMITTED, "transactional"))
+    counters = [Counter(*kind, stage, topics) for kind in kinds]
+    return [*counters, *(other(stage, topics) for other in (Consumers, Sink, Spark, Faust, KafkaGo))]

@@ -30,6 +30,12 @@ class Topics:
             producer.produce(topic, value, key)
         expect(f"records of {topic} without an answer", producer.flush(TIMEOUT_S), 0)
 
+    def committed(self, group: str, topic: str) -> int:
+        consumer = Consumer(self.settings | {"group.id": group})
+        (found,) = consumer.committed([TopicPartition(topic, 0)], TIMEOUT_S)
+        consumer.close()
+        return found.offset
+
     def read(self, topic: str) -> list[str]:
         return [record.value().decode() for record in self.records(topic)]
 

@@ -44,8 +44,11 @@ final class Stopped {
 
     private String run(String[] words) {
         switch (words[0]) {
-            case "count" -> count(words[1], words[2], words[3], Integer.parseInt(words[4]));
+            case "count" -> count(words[1], words[2], words[3], Integer.parseInt(words[4]), words[5]);
             case "stop" -> running.remove(words[1]).close();
+            case "state" -> {
+                return running.get(words[1]).state().name();
+            }
             case "read" -> {
                 return read(words[1], Long.parseLong(words[2]), Integer.parseInt(words[3]), words[4], words[5]);
             }
@@ -54,7 +57,7 @@ final class Stopped {
         return "";
     }
 
-    private void count(String name, String protocol, String stateDir, int commitMs) {
+    private void count(String name, String protocol, String stateDir, int commitMs, String stores) {
         StreamsBuilder builder = new StreamsBuilder();
         builder.stream(name + "-in")
                 .groupByKey()
@@ -73,6 +76,7 @@ final class Stopped {
         settings.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class);
         settings.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0);
         settings.put(StreamsConfig.producerPrefix("transaction.timeout.ms"), 900_000);
+        settings.put(StreamsConfig.TRANSACTIONAL_STATE_STORES_CONFIG, stores.equals("transactional"));
         if (protocol.equals("classic")) {
             // A stopped instance does not leave its group, so the next one waits for this time.
             settings.put("session.timeout.ms", 10_000);
