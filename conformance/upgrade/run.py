@@ -17,17 +17,20 @@ import launch
 from checks import CheckFailed, until
 from clients import BUSY, HELD, PARTITIONS, TIMEOUT_S, Held, Logs, Writer, expect, owner, read, settings
 from compacted import Table
-from confluent_kafka import KafkaException
+from confluent_kafka import Consumer, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
+PLAIN = "plain"
 WRITERS = 4
 # The minimum number of transactions per writer before the broker is stopped.
 TRANSACTIONS = 30
 REFUSAL = "start the newer release that wrote it"
 
 
-def command(program: pathlib.Path, *words: str | pathlib.Path, environment: Mapping[str, str] = launch.ENVIRONMENT) -> str:
-    done = subprocess.run([program, *words], env=environment, capture_output=True, text=True, timeout=TIMEOUT_S)
+def command(
+    program: pathlib.Path, *words: str | pathlib.Path, environment: Mapping[str, str] = launch.ENVIRONMENT, text: str = ""
+) -> str:
+    done = subprocess.run([program, *words], env=environment, input=text, capture_output=True, text=True, timeout=TIMEOUT_S)
     if done.returncode:
         raise CheckFailed(f"{program} {words[0]} ended with {done.returncode}: {done.stdout}{done.stderr}")
     return done.stdout
@@ -184,6 +187,34 @@ class Run:
         self.opens_whole(old, "leader killed, exported, old opens")
         shutil.rmtree(backup)
 
+    def gaps(self, old: pathlib.Path, new: pathlib.Path) -> None:
+        """Each release leaves a gap in a topic without transactions. Begins and ends while the old broker runs."""
+
+        def end() -> int:
+            consumer = Consumer(settings(self.address) | {"group.id": "ends"})
+            _, found = consumer.get_watermark_offsets(TopicPartition(PLAIN, 0), TIMEOUT_S)
+            consumer.close()
+            return found
+
+        def write(value: str) -> None:
+            command(new, "produce", PLAIN, "--bootstrap", self.address, text=value)
+
+        command(new, "topic", "create", PLAIN, "--partitions", "1", "--bootstrap", self.address)
+        for maker, value, ends in ((old, "first", (102, 102)), (new, "second", (103, 204))):
+            write(value)
+            self.broker.shut_down()
+            command(maker, "mark-restored", self.broker.data, "--gap", "100")
+            self.broker.opens(maker)
+            for reader, expected in zip((new, old), ends, strict=True):
+                self.restart(reader)
+                expect(f"the end that {reader} gives after the {value} gap", end(), expected)
+        write("third")
+        for reader in (new, old):
+            self.restart(reader)
+            values = command(new, "consume", PLAIN, "--bootstrap", self.address).split()
+            expect(f"the records that {reader} gives", (values, end()), (["first", "second", "third"], 205))
+        print("pass each release reads across the gaps of both", flush=True)
+
     def compaction(self, old: pathlib.Path, new: pathlib.Path) -> None:
         """Begins while the old broker runs."""
         table = Table(self.address, self.broker.data)
@@ -230,6 +261,8 @@ class Run:
             self.backup(old, new, "old backs up, new restores")
             self.backup(new, old, "new backs up, old restores")
         self.through_cluster(old, new, servers)
+        if command(old, "--version").split()[1] == "0.4.0":
+            self.gaps(old, new)
         self.compaction(old, new)
         self.broker.shut_down()
         print(f"pass new verifies: {command(new, 'verify', self.broker.data).splitlines()[-1]}", flush=True)
