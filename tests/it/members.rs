@@ -1,6 +1,7 @@
 //! Several brokers with node ids of their own, on the back ends in memory: what followers answer and forward.
 
 mod capacity;
+mod defaults;
 mod doubt;
 mod failures;
 mod replicas;

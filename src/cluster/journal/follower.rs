@@ -33,8 +33,6 @@ pub struct Follower {
     step: Step,
     /// Whether nobody leads after the last frame that was read.
     is_vacant: bool,
-    /// Whether the bucket is known to be the one that this cluster writes to.
-    knows_bucket: bool,
     /// Whether [`new_rules`](Self::new_rules) has something to return.
     has_new_rules: bool,
     catalog_change: CatalogChange,
@@ -148,7 +146,7 @@ impl Follower {
         }
         let chain = Chain::new(journal, &mirror, start);
         let mirror = Arc::new(mirror);
-        let knows_bucket = newest.is_some();
+        mirror.witness.lock().has_seen_checkpoint = newest.is_some();
         let unapplied = VecDeque::new();
         let step = Step::Read;
         Ok(Self {
@@ -157,7 +155,6 @@ impl Follower {
             unapplied,
             step,
             is_vacant,
-            knows_bucket,
             has_new_rules: true,
             catalog_change: CatalogChange::Topics,
         })
@@ -344,13 +341,12 @@ impl Follower {
     }
 
     /// A young journal alone has the whole state. A leader with another bucket would trim it, and lose what is in this one.
-    fn check_bucket(&mut self) -> Result<(), StoreError> {
+    fn check_bucket(&self) -> Result<(), StoreError> {
         let mut unapplied = self.unapplied.iter().flat_map(|(_, frame)| &frame.entries);
         let has_checkpoint =
             self.mirror.counts().last_checkpoint.is_some() || unapplied.any(|it| matches!(it, Entry::Checkpoints(_)));
-        if has_checkpoint && !self.knows_bucket {
-            self.knows_bucket = !self.mirror.bucket.manifests()?.is_empty();
-            return if self.knows_bucket { Ok(()) } else { Err(StoreError::Busy(WRONG_BUCKET.to_owned())) };
+        if has_checkpoint && !self.mirror.recognize_bucket()? {
+            return Err(StoreError::Busy(WRONG_BUCKET.to_owned()));
         }
         Ok(())
     }

@@ -18,6 +18,8 @@ pub(crate) struct Witness {
     upload: Option<ObjectName>,
     /// The name of the object that the last check has not found.
     missing: Option<String>,
+    /// Whether this process has ever found a checkpoint of its cluster in the bucket.
+    pub(crate) has_seen_checkpoint: bool,
 }
 
 fn advice(name: &str) -> String {
@@ -28,6 +30,16 @@ fn advice(name: &str) -> String {
 }
 
 impl Mirror {
+    /// Returns whether the bucket is the one that this cluster writes to. Once it has shown a checkpoint, it is not asked again.
+    pub fn recognize_bucket(&self) -> Result<bool, Unavailable> {
+        let has_seen_checkpoint = self.witness.lock().has_seen_checkpoint;
+        if !has_seen_checkpoint && self.bucket.manifests()?.is_empty() {
+            return Ok(false);
+        }
+        self.witness.lock().has_seen_checkpoint = true;
+        Ok(true)
+    }
+
     /// Says what the bucket lacked at the last check, if anything. Nothing is uploaded, trimmed or collected meanwhile.
     pub fn missing_checkpoint(&self) -> Option<String> {
         self.witness.lock().missing.as_deref().map(advice)
@@ -92,7 +104,7 @@ impl Mirror {
         self.witness.lock().upload = None;
     }
 
-    pub(crate) fn last_checkpoint_at(&self) -> Option<Position> {
+    pub fn last_checkpoint_at(&self) -> Option<Position> {
         self.state.lock().checkpoints.last().map(|last| last.at)
     }
 

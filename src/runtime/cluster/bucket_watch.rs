@@ -61,13 +61,31 @@ impl BucketProbe {
 
     /// Returns the pause before the next step.
     pub fn step(&self) -> u64 {
+        let pause_ms = self.recognize_bucket();
         let is_asked = self.membership.view().leader().is_some_and(|it| it.condition.bucket == BucketAccess::Fails);
         if is_asked || self.membership.bucket_access() == BucketAccess::Fails {
             self.membership.set_probed(Some(self.mirror.probe_bucket().map_err(|error| error.why)));
             PROBE_MS
         } else {
             self.membership.set_probed(None);
-            POLL_MS
+            pause_ms
+        }
+    }
+
+    /// A follower that has joined before the first checkpoint must see one in the bucket before it claims. It looks as soon as
+    /// there is one, because the bucket may be away by the time of the claim. Returns the pause before the next step.
+    fn recognize_bucket(&self) -> u64 {
+        if self.mirror.last_checkpoint_at().is_none() {
+            return POLL_MS;
+        }
+        // The claim asks again, and reports what is still wrong then.
+        match self.mirror.recognize_bucket() {
+            Ok(true) => POLL_MS,
+            Ok(false) => PROBE_MS,
+            Err(why) => {
+                tracing::debug!(%why, "the first checkpoint is looked for again later");
+                PROBE_MS
+            }
         }
     }
 }

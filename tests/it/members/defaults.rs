@@ -1,0 +1,52 @@
+//! What a cluster does without being told to: when it is founded, when it stops, and when it shares its prefix.
+
+use std::sync::Arc;
+
+use oncelog_cluster::memory::{BucketFault, MemObjects};
+use oncelog_cluster::{Claimed, Follower};
+use oncelog_config::Config;
+use oncelog_runtime::cluster::BucketProbe;
+use tempfile::TempDir;
+
+use crate::cluster::{MemBackEnds, commit, crash, leader, long_lease};
+use crate::cluster_restore::HOUR_MS;
+
+fn rare_checkpoints(config: &mut Config) {
+    long_lease(config);
+    config.cluster.checkpoint_interval_ms = HOUR_MS;
+}
+
+#[test]
+fn a_follower_from_before_the_first_checkpoint_claims_without_the_bucket() {
+    for (what, is_same_bucket, failures, leads) in [
+        ("the cluster's bucket", true, 0, true),
+        ("a bucket that fails at first", true, 2, true),
+        ("a bucket that has never answered", true, 3, false),
+        ("another bucket", false, 0, false),
+    ] {
+        let (mut broker, _) = leader(rare_checkpoints);
+        crash(&mut broker);
+        broker.back_ends = MemBackEnds::default();
+        let objects = if is_same_bucket { broker.back_ends.objects.clone() } else { MemObjects::default() };
+        let own = MemBackEnds { objects, ..broker.back_ends.clone() };
+        let dir = TempDir::new().unwrap();
+        let mut follower = Box::new(Follower::join(&own.setup(&dir)).unwrap());
+
+        // A single checkpoint trims no frame that the follower has yet to read.
+        broker.start_again(|_| {});
+        let mut client = broker.connect();
+        assert_eq!(client.create_topic("t", 2), 0);
+        commit(&mut client, "first");
+        let membership = Arc::clone(&broker.running().broker.leadership().unwrap().membership);
+        crash(&mut broker);
+        while follower.poll().unwrap().frames > 0 {}
+
+        (0..failures).for_each(|_| own.objects.inject(BucketFault::Refused));
+        let probe = BucketProbe::new(Arc::clone(follower.mirror()), membership);
+        for _ in 0..3 {
+            probe.step();
+        }
+        own.objects.set_away(true);
+        assert_eq!(matches!(follower.claim().unwrap(), Claimed::Won(_)), leads, "{what}");
+    }
+}
