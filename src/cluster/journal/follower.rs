@@ -20,7 +20,7 @@ use crate::members::{Condition, announce};
 use crate::services::backend::{Halt, Position, Roster, Row, SharedJournal, Timeline, Unavailable};
 use crate::services::bucket::Bucket;
 use crate::state::mirror::Mirror;
-use crate::state::notes::timeline_noted_by;
+use crate::state::notes::{NO_STANDBY, timeline_noted_by};
 
 /// Every method fails with `Busy` while a back end is away, and can then be called again. After any other error the process
 /// must restart.
@@ -198,6 +198,18 @@ impl Follower {
     pub fn noted_timeline(&self) -> Option<Timeline> {
         let mut unapplied = self.unapplied.iter().flat_map(|(_, frame)| &frame.entries).filter_map(timeline_noted_by);
         unapplied.next_back().or_else(|| self.mirror.state.lock().directory.timeline())
+    }
+
+    /// Whether the journal notes, after the last frame that was read, that no standby is synchronous.
+    pub fn notes_no_standby(&self) -> bool {
+        for entry in self.unapplied.iter().flat_map(|(_, frame)| &frame.entries).rev() {
+            if let Entry::CreateDir(dir) | Entry::RemoveDir(dir) = entry
+                && dir == NO_STANDBY
+            {
+                return matches!(entry, Entry::CreateDir(_));
+            }
+        }
+        self.mirror.state.lock().directory.dirs().contains_key(NO_STANDBY)
     }
 
     /// Whether [`claim`](Self::claim) must be called again, and not [`poll`](Self::poll).

@@ -46,6 +46,7 @@ pub struct MemJournal {
 pub type BeforeAppend = Arc<dyn Fn(&Row) + Send + Sync>;
 
 #[derive(Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 struct Database {
     identity: Option<Identity>,
     tables: [SortedMap<i64, Row>; 3],
@@ -58,6 +59,7 @@ struct Database {
     late: Vec<(u8, Position, Row)>,
     before_append: Option<BeforeAppend>,
     is_away: bool,
+    lacks_standby: bool,
     promotions: u32,
     /// The last trim: the newest frame at that time, the lap of the table, and its rows.
     last_trim: Option<(i64, i64, SortedMap<i64, Row>)>,
@@ -161,6 +163,11 @@ impl MemJournal {
     /// While the database is away, every call fails.
     pub fn set_away(&self, is_away: bool) {
         self.database.lock().is_away = is_away;
+    }
+
+    /// Changes only what the roster says.
+    pub fn set_synchronous(&self, is_synchronous: bool) {
+        self.database.lock().lacks_standby = !is_synchronous;
     }
 
     /// Connects in a way that still works while the database is away for all others.
@@ -312,7 +319,13 @@ impl SharedJournal for MemJournal {
             rows.map(|(member, _)| member.clone()).collect()
         };
         let timeline = Timeline { system: 1, number: database.promotions.into() };
-        Ok(Roster { members: rows(true), absent: rows(false), halted, has_synchronous_standby: true, timeline })
+        Ok(Roster {
+            members: rows(true),
+            absent: rows(false),
+            halted,
+            has_synchronous_standby: !database.lacks_standby,
+            timeline,
+        })
     }
 
     fn withdraw(&mut self, node: i32, writer: i64) -> Result<(), Unavailable> {

@@ -16,6 +16,8 @@ const TERM: &str = "term.";
 const TIMELINE: &str = "timeline.";
 const DOUBT: &str = "doubt.";
 const PURGE: &str = "purge.";
+/// It exists while the leader sees no synchronous standby.
+pub(crate) const NO_STANDBY: &str = "standby.none";
 /// A rescue of an earlier leader than these is kept, unless the journal or a checkpoint still shows its frame.
 const MAX_TERMS: usize = 8;
 
@@ -159,6 +161,16 @@ impl Writer {
         let mut state = self.mirror.state.lock();
         let old = state.directory.timeline().map(name);
         replace(&mut state, old, name(timeline))
+    }
+
+    /// A promoted replica cannot tell whether it was synchronous, so the next leader learns that from this note.
+    pub fn note_standby(&self, is_synchronous: bool) -> Result<(), StoreError> {
+        let mut state = self.mirror.state.lock();
+        match (is_synchronous, state.directory.dirs().contains_key(NO_STANDBY)) {
+            (false, false) => state.send(Entry::CreateDir(NO_STANDBY.to_owned())).map_err(unsent),
+            (true, true) => state.send(Entry::RemoveDir(NO_STANDBY.to_owned())).map_err(unsent),
+            (false, true) | (true, false) => Ok(()),
+        }
     }
 
     pub fn last_purge_note(&self) -> Option<PurgeNote> {

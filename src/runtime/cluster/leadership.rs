@@ -190,6 +190,7 @@ impl Leadership {
             self.update_strictness(roster, &view)?;
             // This leader has outlived a fail-over, so the next one need not be in doubt.
             self.writer.note_timeline(roster.timeline)?;
+            self.writer.note_standby(roster.has_synchronous_standby)?;
             if self.must_make_way() {
                 self.handover.notify_one();
             }

@@ -36,8 +36,8 @@ pub fn read_traces(mirror: &Arc<Mirror>) -> Option<Traces> {
 
 pub(super) struct Scrutiny {
     pub(super) read: ReadTraces,
-    /// With a standby that never lags, fencing would only cost applications their prepared transactions.
-    fences: bool,
+    fence_in_doubt: bool,
+    replication: DatabaseReplication,
     /// That of the last roster.
     pub(super) timeline: Timeline,
     /// The last that were read. They still count when the bucket has stopped answering.
@@ -68,7 +68,8 @@ impl Scrutiny {
     pub(super) fn new(settings: &Cluster) -> Self {
         Self {
             read: Box::new(read_traces),
-            fences: settings.fence_in_doubt || settings.database_replication == DatabaseReplication::None,
+            fence_in_doubt: settings.fence_in_doubt,
+            replication: settings.database_replication,
             timeline: Timeline::default(),
             traces: Traces::default(),
             behind: None,
@@ -125,7 +126,7 @@ impl Scrutiny {
             if sign.is_some_and(|sign| sign != watch.sign && is_of_last_leader(&sign)) {
                 return Ok(None);
             }
-        } else if self.fences && is_fresh {
+        } else if self.fences(follower) && is_fresh {
             // A warning is not worth the wait.
             self.watch =
                 sign.map(|sign| Watch { sign, until_mono_ms: now.mono_ms + sign.pace.period_ms() + LATE_SIGN_MS });
@@ -136,8 +137,19 @@ impl Scrutiny {
         let checkpoint_wall_ms = follower.mirror().counts().last_checkpoint.map_or(0, |last| last.wall_ms);
         let since_wall_ms = sign.map_or(checkpoint_wall_ms, |sign| sign.wall_ms);
         // A sign that cannot be read may be the one that shows a loss.
-        self.finding = Finding::Doubt(Doubt { since_wall_ms, fences: self.fences || self.traces.has_unread_sign() });
+        self.finding =
+            Finding::Doubt(Doubt { since_wall_ms, fences: self.fences(follower) || self.traces.has_unread_sign() });
         Ok(None)
+    }
+
+    /// With a standby that never lags, fencing would only cost applications their prepared transactions.
+    fn fences(&self, follower: &Follower) -> bool {
+        let may_have_lagged = match self.replication {
+            DatabaseReplication::None => true,
+            DatabaseReplication::Standby => follower.notes_no_standby(),
+            DatabaseReplication::Storage => false,
+        };
+        may_have_lagged || self.fence_in_doubt
     }
 
     /// Acts on the last check, once the claim that has followed it is won.

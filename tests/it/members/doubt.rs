@@ -12,7 +12,7 @@ use oncelog_test_support::child::eventually;
 
 use super::{follower_on, metric};
 use crate::broker::TestBroker;
-use crate::cluster::{begin, counts, crash, leader, long_lease, stop};
+use crate::cluster::{await_checkpoint, begin, counts, crash, leader, long_lease, stop};
 use crate::cluster_restore::{FORCED, assert_refused, command, dry_run};
 use crate::raw::Client;
 
@@ -48,6 +48,34 @@ fn confirm(broker: &TestBroker) {
 fn killed_with_the_database(broker: &mut TestBroker) {
     crash(broker);
     broker.back_ends.journal.fail_over(0);
+}
+
+/// Returns when the leader has seen the change, and has confirmed a frame since.
+fn set_synchronous(broker: &TestBroker, is_synchronous: bool) {
+    broker.back_ends.journal.set_synchronous(is_synchronous);
+    let is_noted = || broker.disk().list(Path::new("")).unwrap().iter().any(|name| name == "standby.none");
+    eventually("the note of the standby", || (is_noted() != is_synchronous).then_some(()));
+    confirm(broker);
+}
+
+/// What the new database says about its own standbys plays no part.
+fn killed_without_a_standby(broker: &mut TestBroker) {
+    set_synchronous(broker, false);
+    killed_with_the_database(broker);
+    broker.back_ends.journal.set_synchronous(true);
+}
+
+fn killed_long_without_a_standby(broker: &mut TestBroker) {
+    set_synchronous(broker, false);
+    await_checkpoint(broker);
+    killed_with_the_database(broker);
+}
+
+fn killed_with_a_new_standby(broker: &mut TestBroker) {
+    set_synchronous(broker, false);
+    set_synchronous(broker, true);
+    killed_with_the_database(broker);
+    broker.back_ends.journal.set_synchronous(false);
 }
 
 fn killed_with_an_unreadable_sign(broker: &mut TestBroker) {
@@ -118,11 +146,15 @@ fn a_new_leader_on_another_timeline_acts_by_the_settings() {
         unreplicated(config);
         long_lease(config);
     };
-    let cases: [(&str, Settings, End, Outcome); 10] = [
+    let cases: [(&str, Settings, End, Outcome); 14] = [
         ("none", unreplicated, killed_with_the_database, Outcome::Fenced),
         ("on request", |config| config.cluster.fence_in_doubt = true, killed_with_the_database, Outcome::Fenced),
         ("standby", |_| {}, killed_with_the_database, Outcome::Warned),
         ("storage", storage, killed_with_the_database, Outcome::Warned),
+        ("no standby was synchronous", |_| {}, killed_without_a_standby, Outcome::Fenced),
+        ("a checkpoint says that none was", |_| {}, killed_long_without_a_standby, Outcome::Fenced),
+        ("a standby was synchronous again", |_| {}, killed_with_a_new_standby, Outcome::Warned),
+        ("storage needs no standby", storage, killed_without_a_standby, Outcome::Warned),
         ("a sign that may hide a loss", storage, killed_with_an_unreadable_sign, Outcome::Fenced),
         ("a restart of the same database", unreplicated, killed_alone, Outcome::Nothing),
         ("a leader that has resigned", patient, resigned_before, Outcome::Nothing),

@@ -35,6 +35,8 @@ pub struct DatabaseCopy {
     writer: i64,
     position: i64,
     appended_bytes: u64,
+    /// Whether that leader saw a synchronous standby.
+    was_synchronous: bool,
 }
 
 impl DatabaseCopy {
@@ -107,6 +109,8 @@ impl Cluster {
         }
         // A broker's leader notes the timeline with each announcement. The first may meet a broken connection.
         self.journal.clear_faults();
+        let was_synchronous = self.dice.once_in(2);
+        self.journal.set_synchronous(was_synchronous);
         let config = Config::builtin();
         let leadership = Leadership::new(Arc::clone(&writer), self.membership(), &config.cluster);
         let metrics = Metrics::new(&config, &[]).unwrap();
@@ -120,6 +124,7 @@ impl Cluster {
             writer: writer.mirror().writer_id(),
             position,
             appended_bytes,
+            was_synchronous,
         })
     }
 
@@ -186,9 +191,9 @@ impl Setback<'_> {
         if fate != Fate::Survives {
             old.writer.end(KILLED);
         }
-        // Only where the brokers may fence in doubt is a loss without a trace covered.
+        // Only where the brokers may fence in doubt is a loss without a trace covered. By default they may if no standby was synchronous.
         let settings = &mut Arc::get_mut(&mut self.config).unwrap().cluster;
-        match self.cluster.dice.roll(if fate == Fate::Vanished { 2 } else { 5 }) {
+        match self.cluster.dice.roll(if fate == Fate::Vanished && copy.was_synchronous { 2 } else { 5 }) {
             0 => settings.database_replication = DatabaseReplication::None,
             1 => settings.fence_in_doubt = true,
             _ => {}
