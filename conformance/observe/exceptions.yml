@@ -17,6 +17,7 @@ panels:
 unshown:
   oncelog_certificate_expiry_timestamp_seconds: a broker without TLS has no series; OncelogCertificateExpiring watches it
   oncelog_cluster_claims_total: it is 0 or 1, because a broker restarts when it loses the lead; the dashboards mark take-overs
+  oncelog_cluster_possible_loss_timestamp_seconds: the panel Last doubt shows the event; OncelogClusterCommitsInDoubt watches it
   oncelog_faults_total: faults are injected only in tests
   process_start_time_seconds: a broker that starts itself over keeps its process; oncelog_start_time_seconds is shown
 

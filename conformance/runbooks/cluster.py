@@ -196,6 +196,28 @@ def database_behind(stage: Stage) -> None:
     stage.clears()
 
 
+def commits_in_doubt(stage: Stage) -> None:
+    """The leader dies with its database, and a replica that lacks the last commit is promoted.
+
+    The broker reports that for a day by its own clock, so the rule's test shows that the alert clears.
+    """
+    cluster = Cluster(stage)
+    database = cluster.database
+    # A later sign of life would prove the loss, and the next leader would wait for a restore.
+    cluster.lose_bucket()
+    database.back_up(database, "replica", "--write-recovery-conf")
+    cluster.commit_last("lost", 1)
+    cluster.service.kill()
+    cluster.mend_bucket()
+    database.go_back_to("replica")
+    database.sql("SELECT pg_promote()")
+    cluster.service.start()
+    stage.begins()
+    stage.fires()
+    stage.restart(kill=False)
+    stage.follow()
+
+
 def object_lost(stage: Stage) -> None:
     """Somebody deletes the object with a topic's records, and a consumer asks a new broker for them."""
     cluster = Cluster(stage, [OFTEN])
@@ -582,6 +604,7 @@ SCENES = {
     "OncelogClusterNoLeader": no_leader,
     "OncelogClusterHalted": halted,
     "OncelogClusterDatabaseBehind": database_behind,
+    "OncelogClusterCommitsInDoubt": commits_in_doubt,
     "OncelogClusterObjectLost": object_lost,
     "OncelogClusterCheckpointMissing": checkpoint_missing,
     "OncelogClusterGroupsResent": groups_resent,

@@ -65,7 +65,7 @@ pub use services::memory;
 pub use services::{backend, findings};
 pub use sizes::Sizes;
 pub use state::mirror::{Counts, Mirror};
-pub use state::notes::{Doubt, PurgeNote};
+pub use state::notes::{Doubt, PossibleLoss, PurgeNote};
 
 use backend::{Objects, SharedJournal};
 use members::Contact;

@@ -46,6 +46,7 @@ pub(super) struct Cluster {
     sign: Gauge,
     rescue: Gauge,
     doubt: Gauge,
+    possible_loss: Gauge,
     cache_bytes: IntGauge,
     cache_misses: IntCounter,
     waiting_downloads: IntGauge,
@@ -79,6 +80,7 @@ pub struct ClusterGauges {
     pub sign_wall_ms: Option<i64>,
     pub rescue_wall_ms: Option<i64>,
     pub doubt_wall_ms: Option<i64>,
+    pub possible_loss_wall_ms: Option<i64>,
 }
 
 impl Cluster {
@@ -89,6 +91,7 @@ impl Cluster {
         let sign = "When this leader last wrote a sign of life (a heartbeat) to the bucket, as a Unix timestamp; 0 if it has written none";
         let rescue = "Unix timestamp of the rescue, the state that this leader saved to the bucket while the database was unavailable; 0 if there is none";
         let doubt = "Unix timestamp after which commits may be missing because a leader was lost together with its database; 0 if that has not happened";
+        let possible_loss = "Unix timestamp after which acknowledged commits may be lost, for 24 hours after a leader has taken over in doubt; 0 otherwise";
         Ok(Self {
             leader: gauge("leader", "1 while this broker leads and reaches the database")?,
             members: gauge("members", "Brokers that have announced themselves in the last five seconds, counted by node id")?,
@@ -130,6 +133,7 @@ impl Cluster {
             sign: registrar.gauge("cluster_sign_timestamp_seconds", sign)?,
             rescue: registrar.gauge("cluster_rescue_timestamp_seconds", rescue)?,
             doubt: registrar.gauge("cluster_doubt_timestamp_seconds", doubt)?,
+            possible_loss: registrar.gauge("cluster_possible_loss_timestamp_seconds", possible_loss)?,
             cache_bytes: gauge("cache_bytes", "Size of the cache on the local disk")?,
             cache_misses: counter("cache_misses", "Reads that needed a download from the bucket")?,
             waiting_downloads: gauge("waiting_downloads", "Downloads from the bucket that are queued")?,
@@ -225,6 +229,7 @@ impl Metrics {
         cluster.sign.set(gauges.sign_wall_ms.map_or(0.0, seconds));
         cluster.rescue.set(gauges.rescue_wall_ms.map_or(0.0, seconds));
         cluster.doubt.set(gauges.doubt_wall_ms.map_or(0.0, seconds));
+        cluster.possible_loss.set(gauges.possible_loss_wall_ms.map_or(0.0, seconds));
         cluster.followed_partitions.set(gauges.followed_partitions.into());
         raise(&cluster.served_bytes, gauges.served_bytes);
         cluster.waiting_downloads.set(count(gauges.waiting_downloads));

@@ -2,11 +2,12 @@
 
 use serde::Serialize;
 
+use oncelog_clock::Clock;
 use oncelog_cluster::backend::{Halt, SharedJournal, Unavailable};
 use oncelog_cluster::findings::Finding;
 use oncelog_cluster::members::differences::{differences, unfit_members};
 use oncelog_cluster::members::{Contact, Description};
-use oncelog_cluster::{Bucket, BucketUsage};
+use oncelog_cluster::{Bucket, BucketUsage, PossibleLoss};
 use oncelog_config::Config;
 use oncelog_server::{BackEnds, open_database};
 
@@ -37,6 +38,8 @@ struct Database {
     members: Vec<Member>,
     #[serde(skip)]
     findings: Vec<String>,
+    #[serde(skip)]
+    possible_losses: Vec<PossibleLoss>,
 }
 
 fn as_reason<S: serde::Serializer>(halted: &Option<Halt>, to: S) -> Result<S::Ok, S::Error> {
@@ -128,6 +131,11 @@ pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
             }
         }
     }
+    let mut losses = Vec::from_iter(usage.as_ref().and_then(|usage| usage.possible_loss));
+    if let Some(database) = &database {
+        losses.extend(&database.possible_losses);
+    }
+    problems.extend(loss_report(&losses, Clock::system().wall_ms()));
     let bucket = own.zip(usage).and_then(|(own, usage)| noted(stored(&own, usage, &mut problems), &mut problems));
     if database.is_none() && bucket.is_none() {
         return Err(problems.join("; "));
@@ -153,6 +161,21 @@ pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
     if as_json { json(&status) } else { Ok(status.text()) }
 }
 
+/// A follower or the newest checkpoint may still have an earlier one than the leader.
+fn loss_report(losses: &[PossibleLoss], now_wall_ms: i64) -> Option<String> {
+    let loss = losses.iter().max_by_key(|loss| loss.found_wall_ms)?;
+    if !loss.is_reported_at(now_wall_ms) {
+        return None;
+    }
+    Some(format!(
+        "commits that were acknowledged from {} to {} may be lost, because a leader has failed together with its \
+         database: unless a synchronous standby has taken over, have the applications check them. This is reported until {}",
+        timestamp(loss.since_wall_ms),
+        timestamp(loss.found_wall_ms),
+        timestamp(loss.reported_until_wall_ms())
+    ))
+}
+
 fn noted<T>(answer: Result<T, impl ToString>, problems: &mut Vec<String>) -> Option<T> {
     answer.inspect_err(|why| problems.push(why.to_string())).ok()
 }
@@ -164,6 +187,7 @@ fn database(journal: &mut dyn SharedJournal) -> Result<(String, Database), Unava
     let members = Description::all(&roster);
     let database = Database {
         findings: [unfit_members(&members), differences(&members)].concat(),
+        possible_losses: members.iter().filter_map(|member| member.condition.possible_loss).collect(),
         members: members.into_iter().map(Member::of).collect(),
         halted: roster.halted,
         has_synchronous_standby: roster.has_synchronous_standby,
@@ -238,5 +262,19 @@ impl Status {
         self.problems.iter().for_each(|problem| row("problem", problem.clone()));
         self.notes.iter().for_each(|note| row("note", note.clone()));
         table(&rows)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_newest_loss_is_reported_until_the_time_that_it_states() {
+        let losses = [2_000, 5_000, 3_000].map(|found_wall_ms| PossibleLoss { since_wall_ms: 1_000, found_wall_ms });
+        let report = loss_report(&losses, 86_404_999).unwrap();
+        assert!(report.contains("from 1970-01-01T00:00:01.000Z to 1970-01-01T00:00:05.000Z"), "{report}");
+        assert!(report.ends_with("until 1970-01-02T00:00:05.000Z"), "{report}");
+        assert_eq!(loss_report(&losses, 86_405_000), None);
     }
 }

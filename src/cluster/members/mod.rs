@@ -11,6 +11,7 @@ use crate::Setup;
 use crate::journal::format::decode_list;
 use crate::members::settings::Settings;
 use crate::services::backend::{Member, Roster, SharedJournal, Unavailable};
+use crate::state::notes::PossibleLoss;
 
 const VERSION: u8 = 1;
 /// Stands for the version in the row of a broker that is only registered. Earlier releases remove such a row.
@@ -72,6 +73,8 @@ pub struct Condition {
     pub round_trip_us: Option<i64>,
     /// The node id to which a leader is about to hand over.
     pub successor: Option<i32>,
+    /// A command reads it here, because the bucket has it only after the next checkpoint.
+    pub possible_loss: Option<PossibleLoss>,
 }
 
 /// Whether a member can write to the bucket. A follower tries that only while the leader cannot.
@@ -237,6 +240,10 @@ impl Description {
                 let served = served.filter(|_| !leads);
                 let round_trip_us = from.i64().filter(|us| *us >= 0);
                 let successor = from.i32().filter(|node| *node >= 0);
+                let possible_loss = from
+                    .i64()
+                    .zip(from.i64())
+                    .map(|(since_wall_ms, found_wall_ms)| PossibleLoss { since_wall_ms, found_wall_ms });
                 let condition = Condition {
                     standing,
                     is_isolated,
@@ -247,6 +254,7 @@ impl Description {
                     bucket,
                     round_trip_us,
                     successor,
+                    possible_loss: possible_loss.filter(|loss| loss.found_wall_ms >= 0),
                 };
                 (Some(Contact { settings, ..contact }), condition)
             }
@@ -297,6 +305,8 @@ pub(crate) fn announce(
             settings.encode(&mut body);
             body.u8(condition.fitness as u8).u8(condition.is_sending.into()).u8(condition.bucket as u8);
             body.i64(condition.round_trip_us.unwrap_or(-1)).i32(condition.successor.unwrap_or(-1));
+            let loss = condition.possible_loss.unwrap_or(PossibleLoss { since_wall_ms: -1, found_wall_ms: -1 });
+            body.i64(loss.since_wall_ms).i64(loss.found_wall_ms);
         }
     }
     journal.announce(Some(&Member { node: setup.node, writer: setup.writer, body: body.finish().into() }), leads)

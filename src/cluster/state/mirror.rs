@@ -29,7 +29,7 @@ use crate::services::bucket::Bucket;
 use crate::services::witness::Witness;
 use crate::state::directory::Directory;
 use crate::state::file::ReplicatedFile;
-use crate::state::notes::Doubt;
+use crate::state::notes::{Doubt, PossibleLoss};
 use crate::state::spans::Spans;
 use crate::state::unconfirmed::Unconfirmed;
 use crate::{Limits, Setup};
@@ -317,6 +317,12 @@ impl Mirror {
     /// Whether a leader has yet to fence the clients and leave the gaps of a restore.
     pub fn is_marked_restored(&self) -> bool {
         self.state.lock().directory.dirs().contains_key(oncelog_store::names::RESTORED)
+    }
+
+    /// Returns `None` once it is no longer reported.
+    pub fn possible_loss(&self) -> Option<PossibleLoss> {
+        let noted = self.state.lock().directory.possible_loss();
+        noted.filter(|loss| loss.is_reported_at(self.now().wall_ms))
     }
 
     /// The cluster's last take-over in doubt.

@@ -15,11 +15,14 @@ use crate::state::mirror::State;
 const TERM: &str = "term.";
 const TIMELINE: &str = "timeline.";
 const DOUBT: &str = "doubt.";
+const LOSS: &str = "loss.";
 const PURGE: &str = "purge.";
 /// It exists while the leader sees no synchronous standby.
 pub(crate) const NO_STANDBY: &str = "standby.none";
 /// A rescue of an earlier leader than these is kept, unless the journal or a checkpoint still shows its frame.
 const MAX_TERMS: usize = 8;
+/// No broker can tell when the applications have sent their commits again, so a possible loss is reported for this long.
+const REPORT_MS: i64 = 86_400_000;
 
 /// The name has no hyphen, so that it is never a partition's.
 fn name_of(kind: &str, numbers: [i64; 2]) -> String {
@@ -85,6 +88,32 @@ impl Doubt {
     }
 }
 
+/// The time in which acknowledged commits may be lost, after one or more take-overs in [doubt](Doubt).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PossibleLoss {
+    pub since_wall_ms: i64,
+    /// The time of the last of those take-overs. The report counts from here, so that a long outage cannot use it up.
+    pub found_wall_ms: i64,
+}
+
+impl PossibleLoss {
+    fn name(self) -> String {
+        name_of(LOSS, [self.since_wall_ms, self.found_wall_ms])
+    }
+
+    pub(crate) fn named(dir: &str) -> Option<Self> {
+        numbers_of(LOSS, dir).map(|[since_wall_ms, found_wall_ms]| Self { since_wall_ms, found_wall_ms })
+    }
+
+    pub fn reported_until_wall_ms(self) -> i64 {
+        self.found_wall_ms.saturating_add(REPORT_MS)
+    }
+
+    pub fn is_reported_at(self, wall_ms: i64) -> bool {
+        wall_ms < self.reported_until_wall_ms()
+    }
+}
+
 /// The last complete [purge](crate::checkpoints::purge), or else the first one that has begun.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PurgeNote {
@@ -123,6 +152,10 @@ impl Directory {
     /// The timeline on which the journal is known to be whole.
     pub(crate) fn timeline(&self) -> Option<Timeline> {
         self.notes(TIMELINE).find_map(timeline_named)
+    }
+
+    pub(crate) fn possible_loss(&self) -> Option<PossibleLoss> {
+        self.notes(LOSS).find_map(PossibleLoss::named)
     }
 
     /// The last one.
@@ -192,6 +225,15 @@ impl Writer {
         if let Some(unfinished) = old.filter(|old| old.fences && is_marked) {
             doubt = Doubt { since_wall_ms: doubt.since_wall_ms.min(unfinished.since_wall_ms), fences: true };
         }
+        let mut loss = PossibleLoss { since_wall_ms: doubt.since_wall_ms, found_wall_ms: self.mirror.now().wall_ms };
+        let earlier = state.directory.possible_loss();
+        // A second doubt must not hide one that nobody may have seen yet.
+        if let Some(earlier) = earlier
+            && earlier.is_reported_at(loss.found_wall_ms)
+        {
+            loss.since_wall_ms = loss.since_wall_ms.min(earlier.since_wall_ms);
+        }
+        replace(&mut state, earlier.map(PossibleLoss::name), loss.name())?;
         replace(&mut state, old.map(Doubt::name), doubt.name())?;
         if doubt.fences && !is_marked {
             state.send(Entry::CreateDir(RESTORED.to_owned())).map_err(unsent)?;

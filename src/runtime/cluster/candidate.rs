@@ -304,6 +304,7 @@ impl Candidate {
             bucket: self.membership.bucket_access(),
             round_trip_us: self.round_trip_us,
             successor: None,
+            possible_loss: self.follower.mirror().possible_loss(),
         }
     }
 

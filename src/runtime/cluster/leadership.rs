@@ -180,6 +180,7 @@ impl Leadership {
             is_sending: self.writer.is_sending(),
             bucket: if self.lacks_bucket() { BucketAccess::Fails } else { BucketAccess::Untried },
             successor,
+            possible_loss: self.writer.mirror().possible_loss(),
             ..Condition::default()
         });
         let roster = answer.iter().next();

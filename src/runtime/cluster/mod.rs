@@ -148,6 +148,7 @@ fn report(mirror: &Mirror, roster: Option<&Roster>, membership: &Membership, met
         sign_wall_ms: counts.sign_wall_ms,
         rescue_wall_ms: counts.rescue_wall_ms,
         doubt_wall_ms: mirror.doubt().map(|doubt| doubt.since_wall_ms),
+        possible_loss_wall_ms: mirror.possible_loss().map(|loss| loss.since_wall_ms),
     });
     membership.set_faulty_objects(mirror.faulty_objects());
     if let Some(roster) = roster {

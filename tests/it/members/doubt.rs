@@ -3,7 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog_cluster::backend::Objects;
+use oncelog_clock::Clock;
+use oncelog_cluster::backend::{Objects, SharedJournal};
+use oncelog_cluster::members::Description;
 use oncelog_cluster::{Bucket, ClusterDisk, RestoreRequest, leave};
 use oncelog_config::{Config, DatabaseReplication};
 use oncelog_server::BackEnds;
@@ -12,12 +14,13 @@ use oncelog_test_support::child::eventually;
 
 use super::{follower_on, metric};
 use crate::broker::TestBroker;
-use crate::cluster::{await_checkpoint, begin, counts, crash, leader, long_lease, stop};
-use crate::cluster_restore::{FORCED, assert_refused, command, dry_run};
+use crate::cluster::{await_checkpoint, begin, counts, crash, leader, long_lease, readiness, stop};
+use crate::cluster_restore::{FORCED, HOUR_MS, assert_refused, bucket, command, dry_run};
 use crate::raw::Client;
 
 const INVALID_PRODUCER_ID_MAPPING: i16 = 49;
 const DOUBT: &str = "oncelog_cluster_doubt_timestamp_seconds";
+const POSSIBLE_LOSS: &str = "oncelog_cluster_possible_loss_timestamp_seconds";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Outcome {
@@ -181,6 +184,7 @@ fn a_new_leader_on_another_timeline_acts_by_the_settings() {
             metric(broker.admin(), DOUBT) >= since && (metric(broker.admin(), DOUBT) > 0.0) == (since > 0.0),
             "{what}"
         );
+        assert_eq!(metric(broker.admin(), POSSIBLE_LOSS), metric(broker.admin(), DOUBT), "{what}");
 
         if outcome == Outcome::Fenced {
             let next = begin(&mut client, "next");
@@ -235,6 +239,36 @@ fn no_move_is_final_while_a_loss_is_in_doubt() {
             assert_eq!(broker.back_ends.journal.halted(), None);
         } else {
             left.expect(what);
+        }
+    }
+}
+
+#[test]
+fn a_possible_loss_is_reported_for_a_day_after_the_take_over() {
+    type End = fn(&mut TestBroker);
+    let (mut broker, _) = leader(|_| {});
+    let began_ms = Clock::system().wall_ms();
+    // Each row has the hour of the next startup, and then the hours between which commits may be lost.
+    let rows: [(End, i64, Option<[i64; 2]>); 5] = [
+        (killed_with_the_database, 72, Some([0, 72])),
+        (killed_with_the_database, 80, Some([0, 80])),
+        (killed_alone, 103, Some([0, 80])),
+        (killed_alone, 105, None),
+        (killed_with_the_database, 106, Some([105, 106])),
+    ];
+    for (end, hour, expected) in rows {
+        eventually("a sign", || (metric(broker.admin(), "oncelog_cluster_sign_timestamp_seconds") > 0.0).then_some(()));
+        end(&mut broker);
+        broker.start_again(|parts| parts.clock = Clock::manual(began_ms + hour * HOUR_MS));
+        let roster = broker.back_ends.journal.clone().announce(None, false).unwrap();
+        let loss = Description::all(&roster)[0].condition.possible_loss;
+        let hours = loss.map(|loss| [loss.since_wall_ms, loss.found_wall_ms].map(|ms| (ms - began_ms) / HOUR_MS));
+        assert_eq!(hours, expected, "hour {hour}");
+        assert_eq!(metric(broker.admin(), POSSIBLE_LOSS) > 0.0, expected.is_some(), "hour {hour}");
+        assert_eq!(readiness(&broker).trim(), "ready");
+        if loss.is_some() {
+            await_checkpoint(&broker);
+            assert_eq!(bucket(&broker.back_ends).usage().unwrap().possible_loss, loss, "hour {hour}");
         }
     }
 }

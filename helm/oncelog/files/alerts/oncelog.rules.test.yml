@@ -1749,6 +1749,35 @@ tests:
         eval_time: 7m
         exp_alerts: []
 
+  - name: "OncelogClusterCommitsInDoubt: two brokers report one loss, restart, and end the report"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_cluster_possible_loss_timestamp_seconds{job="oncelog",instance="a"}'
+        values: '0x4 180x4 0 180x9 0x10'
+      - series: 'oncelog_cluster_possible_loss_timestamp_seconds{job="oncelog",instance="b"}'
+        values: '0x4 180x4 stale 180x9 0x10'
+    alert_rule_test:
+      - alertname: OncelogClusterCommitsInDoubt
+        eval_time: 4m
+        exp_alerts: []
+      - alertname: OncelogClusterCommitsInDoubt
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+            exp_annotations:
+              summary: Acknowledged commits may be lost
+              description: >-
+                A leader failed together with its database. Unless a synchronous standby took over, commits that were
+                acknowledged after 1970-01-01 00:03:00 +0000 UTC may be lost. This alert clears 24 hours after the
+                failover.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogClusterCommitsInDoubt.md
+      - alertname: OncelogClusterCommitsInDoubt
+        eval_time: 27m
+        exp_alerts: []
+
   - name: "OncelogClusterGroupsResent: a: once, which shows for an hour; b: never"
     interval: 1m
     input_series:

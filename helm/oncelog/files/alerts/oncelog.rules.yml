@@ -700,6 +700,20 @@ groups:
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogClusterDatabaseBehind.md
 
+      # The brokers end the report themselves. The window keeps the alert firing while they restart.
+      - alert: OncelogClusterCommitsInDoubt
+        expr: max without (instance, pod) (max_over_time(oncelog_cluster_possible_loss_timestamp_seconds[5m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Acknowledged commits may be lost
+          description: >-
+            A leader failed together with its database. Unless a synchronous standby took over, commits that were
+            acknowledged after {{ $value | humanizeTimestamp }} may be lost. This alert clears 24 hours after the
+            failover.
+          dashboard: /d/oncelog-broker
+          runbook_url: docs/runbooks/OncelogClusterCommitsInDoubt.md
+
       # The loss outlasts the read that found it, so the alert stays until the broker restarts.
       - alert: OncelogClusterObjectLost
         expr: oncelog_cluster_lost_pieces_total > 0 or oncelog_cluster_unreadable_objects > 0

@@ -10,6 +10,7 @@ use super::Bucket;
 use super::data::PAGES_AT_ONCE;
 use crate::checkpoints::manifest::Manifest;
 use crate::journal::format::{ObjectName, Piece, PiecePage, Retained};
+use crate::state::notes::PossibleLoss;
 use crate::state::spans::Span;
 
 /// [`Bucket::usage`] reads no more pages than this, so that it answers soon.
@@ -28,6 +29,8 @@ pub struct BucketUsage {
     pub missing: usize,
     /// The first of them that has pieces.
     pub(crate) oldest_missing: Option<ObjectName>,
+    /// As the newest checkpoint notes it, however long ago it was.
+    pub possible_loss: Option<PossibleLoss>,
 }
 
 impl Bucket {
@@ -72,6 +75,7 @@ impl Bucket {
         let mut usage = BucketUsage {
             checkpoints: manifest.checkpoints.clone(),
             live_bytes: manifest.live_bytes(),
+            possible_loss: manifest.dirs.iter().find_map(|dir| PossibleLoss::named(dir)),
             ..BucketUsage::default()
         };
         let mut unlisted: SortedSet<ObjectName> = manifest.pages().flat_map(|it| [it.piece.object, it.copy]).collect();

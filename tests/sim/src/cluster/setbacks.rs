@@ -231,6 +231,9 @@ impl Setback<'_> {
             return Sequel::HaltedLate;
         }
         let is_marked = restored::is_marked(&ClusterDisk::new(Arc::clone(&writer))).unwrap();
+        if is_marked && fate == Fate::Vanished {
+            assert!(writer.mirror().possible_loss().is_some(), "clients are fenced in doubt, and nobody is told");
+        }
         self.cluster.successor = Some(self.cluster.won(writer, process));
         // With a trace of the last frame, no broker leads unless the journal has that.
         if is_marked && fate == Fate::Vanished { Sequel::Fenced } else { Sequel::Silent }
