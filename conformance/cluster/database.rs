@@ -176,6 +176,20 @@ pub(super) fn promoted_while_stopped(cluster: &mut Cluster<'_>) {
     cluster.pairs.check();
 }
 
+/// A service withholds the function that gives the timeline, before the cluster exists and afterwards.
+pub(super) fn hidden_timeline(cluster: &mut Cluster<'_>) {
+    let check = |cluster: &Cluster<'_>| {
+        let is_noted = || cluster.nodes[0].output(&["cluster", "doctor"], 0).contains("hides its timeline");
+        assert!(!is_noted());
+        cluster.sql("REVOKE EXECUTE ON FUNCTION pg_walfile_name FROM PUBLIC");
+        assert!(is_noted());
+        cluster.sql("GRANT EXECUTE ON FUNCTION pg_walfile_name TO PUBLIC");
+    };
+    check(cluster);
+    cluster.start();
+    check(cluster);
+}
+
 /// From here on the primary commits alone, as it does under a manager that falls back to asynchronous commits.
 pub(super) fn leave_standby_behind(database: &mut Postgres) {
     database.primary.set("synchronous_standby_names", "");

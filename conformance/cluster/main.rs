@@ -84,6 +84,7 @@ const FAILURES: &[Scenario] = &[
     ("read-only-database", database::read_only),
     ("full-database", database::full),
     ("held-table", database::held_table),
+    ("hidden-timeline", database::hidden_timeline),
     ("dropped-database", restore::dropped),
     ("empty-database", restore::empty),
     ("old-database", restore::old),

@@ -26,7 +26,7 @@ pub use source::{ConnectionString, DatabaseSettings};
 use sql::Query;
 use warnings::Warnings;
 
-use oncelog_cluster::backend::{SharedJournal, Unavailable};
+use oncelog_cluster::backend::{SharedJournal, Timeline, Unavailable};
 use oncelog_cluster::findings::ServerFacts;
 
 /// Where the database is, and how to sign in. It holds no connection.
@@ -69,6 +69,11 @@ impl Database {
     /// Returns a number that changes with any file that a new connection reads, or says why one is unusable.
     pub fn fingerprint(&self) -> Result<u64, String> {
         self.source.fingerprint()
+    }
+
+    /// Asks the primary, which need not hold a cluster yet. It blocks.
+    pub fn timeline(&self) -> Result<Timeline, Unavailable> {
+        Connector::new(self.clone()).call(Wanted::Writable, async |session| session.timeline().await)
     }
 
     /// Signs in on a new connection, and asks the server that the journal would use, or else one that is a standby or

@@ -14,6 +14,9 @@ use crate::cli::doctor::Report;
 const EMPTY_DATABASE: &str = "check cluster.database and cluster.bucket, because the cluster in this bucket may be \
     running on another database. Only if its database is lost, stop its brokers and run `oncelog cluster restore`, \
     which refuses while a leader is running. To start a new cluster from a copy, add --into";
+const HIDES_TIMELINE: &str = "it hides its timeline, so a new leader cannot notice that a lagging replica was promoted, and \
+    fences nobody: let the user call pg_walfile_name() and pg_current_wal_lsn(), or run `oncelog cluster restore` after \
+    every failover that may lose commits";
 const KEEPS_VERSIONS: &str = "it keeps every deleted object as an old version: let a lifecycle rule expire noncurrent versions and delete markers";
 
 pub(in crate::cli) fn check(settings: &Cluster, report: &mut Report<'_>) {
@@ -76,6 +79,9 @@ fn check_database(settings: &Cluster, report: &mut Report<'_>) -> Result<Option<
         Some(Identity { id, halted: None }) => report.ok(format!("it holds cluster {id}")),
         None if facts.may_create_schema => report.ok("it holds no cluster yet, and the user may create one"),
         None => return Err("the user may not create the schema oncelog: grant it CREATE on the database".to_owned()),
+    }
+    if database.timeline().map_err(|error| error.why)?.number == 0 {
+        report.note(HIDES_TIMELINE);
     }
     if identity.is_some() {
         check_members(&Description::all(&journal.announce(None, false).map_err(|error| error.why)?), report);
