@@ -85,6 +85,7 @@ const FAILURES: &[Scenario] = &[
     ("full-database", database::full),
     ("held-table", database::held_table),
     ("hidden-timeline", database::hidden_timeline),
+    ("shared-prefix", restore::shared_prefix),
     ("dropped-database", restore::dropped),
     ("empty-database", restore::empty),
     ("old-database", restore::old),

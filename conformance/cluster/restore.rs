@@ -130,6 +130,27 @@ pub(super) fn empty(cluster: &mut Cluster<'_>) {
     assert_goes_on(cluster);
 }
 
+/// Somebody else's files are below the prefix, and for a while another cluster's checkpoint too.
+pub(super) fn shared_prefix(cluster: &mut Cluster<'_>) {
+    cluster.start();
+    cluster.checkpoint(0);
+    let objects = cluster.objects();
+    let id = objects.folders().unwrap().remove(0);
+    objects.put("--exports/monday.tar", "x".into()).unwrap();
+    cluster.nodes[0].output(DOCTOR, 0);
+    let other = format!("neighbor/checkpoints/{0:020}-{0:020}-{0:020}", 1);
+    objects.put(&other, "x".into()).unwrap();
+    assert_says(&cluster.nodes[0].output(DOCTOR, 1), "its directory neighbor holds a cluster");
+    cluster.nodes[0].destroy();
+    replace_database(cluster, "template0");
+    assert_says(&cluster.nodes[1].output(FORCE, 1), "neighbor");
+    objects.delete(&[other]).unwrap();
+    assert_says(&cluster.nodes[1].output(&["cluster", "status"], 0), &id);
+    cluster.nodes[1].output(FORCE, 0);
+    cluster.lead(0);
+    assert_goes_on(cluster);
+}
+
 /// The database comes back from a copy that is older than the newest checkpoint, and no broker has survived.
 pub(super) fn old(cluster: &mut Cluster<'_>) {
     cluster.start();

@@ -30,6 +30,9 @@ pub(in crate::cli) fn check(settings: &Cluster, report: &mut Report<'_>) {
     let (Ok(identity), Ok(folders)) = (identity, folders.map_err(|why| report.fail("it cannot be used", why))) else {
         return;
     };
+    if let Err(why) = check_other_clusters(settings, identity.as_ref(), &folders, report) {
+        report.fail("its directories cannot be listed", why);
+    }
     match identity {
         Some(identity) if folders.contains(&identity.id) => {
             report.ok("it holds the database's cluster");
@@ -46,6 +49,25 @@ pub(in crate::cli) fn check(settings: &Cluster, report: &mut Report<'_>) {
             "the bucket does not hold the cluster of this database: check cluster.bucket and its prefix".to_owned(),
         ),
     }
+}
+
+/// Brokers ignore another cluster in their prefix, but a restore into an empty database cannot tell which one is meant.
+fn check_other_clusters(
+    settings: &Cluster,
+    identity: Option<&Identity>,
+    folders: &[String],
+    report: &mut Report<'_>,
+) -> Result<(), String> {
+    let clusters = Bucket::clusters_among(&open_bucket(settings)?, folders).map_err(|error| error.why)?;
+    for other in clusters.iter().filter(|id| identity.is_none_or(|own| own.id != **id)) {
+        report.note(format!("its directory {other} holds a cluster that the database does not"));
+    }
+    if clusters.len() > 1 {
+        let why =
+            "a restore into an empty database needs a prefix with one cluster: move the others to their own prefixes";
+        report.fail("it holds several clusters", why.to_owned());
+    }
+    Ok(())
 }
 
 fn check_agreement(settings: &Cluster, identity: &Identity, report: &mut Report<'_>) -> Result<(), String> {

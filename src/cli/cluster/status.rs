@@ -120,7 +120,10 @@ pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
     let database = database(&mut *journal);
     let (cluster_id, mut database) = noted(database, &mut problems).unzip();
     let folders = noted(back_ends.objects.folders(), &mut problems);
-    let cluster_id = cluster_id.or_else(|| folders.as_ref()?.first().cloned());
+    let cluster_id = cluster_id.or_else(|| {
+        let clusters = Bucket::clusters_among(&back_ends.objects, folders.as_ref()?);
+        noted(clusters, &mut problems)?.first().cloned()
+    });
     let own = cluster_id.as_ref().filter(|_| folders.is_some()).map(|id| Bucket::new(back_ends.objects, id));
     let usage = own.as_ref().and_then(|own| noted(own.usage(), &mut problems));
     if let (Some(own), Some(_)) = (&own, &database) {

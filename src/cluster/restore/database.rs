@@ -43,20 +43,28 @@ pub(super) struct Reached {
 /// Returns the cluster in the bucket. `id` is that of the database's cluster, if it has one.
 pub(super) fn find_bucket(objects: &Arc<dyn Objects>, id: Option<&String>) -> Result<Bucket, StoreError> {
     let folders = objects.folders()?;
-    let id = match (id, folders.as_slice()) {
+    if folders.is_empty() {
+        return refused("the bucket is empty, so there is nothing to restore: check cluster.bucket and its prefix");
+    }
+    if let Some(id) = id
+        && folders.contains(id)
+    {
+        return Ok(Bucket::new(Arc::clone(objects), id));
+    }
+    let clusters = Bucket::clusters_among(objects, &folders)?;
+    let names = clusters.join(", ");
+    match (id, clusters.as_slice()) {
         (_, []) => {
-            return refused("the bucket is empty, so there is nothing to restore: check cluster.bucket and its prefix");
+            refused("the bucket has no checkpoint, so there is nothing to restore: check cluster.bucket and its prefix")
         }
-        (Some(id), _) if folders.contains(id) => id,
-        (Some(_), _) => {
-            return refused("the database holds another cluster than the bucket: restore into an empty database");
-        }
-        (None, [only]) => only,
-        (None, _) => {
-            return refused("the prefix in cluster.bucket has several directories, so it is not that of one cluster");
-        }
-    };
-    Ok(Bucket::new(Arc::clone(objects), id))
+        (Some(id), _) => refused(format!(
+            "the database holds another cluster ({id}) than the bucket ({names}): restore into an empty database"
+        )),
+        (None, [only]) => Ok(Bucket::new(Arc::clone(objects), only)),
+        (None, _) => refused(format!(
+            "the prefix in cluster.bucket has the directories of several clusters ({names}): move all but one to other prefixes"
+        )),
+    }
 }
 
 /// Returns the cluster in the bucket, and its database unless that is empty.

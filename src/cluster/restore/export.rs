@@ -18,6 +18,7 @@ use crate::checkpoints::cut::Origin;
 use crate::journal::follower::Follower;
 use crate::journal::traces::Traces;
 use crate::restore::choice::choose;
+use crate::restore::database::find_bucket;
 use crate::restore::refused;
 use crate::services::backend::Halt;
 use crate::services::bucket::Bucket;
@@ -99,9 +100,7 @@ pub fn export(
 }
 
 fn at_checkpoint(setup: &Setup, at_wall_ms: i64) -> Result<(Arc<Mirror>, i64), StoreError> {
-    let folders = setup.objects.folders()?;
-    let [id] = folders.as_slice() else { return refused("the prefix in cluster.bucket is not that of one cluster") };
-    let bucket = Bucket::of(setup, id);
+    let bucket = find_bucket(&setup.objects, None)?.used_by(setup);
     let (moment, manifest) = choose(&bucket, at_wall_ms)?;
     Ok((Arc::new(moment.load(setup, &bucket, manifest)?), moment.wall_ms))
 }

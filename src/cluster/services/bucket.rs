@@ -61,6 +61,17 @@ impl Bucket {
         }
     }
 
+    /// Returns those of the prefix's `folders` that have a checkpoint. The others hold no cluster that could be restored.
+    pub fn clusters_among(objects: &Arc<dyn Objects>, folders: &[String]) -> Result<Vec<String>, Unavailable> {
+        let mut clusters = Vec::new();
+        for folder in folders {
+            if !Self::new(Arc::clone(objects), folder).manifests()?.is_empty() {
+                clusters.push(folder.clone());
+            }
+        }
+        Ok(clusters)
+    }
+
     pub(crate) fn of(setup: &Setup, id: &str) -> Self {
         Self::new(Arc::clone(&setup.objects), id).used_by(setup)
     }

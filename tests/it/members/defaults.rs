@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
+use oncelog_cluster::backend::Objects;
 use oncelog_cluster::memory::{BucketFault, MemObjects};
-use oncelog_cluster::{Claimed, Follower};
+use oncelog_cluster::{Claimed, Follower, inspect_replica};
 use oncelog_config::Config;
 use oncelog_runtime::cluster::BucketProbe;
 use tempfile::TempDir;
 
 use crate::cluster::{MemBackEnds, commit, crash, leader, long_lease};
-use crate::cluster_restore::HOUR_MS;
+use crate::cluster_restore::{FORCED, HOUR_MS, assert_refused, bucket, run, with_empty_database};
 
 fn rare_checkpoints(config: &mut Config) {
     long_lease(config);
@@ -48,5 +49,33 @@ fn a_follower_from_before_the_first_checkpoint_claims_without_the_bucket() {
         }
         own.objects.set_away(true);
         assert_eq!(matches!(follower.claim().unwrap(), Claimed::Won(_)), leads, "{what}");
+    }
+}
+
+#[test]
+fn only_another_cluster_in_the_prefix_blocks_a_restore() {
+    let (mut broker, _) = leader(rare_checkpoints);
+    crash(&mut broker);
+    let id = bucket(&broker.back_ends).id().to_owned();
+    let other = format!("other/checkpoints/{0:020}-{0:020}-{0:020}", 1);
+    let rows: [(&[&str], bool); 4] = [
+        (&["exports/monday.tar"], true),
+        (&["+first/a", "zz/data/b"], true),
+        (&["flink/checkpoints/job/chk-1/_metadata"], true),
+        (&["exports/monday.tar", &other], false),
+    ];
+    for (strays, is_restored) in rows {
+        let back_ends = with_empty_database(&broker.back_ends);
+        strays.iter().for_each(|name| back_ends.objects.put(name, "x".into()).unwrap());
+        assert_eq!(inspect_replica(&back_ends.connect().objects).is_ok(), is_restored, "{strays:?}");
+        let restored = run(&back_ends, FORCED);
+        if is_restored {
+            assert_eq!(restored.unwrap().cluster_id, id);
+            Follower::join(&back_ends.setup(&TempDir::new().unwrap())).unwrap();
+        } else {
+            let mut names = [id.as_str(), "other"];
+            names.sort_unstable();
+            assert_refused(restored, &format!("({})", names.join(", ")));
+        }
     }
 }
