@@ -193,7 +193,7 @@ pub(super) fn rescue_of(cluster: &mut Cluster<'_>, earlier: &Path) {
     assert_goes_on(cluster);
 }
 
-/// The manual's steps for moving to another database, with a transaction that no checkpoint has.
+/// The manual's steps for moving to another database, with an open transaction.
 pub(super) fn moved(cluster: &mut Cluster<'_>) {
     cluster.set("CLUSTER__CHECKPOINT_INTERVAL_MS", "3600000");
     cluster.start();

@@ -27,6 +27,10 @@ const LATE_UPLOADS_MS: u64 = 250;
 const STALL_CHECK_MS: u64 = 1_000;
 const WITHDRAWAL: Duration = Duration::from_secs(1);
 const SUCCESSOR_POLL: Duration = Duration::from_millis(20);
+/// How long followers that are stopped together with their leader may take to leave the roster.
+const FOLLOWERS_LEAVING: Duration = Duration::from_millis(250);
+/// Docker kills a process ten seconds after it has asked it to stop, and the resignation must fit in too.
+const LAST_CHECKPOINT: Duration = Duration::from_secs(5);
 /// A leader whose coordinator has had no turn during this many checks gives up the lead.
 const STALLED_CHECKS: u32 = 30;
 const STOPPED: &str = "this broker has stopped";
@@ -41,6 +45,8 @@ pub(super) struct Leader {
     router: Arc<OnceLock<Weak<Router>>>,
     metrics: Arc<Metrics>,
     rescuer: Arc<Mutex<Rescuer>>,
+    /// It is there from the end of recovery until the last checkpoint.
+    checkpointer: Arc<Mutex<Option<Checkpointer>>>,
     /// Dropping a sender stops its thread.
     stops: Vec<Sender<()>>,
 }
@@ -58,6 +64,7 @@ impl Leader {
             waited: clock.exact(),
             router: Arc::default(),
             metrics: Arc::clone(metrics),
+            checkpointer: Arc::default(),
             stops: Vec::new(),
         };
         let mut seen = leader.writer().position();
@@ -135,7 +142,12 @@ impl Leader {
                 .iter()
                 .for_each(|why| self.leadership.membership.set_status(why));
         }
-        self.repeat("checkpoints", move |_| checkpointer.step(mirror.now()))
+        *self.checkpointer.lock() = Some(checkpointer);
+        let shared = Arc::clone(&self.checkpointer);
+        self.repeat("checkpoints", move |_| match &mut *shared.lock() {
+            Some(checkpointer) => checkpointer.step(mirror.now()),
+            None => Ok(STALL_CHECK_MS),
+        })
     }
 
     /// Reports failures to the running broker from now on, and watches its logs and its coordinator.
@@ -224,8 +236,35 @@ impl Leader {
         }
     }
 
-    pub(super) fn has_followers(&self) -> bool {
-        self.leadership.membership.view().followers().next().is_some()
+    /// Whether a follower stays to take over. When a whole cluster is stopped, the last roster still lists them all.
+    pub(super) async fn keeps_followers(&self) -> bool {
+        let all_have_left = async {
+            while self.leadership.membership.view().followers().next().is_some() {
+                self.leadership.refresh_members();
+                tokio::time::sleep(SUCCESSOR_POLL).await;
+            }
+        };
+        tokio::time::timeout(FOLLOWERS_LEAVING, all_have_left).await.is_err()
+    }
+
+    /// No broker is left to rescue the state if the database of a stopped cluster is lost, so the bucket should have it all.
+    pub(super) async fn take_last_checkpoint(&self) {
+        let shared = Arc::clone(&self.checkpointer);
+        let take = move || {
+            let checkpointer = shared.lock().take();
+            checkpointer.map_or(Ok(()), Checkpointer::take_last)
+        };
+        let why = tokio::select! {
+            taken = on_thread("last-checkpoint", take) => match taken {
+                Ok(Ok(())) => return tracing::info!("the last broker has taken a checkpoint"),
+                Ok(Err(error)) => error.to_string(),
+                Err(error) => error.to_string(),
+            },
+            () = tokio::time::sleep(LAST_CHECKPOINT) => format!("it takes longer than {LAST_CHECKPOINT:?}"),
+            // The resignation reports that, and saves a rescue instead.
+            () = self.cut_off() => return,
+        };
+        tracing::warn!(why, "the last broker stops without a checkpoint, so only the database has the newest commits");
     }
 
     /// Lets a follower take over at once, and returns whether that has worked. If the database is away, this gives up after

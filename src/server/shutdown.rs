@@ -7,7 +7,7 @@
 //! 5. The journal is settled, and `meta.db` is marked clean. If an earlier step failed, the mark is not written.
 //!
 //! In cluster mode the leader resigns after step 1, and stops as in a crash. Its successor recovers in any case. A leader
-//! with followers resigns first, and then sends clients to them for a moment.
+//! with followers resigns first, and then sends clients to them for a moment. One without takes a checkpoint before it resigns.
 
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -33,7 +33,10 @@ const LAST_ANSWERS: Duration = Duration::from_millis(100);
 impl Running {
     /// Shuts down cleanly. After an error, the next startup recovers as it would after a crash.
     pub async fn stop(mut self) -> Result<(), StartError> {
-        let handing_over = self.leader.take_if(|leader| leader.has_followers());
+        let handing_over = match &self.leader {
+            Some(leader) if leader.keeps_followers().await => self.leader.take(),
+            Some(_) | None => None,
+        };
         if let Some(leader) = &handing_over {
             leader.leadership.membership.begin_resigning();
         }
@@ -96,6 +99,7 @@ impl Running {
 pub(super) async fn stop_owners(threads: Threads, leader: Option<Leader>) -> Result<(), StartError> {
     if let Some(mut leader) = leader {
         threads.abandon();
+        leader.take_last_checkpoint().await;
         if leader.resign().await {
             leader.withdraw().await;
         }

@@ -76,6 +76,13 @@ pub(crate) fn with_three_commits(lease_ms: i64) -> TestBroker {
     broker
 }
 
+/// The leader resigns, and leaves its last commits in the journal alone.
+pub(crate) fn stop_without_checkpoint(broker: &mut TestBroker) {
+    broker.back_ends.objects.set_away(true);
+    stop(broker);
+    broker.back_ends.objects.set_away(false);
+}
+
 pub(crate) fn checkpoint(broker: &TestBroker) {
     let writer = &broker.running().broker.leadership().unwrap().writer;
     let mut checkpoint = Checkpoint::begin(writer).unwrap();
@@ -250,7 +257,7 @@ fn append_group(journal: &mut MemJournal, entries: &[u8], skipped: i64, predeces
 fn a_forced_restore_gets_past_what_no_broker_can_apply() {
     let entry = |kind: u8, blob: &[u8]| [&[kind][..], &u32::try_from(blob.len()).unwrap().to_be_bytes(), blob].concat();
     let mut broker = with_three_commits(LONG_LEASE_MS);
-    stop(&mut broker);
+    stop_without_checkpoint(&mut broker);
     let sound = fork(&broker.back_ends);
     let at_wall_ms = Some(newest_wall_ms(&sound));
     for (name, entries, skipped, predecessor) in [
@@ -282,7 +289,7 @@ fn a_forced_restore_gets_past_what_no_broker_can_apply() {
 fn a_dry_run_says_what_a_restore_does_and_changes_nothing() {
     let mut broker = with_three_commits(LONG_LEASE_MS);
     assert_eq!(broker.connect().produce("t", 1, None, &large()).code, 0);
-    stop(&mut broker);
+    stop_without_checkpoint(&mut broker);
     let own = broker.back_ends.clone();
     let earlier = RestoreRequest { at_wall_ms: Some(newest_wall_ms(&own)), ..PLAIN };
     let losses = dry_run(&own, earlier).outcome.losses;
@@ -358,7 +365,7 @@ fn a_copy_becomes_a_new_cluster_and_the_original_is_only_read() {
 #[test]
 fn only_a_final_move_fences_nobody() {
     let mut broker = with_three_commits(LONG_LEASE_MS);
-    stop(&mut broker);
+    stop_without_checkpoint(&mut broker);
     let stopped = fork(&broker.back_ends);
     let left = fork(&stopped);
     command(&left, |setup| leave(&setup, PLAIN, &|_| {})).unwrap();

@@ -124,6 +124,26 @@ impl Checkpointer {
         }
     }
 
+    /// Takes a checkpoint of the present state, for a leader that stops. It gives up at the first error.
+    pub fn take_last(mut self) -> Result<(), StoreError> {
+        let writer = &self.leadership.writer;
+        // The one under way lacks what has come since its cut.
+        if let Some(mut running) = self.running.take() {
+            while running.step(writer)?.is_none() {}
+        }
+        let mut last = self.begin()?;
+        while last.step(writer)?.is_none() {}
+        Ok(())
+    }
+
+    fn begin(&self) -> Result<Checkpoint, StoreError> {
+        let writer = &self.leadership.writer;
+        if let Some(traces) = writer.uncompared_traces()? {
+            writer.halt_if_behind(&traces)?;
+        }
+        Checkpoint::begin(writer)
+    }
+
     /// Checks the bucket if that is due, or if it has lacked the checkpoint before.
     fn is_checkpoint_missing(&mut self, now: Now) -> bool {
         let mirror = self.leadership.writer.mirror();
@@ -188,13 +208,10 @@ impl Checkpointer {
             return Ok(if is_trimmed { pause_ms } else { RETRY_MS });
         }
         let writer = &self.leadership.writer;
-        if let Some(traces) = writer.uncompared_traces()? {
-            writer.halt_if_behind(&traces)?;
-        }
         let (.., changes_before) = self.last_cut;
         let appended = writer.appended_bytes();
         let changes = Some(writer.changes());
-        self.running = Some(Checkpoint::begin(writer)?);
+        self.running = Some(self.begin()?);
         self.unchanged = if changes == changes_before { self.unchanged.saturating_add(1) } else { 0 };
         self.last_cut = (now.mono_ms, appended, changes);
         Ok(0)

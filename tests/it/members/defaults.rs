@@ -1,16 +1,18 @@
 //! What a cluster does without being told to: when it is founded, when it stops, and when it shares its prefix.
 
-use std::sync::Arc;
+use std::sync::{Arc, RwLock};
 
-use oncelog_cluster::backend::Objects;
+use oncelog_cluster::backend::{Objects, SharedJournal};
 use oncelog_cluster::memory::{BucketFault, MemObjects};
 use oncelog_cluster::{Claimed, Follower, inspect_replica};
 use oncelog_config::Config;
 use oncelog_runtime::cluster::BucketProbe;
+use oncelog_test_support::child::eventually;
 use tempfile::TempDir;
 
-use crate::cluster::{MemBackEnds, commit, crash, leader, long_lease};
-use crate::cluster_restore::{FORCED, HOUR_MS, assert_refused, bucket, run, with_empty_database};
+use super::follower;
+use crate::cluster::{MemBackEnds, begin, commit, counts, crash, leader, long_lease, stop};
+use crate::cluster_restore::{FORCED, HOUR_MS, assert_refused, bucket, checkpoint, run, with_empty_database};
 
 fn rare_checkpoints(config: &mut Config) {
     long_lease(config);
@@ -77,5 +79,56 @@ fn only_another_cluster_in_the_prefix_blocks_a_restore() {
             names.sort_unstable();
             assert_refused(restored, &format!("({})", names.join(", ")));
         }
+    }
+}
+
+#[test]
+fn the_last_broker_takes_a_checkpoint_if_it_can() {
+    #[derive(Debug)]
+    enum Stop {
+        Alone,
+        JustAfterItsFollower,
+        WithoutTheBucket,
+        WithASilentBucket,
+    }
+    for (how, in_bucket) in
+        [(Stop::Alone, 2), (Stop::JustAfterItsFollower, 2), (Stop::WithoutTheBucket, 1), (Stop::WithASilentBucket, 1)]
+    {
+        let (mut broker, mut client) = leader(rare_checkpoints);
+        let MemBackEnds { mut journal, objects } = broker.back_ends.clone();
+        commit(&mut client, "first");
+        checkpoint(&broker);
+        commit(&mut client, "second");
+        let open = begin(&mut client, "open");
+        let uploads = Arc::new(RwLock::new(()));
+        let silence = uploads.write().unwrap();
+        match how {
+            Stop::Alone => {}
+            Stop::JustAfterItsFollower => {
+                let follower = follower(&broker, 2);
+                follower.started.abort();
+                eventually("one member", || (journal.announce(None, false).unwrap().members.len() == 1).then_some(()));
+            }
+            Stop::WithoutTheBucket => objects.set_away(true),
+            Stop::WithASilentBucket => {
+                let uploads = Arc::clone(&uploads);
+                objects.before_put(Some(Arc::new(move |_| drop(uploads.read()))));
+            }
+        }
+        let writer = Arc::downgrade(&broker.running().broker.leadership().unwrap().writer);
+        broker.stop();
+        drop(silence);
+        eventually("the end of the leader's threads", || (writer.strong_count() <= 1).then_some(()));
+        objects.set_away(false);
+        let without_database = with_empty_database(&broker.back_ends);
+
+        broker.start_again(|_| {});
+        let mut client = broker.connect();
+        assert_eq!((client.end_txn("open", open, true), counts(&mut client)), (0, [3, 3]), "{how:?}");
+        stop(&mut broker);
+        run(&without_database, FORCED).unwrap();
+        broker.back_ends = without_database;
+        broker.start_again(|_| {});
+        assert_eq!(counts(&mut broker.connect()), [in_bucket; 2], "{how:?}");
     }
 }

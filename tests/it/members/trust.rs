@@ -22,7 +22,7 @@ use super::settings::await_unready;
 use super::{Follower, follower_on, metric, spawn_follower};
 use crate::broker::TestBroker;
 use crate::cluster::{MemBackEnds, commit, counts, crash, enable, long_lease, readiness, stop};
-use crate::cluster_restore::{FORCED, run};
+use crate::cluster_restore::{FORCED, run, stop_without_checkpoint};
 use crate::raw::Client;
 
 const HOUR_MS: i64 = 3_600_000;
@@ -218,7 +218,7 @@ fn a_sign_that_cannot_be_read_is_judged_by_its_name() {
     broker.start_again(|_| {});
     let end = before_the_claim.positions().pop().unwrap();
     eventually("a sign", || bucket(&broker).last_sign().unwrap().filter(|sign| sign.at.number > end.number));
-    stop(&mut broker);
+    stop_without_checkpoint(&mut broker);
     let objects = &broker.back_ends.objects;
     let names: Vec<String> = objects.with(|all| all.keys().filter(|name| name.contains("/signs/")).cloned().collect());
     names.iter().for_each(|name| objects.set_unreadable(name, Some(Outage::Failed)));

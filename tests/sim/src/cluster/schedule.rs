@@ -163,8 +163,28 @@ impl World {
     }
 
     fn resign(&mut self) {
-        self.writer().resign().unwrap();
-        self.leader = None;
+        let Leader { leadership, checkpointer, .. } = self.leader.take().expect("a leader");
+        let writer = &leadership.writer;
+        let is_last_broker = self.cluster.dice.once_in(2);
+        if is_last_broker {
+            // Its checkpoint may fail at any call, and new brokers start from what that leaves.
+            self.candidates.clear();
+            let Cluster { dice, objects, .. } = &mut self.cluster;
+            (0..dice.roll(30)).for_each(|_| objects.inject(BucketFault::Pass));
+            objects.inject(dice.pick(&[BucketFault::Refused, BucketFault::AnswerLost]));
+            let position = writer.position();
+            match checkpointer.take_last() {
+                Ok(()) => assert!(writer.mirror().last_checkpoint_at().is_some_and(|at| at.number > position)),
+                Err(error) => assert!(!error.is_fatal(), "the last checkpoint ends the leader: {error}"),
+            }
+            objects.clear_faults();
+        }
+        writer.resign().unwrap();
+        if is_last_broker {
+            // A new broker needs a tick for each further table of the journal.
+            self.start_candidates();
+            self.run_for(2 * TICK_MS);
+        }
         self.await_leader(0);
     }
 
