@@ -160,15 +160,29 @@ pub(super) fn promoted_standby(cluster: &mut Cluster<'_>) {
 }
 
 pub(super) fn promoted_while_stopped(cluster: &mut Cluster<'_>) {
+    promote_after_resignation(cluster, Link::Open, [1, 0]);
+}
+
+/// Without its last checkpoint, the journal ends as a lagging copy does at a hand-over.
+pub(super) fn promoted_while_vacant(cluster: &mut Cluster<'_>) {
+    promote_after_resignation(cluster, Link::Cut, [0, 1]);
+}
+
+/// `lines` counts those that tell of a move, and the warnings.
+fn promote_after_resignation(cluster: &mut Cluster<'_>, to_bucket: Link, lines: [usize; 2]) {
     let mut database = cluster.own_database();
+    let bucket = cluster.relay_bucket();
     cluster.start();
+    bucket.set(to_bucket);
     let open = cluster.pairs.begin();
     cluster.nodes[0].process.terminate().unwrap();
+    bucket.set(Link::Open);
     database.primary.stop();
     database.standby().promote();
     for _ in 0..2 {
         cluster.lead(0);
-        assert_eq!(cluster.nodes[0].logged("has been replaced since the last leader resigned"), 1);
+        let texts = ["has moved to another database server", "has been replaced since the last leader resigned"];
+        assert_eq!(texts.map(|text| cluster.nodes[0].logged(text)), lines);
         cluster.nodes[0].process.terminate().unwrap();
     }
     cluster.lead(0);

@@ -86,6 +86,7 @@ const FAILURES: &[Scenario] = &[
     ("held-table", database::held_table),
     ("hidden-timeline", database::hidden_timeline),
     ("shared-prefix", restore::shared_prefix),
+    ("promoted-while-vacant", database::promoted_while_vacant),
     ("dropped-database", restore::dropped),
     ("empty-database", restore::empty),
     ("old-database", restore::old),

@@ -13,6 +13,7 @@ use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::tails::Deletion;
 use crate::journal::chain::{Chain, Resync};
 use crate::journal::format::{Entry, Frame};
+use crate::journal::queue::is_change;
 use crate::journal::traces::{Behind, Traces};
 use crate::journal::writer::Writer;
 use crate::members::settings::Strictness;
@@ -33,6 +34,8 @@ pub struct Follower {
     step: Step,
     /// Whether nobody leads after the last frame that was read.
     is_vacant: bool,
+    /// Whether a frame has changed anything since the checkpoint from which this follower has started.
+    has_read_change: bool,
     /// Whether [`new_rules`](Self::new_rules) has something to return.
     has_new_rules: bool,
     catalog_change: CatalogChange,
@@ -155,6 +158,7 @@ impl Follower {
             unapplied,
             step,
             is_vacant,
+            has_read_change: false,
             has_new_rules: true,
             catalog_change: CatalogChange::Topics,
         })
@@ -186,6 +190,11 @@ impl Follower {
     /// Whether the last leader has resigned, or there has been none. A claim then need not wait for a lease.
     pub fn is_vacant(&self) -> bool {
         self.is_vacant
+    }
+
+    /// Whether nobody leads and the checkpoint of this follower's start has everything, as after a move or the last broker's stop.
+    pub fn is_at_rest(&self) -> bool {
+        self.is_vacant && !self.has_read_change
     }
 
     /// The least that a broker must enforce in order to lead after the last frame that was read.
@@ -268,6 +277,7 @@ impl Follower {
             polled = Polled { frames: polled.frames + 1, entries: polled.entries + frame.entries.len() };
             let lead = frame.entries.iter().rfind(|entry| matches!(entry, Entry::Claim { .. } | Entry::Resign));
             self.is_vacant = lead.map_or(self.is_vacant, |last| *last == Entry::Resign);
+            self.has_read_change |= frame.entries.iter().any(|entry| is_change(entry) && *entry != Entry::Resign);
             let confirmed = if is_in(Bug::UnconfirmedFrameApplied) { row.at.number } else { frame.confirmed };
             self.unapplied.push_back((row.at, frame));
             self.chain.push(row);

@@ -52,6 +52,8 @@ pub(super) struct Scrutiny {
 #[derive(Clone, Copy)]
 enum Finding {
     Nothing,
+    /// The database was replaced while the cluster was stopped, and the bucket agrees with it.
+    Moved,
     /// A copy that ends with a resignation looks like a planned move, if the bucket lacks the next leader's signs too.
     ReplacedWhileVacant,
     Doubt(Doubt),
@@ -116,7 +118,7 @@ impl Scrutiny {
         }
         if follower.is_vacant() {
             if !follower.mirror().is_marked_restored() {
-                self.finding = Finding::ReplacedWhileVacant;
+                self.finding = if follower.is_at_rest() { Finding::Moved } else { Finding::ReplacedWhileVacant };
             }
             return Ok(None);
         }
@@ -154,6 +156,9 @@ impl Scrutiny {
 
     /// Acts on the last check, once the claim that has followed it is won.
     pub(super) fn conclude(&self, writer: &Arc<Writer>) -> Result<(), StoreError> {
+        if let Finding::Moved = self.finding {
+            tracing::info!(timeline = self.timeline.number, "the cluster has moved to another database server");
+        }
         if let Finding::ReplacedWhileVacant = self.finding {
             tracing::warn!(timeline = self.timeline.number, "{REPLACED_WHILE_VACANT}");
         }
