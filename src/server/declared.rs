@@ -96,7 +96,10 @@ async fn apply(broker: &Broker, declared: &DeclarationPlan, validate_only: bool)
                 }
             }
             Err(Refusal::KafkaStorageError) => {
-                tracing::warn!("the disk is nearly full: declared topics get no more partitions before the next start");
+                tracing::warn!(
+                    why = broker.low_space_reason(),
+                    "declared topics get no more partitions before the next start"
+                );
             }
             Err(refusal) => return Err(failed(refusal)),
         }

@@ -29,7 +29,9 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     };
     let grown: Vec<_> = match grown {
         Ok(grown) => grown.into_iter().map(|(name, result)| (name, result.map_err(reason))).collect(),
-        Err(refusal) => requested.iter().map(|topic| (topic.name.to_string(), Err(unavailable(refusal)))).collect(),
+        Err(refusal) => {
+            requested.iter().map(|topic| (topic.name.to_string(), Err(unavailable(ctx, refusal)))).collect()
+        }
     };
     let mut codes = Codes::new(ctx, call);
     let results = grown.into_iter().chain(denied).map(|(name, grown)| {
@@ -43,9 +45,9 @@ fn reason(refused: oncelog_engine::catalog::CatalogError) -> (Refusal, String) {
     (refused.refusal, refused.message)
 }
 
-fn unavailable(refusal: Refusal) -> (Refusal, String) {
+fn unavailable(ctx: &Ctx, refusal: Refusal) -> (Refusal, String) {
     if refusal == Refusal::KafkaStorageError {
-        return (refusal, "The disk is nearly full: delete topics or free disk space.".to_owned());
+        return (refusal, ctx.broker.low_space_reason().to_owned());
     }
     // Admin clients do not expect coordinator errors here, but they can retry REQUEST_TIMED_OUT.
     (Refusal::RequestTimedOut, "The broker cannot create partitions at present.".to_owned())

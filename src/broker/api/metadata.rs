@@ -235,7 +235,7 @@ async fn create(ctx: &Ctx, by: &Author, specs: Vec<CreateTopic>) -> SortedMap<St
         Ok(created) => {
             let disk_full = created.iter().filter(|(_, result)| matches!(result, Err((Refusal::KafkaStorageError, _))));
             for (topic, _) in disk_full {
-                tracing::warn!(topic, "cannot auto-create the topic: the disk is nearly full");
+                tracing::warn!(topic, "cannot auto-create the topic: {}", ctx.broker.low_space_reason());
             }
             let refused = created
                 .into_iter()

@@ -60,7 +60,7 @@ const ADVICE: &[(i16, &str, &str)] = &[
         "the broker's log names the permission, and `oncelog acl add` grants it",
     ),
     (54, "the broker runs without security", ""),
-    (56, "the broker's disk is full, or the partition is damaged", "its /readyz says which"),
+    (56, "the broker cannot use its disk or its bucket, or the partition is damaged", "its /readyz says which"),
     (68, "the group has members", "stop them first"),
     (69, "the group does not exist, or is of another type", "`oncelog group list` shows the groups"),
     (73, "topic deletion is disabled", "set topics.allow_delete"),

@@ -192,7 +192,9 @@ impl From<Refusal> for ApiError {
             Refusal::UnknownTopicOrPartition => Self::unknown("The topic has just been deleted."),
             Refusal::GroupIdNotFound => Self::unknown("There is no such group."),
             Refusal::OffsetOutOfRange => Self::unavailable("Records were deleted while they were read; try again."),
-            Refusal::KafkaStorageError => Self::unavailable("The partition is damaged, or the disk is full."),
+            Refusal::KafkaStorageError => {
+                Self::unavailable("The partition is damaged, or the broker cannot use its disk or its bucket.")
+            }
             Refusal::NotLeaderOrFollower => Self::unavailable("The partition is not open yet; try again."),
             Refusal::NotCoordinator => Self::unavailable("The broker is stopping, or its disk is full."),
             Refusal::NonEmptyGroup => Self::conflict("The group has running members. Stop them first."),

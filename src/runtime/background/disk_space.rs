@@ -105,7 +105,7 @@ impl SpaceMonitor {
                 drop(self.sweeps.send(SweepMessage::Now));
             }
             (SpaceLevel::Low, SpaceLevel::Ample) => {
-                tracing::info!(free, "disk space is back: records and topics are accepted again")
+                tracing::info!(free, "space is back: records and topics are accepted again")
             }
             (SpaceLevel::Ample, SpaceLevel::Ample) | (SpaceLevel::Low, SpaceLevel::Low) => {}
         }

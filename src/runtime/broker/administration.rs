@@ -35,6 +35,15 @@ const DELETED_AT_ONCE: usize = 256;
 type Deleted<Done> = Vec<Result<Done, Refusal>>;
 
 impl Broker {
+    /// Says why new partitions are refused while space is low. A cluster runs out of it when its bucket is away or stale.
+    pub fn low_space_reason(&self) -> &'static str {
+        if self.leadership().is_some() {
+            "the cluster's journal or cache is nearly full: check the bucket, which frees them"
+        } else {
+            "the disk is nearly full: delete topics, or make room"
+        }
+    }
+
     /// CreateTopics, with a result for each name. The random topic ids are generated here.
     pub async fn create_topics(
         &self,
@@ -42,7 +51,7 @@ impl Broker {
         specs: Vec<CreateTopic>,
     ) -> Result<Vec<CreateResult>, Refusal> {
         if self.is_disk_low() && specs.iter().any(|spec| !spec.validate_only) {
-            let why = "the disk is nearly full: delete topics, or make room".to_owned();
+            let why = self.low_space_reason().to_owned();
             return Ok(specs
                 .into_iter()
                 .map(|spec| (spec.name, Err((Refusal::KafkaStorageError, why.clone()))))

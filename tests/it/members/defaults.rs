@@ -1,5 +1,6 @@
 //! What a cluster does without being told to: when it is founded, when it stops, and when it shares its prefix.
 
+use std::io::Write;
 use std::sync::{Arc, RwLock};
 
 use oncelog_cluster::backend::{Objects, SharedJournal};
@@ -11,8 +12,9 @@ use oncelog_test_support::child::eventually;
 use tempfile::TempDir;
 
 use super::follower;
-use crate::cluster::{MemBackEnds, begin, commit, counts, crash, leader, long_lease, stop};
+use crate::cluster::{MemBackEnds, await_checkpoint, begin, commit, counts, crash, large, leader, long_lease, stop};
 use crate::cluster_restore::{FORCED, HOUR_MS, assert_refused, bucket, checkpoint, run, with_empty_database};
+use crate::process::{child, oncelog};
 
 fn rare_checkpoints(config: &mut Config) {
     long_lease(config);
@@ -130,5 +132,26 @@ fn the_last_broker_takes_a_checkpoint_if_it_can() {
         broker.back_ends = without_database;
         broker.start_again(|_| {});
         assert_eq!(counts(&mut broker.connect()), [in_bucket; 2], "{how:?}");
+    }
+}
+
+#[test]
+fn a_stale_bucket_is_not_called_a_full_disk() {
+    let (broker, mut client) = leader(|config| {
+        long_lease(config);
+        config.cluster.journal_bytes = Some(4 << 20);
+        config.storage.low_free_bytes = 1 << 20;
+    });
+    let stale = broker.back_ends.objects.with(|objects| objects.clone());
+    await_checkpoint(&broker);
+    broker.back_ends.objects.with(|objects| *objects = stale);
+    eventually("a full journal", || (client.produce("t", 1, None, &large()).code != 0).then_some(()));
+    let mut input = tempfile::NamedTempFile::new().unwrap();
+    input.write_all(b"record\n").unwrap();
+    for command in ["topic create new", "topic add-partitions t --total 3", "produce t"] {
+        let line = format!("{command} --timeout-s 3 --bootstrap {}", broker.address());
+        let error =
+            child::run(oncelog(broker.dir().path()).args(line.split(' ')).stdin(input.reopen().unwrap())).stderr;
+        assert!(error.contains("bucket") && !error.contains("disk is"), "{command}: {error}");
     }
 }

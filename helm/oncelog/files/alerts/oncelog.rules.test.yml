@@ -1749,6 +1749,28 @@ tests:
         eval_time: 7m
         exp_alerts: []
 
+  - name: "OncelogDiskSpaceLow: a cluster is sent to its bucket"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_disk_space_low{job="oncelog",instance="a"}'
+        values: '1x5'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="a"}'
+        values: '1x5'
+    alert_rule_test:
+      - alertname: OncelogDiskSpaceLow
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: oncelog
+            exp_annotations:
+              summary: Disk almost full, records are refused
+              description: >-
+                The cluster refuses new records and new topics until there is enough free disk space again. Consumers
+                can still read. In a cluster, this is the space in the journal and the cache, so check the bucket.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
+
   - name: "OncelogClusterCommitsInDoubt: two brokers report one loss, restart, and end the report"
     interval: 1m
     input_series:

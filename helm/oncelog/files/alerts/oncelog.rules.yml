@@ -521,6 +521,8 @@ groups:
           description: >-
             {{ or $labels.instance "The cluster" }} refuses new records and new topics until there is enough free
             disk space again. Consumers can still read.
+            {{- if not $labels.instance }} In a cluster, this is the space in the journal and the cache, so check the
+            bucket.{{ end }}
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
 
@@ -560,6 +562,8 @@ groups:
           description: >-
             {{ or $labels.instance "The cluster" }}: {{ $value | humanizePercentage }} of the disk is free. Records
             are still accepted until free space falls below storage.low_free_bytes.
+            {{- if not $labels.instance }} In a cluster, this is the space in the journal and the cache, so check the
+            bucket.{{ end }}
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogDiskNearlyFull.md
 
