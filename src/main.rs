@@ -124,6 +124,13 @@ fn run() -> Result<ExitCode, Failure> {
             let (admin, _) = admin(args.admin.as_ref(), &args.credentials, &flags)?;
             print(cli::client_metrics::run(&args, &admin))
         }
+        Command::LogLevel(args) => {
+            let (admin, operator) = admin(args.admin.as_ref(), &args.credentials, &flags)?;
+            if args.level.is_some() {
+                announce(args.admin.as_ref(), &admin);
+            }
+            print(cli::log_level::run(&args, &admin, &operator))
+        }
         Command::Backup(args) => back_up(&args, &flags),
         Command::Restore(args) => {
             let data_dir = data_dir(args.data_dir.as_deref(), &flags)?;

@@ -72,6 +72,27 @@ pub(super) fn warm(cluster: &mut Cluster<'_>) {
     cluster.pairs.check();
 }
 
+/// Each broker has its own level, which it changes without its database too.
+pub(super) fn log_level(cluster: &mut Cluster<'_>) {
+    cluster.make_three(None);
+    let relay = cluster.relay_database();
+    cluster.start();
+    others(0).into_iter().for_each(|node| cluster.nodes[node].process.spawn());
+    assert_eq!(cluster.await_three(), 0);
+    let change = |cluster: &Cluster<'_>, node: usize, level| {
+        cluster.nodes[node].output(&["log-level", level], 0);
+        ALL.map(|node| cluster.nodes[node].logged("log level changed"))
+    };
+    assert_eq!(change(cluster, 1, "debug"), [0, 1, 0]);
+    assert_eq!(change(cluster, 0, "debug"), [1, 1, 0]);
+    cluster.checkpoint(0);
+    wait("a debug line", || cluster.nodes[0].logged("checkpoint taken") > 0);
+    assert_eq!(["DEBUG hyper", "DEBUG reqwest"].map(|text| cluster.nodes[0].logged(text)), [0, 0]);
+    relay.set(Link::Cut);
+    cluster.nodes[0].await_unready("cut off");
+    assert_eq!(change(cluster, 0, "info"), [2, 1, 0]);
+}
+
 /// The address that the leader advertises for its tunnel falls silent, while all brokers reach the database.
 pub(super) fn unreachable_tunnel(cluster: &mut Cluster<'_>) {
     cluster.make_three(None);

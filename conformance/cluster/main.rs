@@ -101,6 +101,7 @@ const FAILURES: &[Scenario] = &[
     ("full-cache", brokers::full_cache),
     ("one-node-id", brokers::one_node_id),
     ("secrets", settings::secrets),
+    ("log-level", followers::log_level),
 ];
 
 /// A short run without names plays this third of the failures. They cover the database, the bucket, followers, restores

@@ -20,6 +20,7 @@ mod errors;
 pub(crate) mod fault;
 mod group;
 pub(crate) mod import;
+pub(crate) mod log_level;
 mod names;
 mod produce;
 mod progress;
@@ -101,6 +102,8 @@ pub(crate) enum Command {
     Txn(txn::Txn),
     /// Show the metrics that clients have pushed
     ClientMetrics(client_metrics::ClientMetrics),
+    /// Show a running broker's log level, or change it for a limited time
+    LogLevel(log_level::LogLevel),
     /// Write a consistent backup of a running broker to a new directory
     Backup(backup::Backup),
     /// Restore a backup into an empty data directory

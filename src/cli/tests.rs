@@ -112,6 +112,7 @@ fn read(words: &[&str]) -> Result<String, String> {
             format!("repair {dir:?} {from:?} {give_up} {commit:?} {abort:?} {dry_run}")
         }
         Command::ClientMetrics(args) => format!("client-metrics {}", args.instance.unwrap_or_default()),
+        Command::LogLevel(args) => format!("log-level {:?} {:?}", args.level, args.duration),
         Command::Fault(args) => {
             let admin = args.admin.iter().map(|admin| format!(" admin={admin}")).collect::<String>();
             format!(
@@ -229,6 +230,7 @@ const VALID: &[(&[&str], &str)] = &[
     (&["group", "show", "g"], "group localhost:9092 Some(Show { name: \"g\" })"),
     (&["group", "delete", "g"], "group localhost:9092 Some(Delete { name: \"g\" })"),
     (&["client-metrics", "a_b"], "client-metrics a_b"),
+    (&["log-level", "debug", "--for", "2m"], "log-level Some(\"debug\") Some(120s)"),
     // Faults.
     (&["fault"], "fault "),
     (&["fault", "list", "--json"], "fault  json"),

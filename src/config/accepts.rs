@@ -174,7 +174,7 @@ fn are_words(list: &str, words: &[&str]) -> bool {
 }
 
 /// A directive without `=` must be a level. `EnvFilter` would accept a misspelled level as a module name.
-fn is_level(text: &str) -> bool {
+pub fn is_level(text: &str) -> bool {
     let plain = |word: &str| ["off", "error", "warn", "info", "debug", "trace"].contains(&word);
     let directive = |word: &str| word.split_once('=').map_or_else(|| plain(word), |(_, level)| plain(level));
     text.split(',').all(directive) && tracing_subscriber::EnvFilter::try_new(text).is_ok()

@@ -75,6 +75,7 @@ mod volumes;
 
 use std::sync::LazyLock;
 
+pub use accepts::is_level;
 pub use acls::DeclaredAcl;
 pub use address::{Advertised, HostPort};
 pub use build_facts::BuildFacts;

@@ -1,5 +1,6 @@
-//! The HTTP ports of a cluster's broker. A follower answers probes and scrapes itself, and forwards all else through a
-//! tunnel. The leader then checks the request as if it had arrived on its own port, from the same address.
+//! The HTTP ports of a cluster's broker. A follower answers probes, scrapes and requests for its log level itself, and
+//! forwards all else through a tunnel. The leader then checks the request as if it had arrived on its own port, from
+//! the same address.
 
 use std::error::Error;
 use std::sync::{Arc, OnceLock};
@@ -24,7 +25,7 @@ use super::console::{Console, files, guard, port as console};
 use super::{ApiError, admin};
 
 /// These describe the broker that is asked.
-const OWN_PATHS: [&str; 3] = ["/livez", "/readyz", "/metrics"];
+const OWN_PATHS: [&str; 4] = ["/livez", "/readyz", "/metrics", admin::log_level::PATH];
 
 type AnyError = Box<dyn Error + Send + Sync>;
 type AnyResponse = Response<UnsyncBoxBody<Bytes, AnyError>>;

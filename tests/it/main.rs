@@ -44,6 +44,7 @@ mod large_fetches;
 mod late_end_txn;
 mod limits;
 mod listeners;
+mod log;
 mod lost_commits;
 mod members;
 mod names;

@@ -2,6 +2,7 @@
 
 mod collector;
 mod export;
+mod level;
 mod request;
 mod targets;
 mod throttle;
@@ -15,21 +16,20 @@ use opentelemetry::trace::TracerProvider;
 use opentelemetry_sdk::trace::{SdkTracer, SdkTracerProvider};
 use tracing::Subscriber;
 use tracing_subscriber::filter::filter_fn;
+use tracing_subscriber::fmt;
 use tracing_subscriber::fmt::writer::MakeWriterExt;
 use tracing_subscriber::layer::{Layer, SubscriberExt};
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::{EnvFilter, fmt};
 
 use export::SpanCounts;
+pub use level::{LevelError, LogLevel, TemporaryLevel};
 use oncelog_config::{Config, Log, LogFormat};
 pub use request::{Traces, stage};
 use throttle::Throttle;
 
 /// The target of spans that are sent to the collector. Log lines do not show these spans.
 const SENT: &str = "oncelog::sent";
-/// These libraries log every statement and retry, and the broker reports their errors itself. `log.level` can name them.
-const SILENCED: &str = "tokio_postgres=off,object_store=off";
 /// The OpenTelemetry instrumentation scope.
 const SCOPE: &str = "oncelog";
 
@@ -45,8 +45,7 @@ pub struct Telemetry {
 /// Fails if `log.level` is invalid, the exporter cannot be created, or logging was already started.
 pub fn init(config: &Config) -> Result<Telemetry, String> {
     let log = &config.log;
-    let filter = EnvFilter::try_new(format!("{SILENCED},{}", targets::with_current_names(&log.level)))
-        .map_err(|error| format!("log.level {:?}: {error}", log.level))?;
+    let filter = LogLevel::install(&log.level).map_err(|error| format!("log.level {:?}: {error}", log.level))?;
     let counts = Arc::new(SpanCounts::default());
     let cannot = |error| format!("logging cannot start: {error}");
     let throttle =

@@ -140,18 +140,19 @@ fn check_broker(requested: &[Alteration]) -> Result<(), CatalogError> {
     }
 }
 
-/// There are no loggers, so none can be set.
+/// No logger can be set.
 fn check_logger(change: &Change) -> Result<(), CatalogError> {
     match change {
-        Change::All(_) => Err(refused("Loggers are set one by one.")),
+        Change::All(_) => Err(refused("Loggers cannot be set here. Change the log level with `oncelog log-level`.")),
         Change::Keys(_) => match change.alterations()?.first() {
             None => Ok(()),
             Some(Alteration { op: AlterOp::Append(_) | AlterOp::Subtract(_), .. }) => {
                 Err(refused("A logger's level is not a list."))
             }
-            Some(Alteration { key, op: AlterOp::Set(_) | AlterOp::Delete }) => {
-                Err(invalid(format!("Logger {} does not exist!", excerpt(key))))
-            }
+            Some(Alteration { key, op: AlterOp::Set(_) | AlterOp::Delete }) => Err(invalid(format!(
+                "Logger {} cannot be set here. Change the log level with `oncelog log-level`.",
+                excerpt(key)
+            ))),
         },
     }
 }

@@ -177,8 +177,13 @@ impl Catalog {
                 let node_id = check_own_id(name, defaults)?;
                 Ok(describe_broker(KeyFilter(keys), &Defaults { node_id, ..defaults.clone() }))
             }
-            // There are no loggers to report, because clients cannot read or set the log level.
-            ResourceKind::BrokerLogger => check_own_id(name, defaults).map(|_| Vec::new()),
+            // Clients cannot read or set the log level. `kafka-configs.sh` sends a change only for a logger that is listed,
+            // so without this one its user would never get the refusal that names the right command.
+            ResourceKind::BrokerLogger => {
+                check_own_id(name, defaults)?;
+                let root = ConfigEntry { value: ConfigValue::Absent, ..describe_unknown("root") };
+                Ok(if KeyFilter(keys).has(&root.name) { vec![root] } else { Vec::new() })
+            }
             // The catalog has no configs of these resources. As in Kafka, any non-empty name is accepted.
             ResourceKind::ClientMetrics | ResourceKind::Group if name.is_empty() => {
                 Err(CatalogError::new(Refusal::InvalidRequest, "The resource has no name."))

@@ -12,6 +12,7 @@ mod gate;
 pub(super) mod gauges;
 mod health;
 pub(super) mod lags;
+pub mod log_level;
 pub(crate) mod lost_commits;
 mod ops;
 mod routes;

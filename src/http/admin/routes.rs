@@ -10,7 +10,8 @@ use serde::Serialize;
 use oncelog_engine::access::{Operation, ResourceType};
 
 use super::{
-    Gate, Ops, State, backup, client_metrics, cluster, faults, health, lost_commits, ops, transactions, whole,
+    Gate, Ops, State, backup, client_metrics, cluster, faults, health, log_level, lost_commits, ops, transactions,
+    whole,
 };
 use crate::connections::Remote;
 use crate::query::{Query, decoded};
@@ -29,6 +30,7 @@ const ROUTES: &[&[Route]] = &[
     faults::ROUTES,
     backup::ROUTES,
     cluster::ROUTES,
+    log_level::ROUTES,
 ];
 
 const NOT_FOUND: &str = "not found: /metrics, /livez, /readyz, /v1/transactions, /v1/partitions/blocked, /v1/listeners, \

@@ -113,3 +113,13 @@ fn resources_are_validated_independently() {
     assert_eq!(kinds, [done(""), done(""), Err(Refusal::InvalidRequest)], "A-312: of one name, but not the same");
     assert_eq!(plan(&[]), []);
 }
+
+#[test]
+fn the_refusal_of_a_logger_names_the_command() {
+    for change in
+        [keys(8, "1", &[("root", SET, Some("DEBUG"))]), keys(8, "1", &[("kafka", DELETE, None)]), all(8, "1", &[])]
+    {
+        let refused = held().plan_change(&[change], &defaults()).remove(0).unwrap_err();
+        assert!(refused.message.contains("`oncelog log-level`"), "{}", refused.message);
+    }
+}

@@ -42,7 +42,7 @@ fn resources_follow_a_302() {
         (Broker, "", Ok(false)),
         (Broker, "2", Err(Refusal::InvalidRequest)),
         (Broker, "one", Err(Refusal::InvalidRequest)),
-        (BrokerLogger, "1", Ok(false)),
+        (BrokerLogger, "1", Ok(true)),
         (BrokerLogger, "", Err(Refusal::InvalidRequest)),
         (BrokerLogger, "2", Err(Refusal::InvalidRequest)),
         (ClientMetrics, "", Err(Refusal::InvalidRequest)),

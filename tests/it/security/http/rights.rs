@@ -68,6 +68,8 @@ const ADMIN: &[Route] = &[
     ("GET /v1/transaction-of-record?topic=mine&partition=0&offset=1", "", "Read topic mine, Describe txn mine", 200),
     ("GET /v1/client-metrics", "", "Describe cluster", 200),
     ("GET /v1/client-metrics/none", "", "Describe cluster", 404),
+    ("GET /v1/log-level", "", "DescribeConfigs cluster", 409),
+    ("POST /v1/log-level?level=debug", "", "AlterConfigs cluster", 409),
     ("GET /v1/transactions", "", "", 200),
     ("GET /v1/transactions/mine", "", "Describe txn mine", 200),
     ("GET /v1/partitions/blocked", "", "", 200),

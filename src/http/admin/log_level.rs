@@ -1,0 +1,68 @@
+//! `/v1/log-level` shows and changes the log level of the broker that is asked, even while it follows or waits.
+
+use serde::{Deserialize, Serialize};
+
+use oncelog_broker::telemetry::{LevelError, LogLevel};
+use oncelog_engine::access::Operation;
+
+use super::routes::{Call, Right, Route, RouteResult, get, ok, post};
+use crate::ApiError;
+use crate::query::Query;
+use crate::v1::Requester;
+
+pub const PATH: &str = "/v1/log-level";
+const DEFAULT_DURATION_MS: i64 = 900_000;
+
+/// Kafka asks for the same rights for its loggers.
+pub(super) const ROUTES: &[Route] = &[
+    get(PATH, Right::OnCluster(Operation::DescribeConfigs), |_| Box::pin(async { show() })),
+    post(PATH, Right::OnCluster(Operation::AlterConfigs), |call| Box::pin(change(call))),
+];
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct LogLevelView {
+    pub level: String,
+    /// The setting `log.level`.
+    pub configured: String,
+    /// When the setting applies again, unless it applies now.
+    pub until_unix_ms: Option<i64>,
+}
+
+fn log_level() -> Result<&'static LogLevel, ApiError> {
+    LogLevel::of_process().ok_or_else(|| ApiError::conflict("this broker writes no log"))
+}
+
+fn show() -> RouteResult {
+    let log_level = log_level()?;
+    let configured = log_level.configured.clone();
+    ok(&match log_level.temporary() {
+        Some(temporary) => {
+            LogLevelView { level: temporary.level, configured, until_unix_ms: Some(temporary.until_wall_ms) }
+        }
+        None => LogLevelView { level: configured.clone(), configured, until_unix_ms: None },
+    })
+}
+
+fn parameters(mut query: Query<'_>) -> Result<(String, i64), String> {
+    let level = query.take("level")?.ok_or("the parameter level is missing")?;
+    let duration_ms = match query.take("duration_ms")? {
+        Some(text) => text.parse().map_err(|_| format!("duration_ms={text} is not a number"))?,
+        None => DEFAULT_DURATION_MS,
+    };
+    match query.0.first() {
+        Some(unknown) => Err(format!("{} is not a parameter here: there are only level and duration_ms", unknown.name)),
+        None => Ok((level, duration_ms)),
+    }
+}
+
+async fn change(call: Call) -> RouteResult {
+    let Requester { operator, address } = call.requester()?;
+    let (level, duration_ms) = parameters(call.query()).map_err(ApiError::invalid)?;
+    log_level()?.change(&level, duration_ms).map_err(|error| match error {
+        LevelError::Level | LevelError::Duration | LevelError::Directive(_) => ApiError::invalid(error.to_string()),
+        LevelError::Timer(_) | LevelError::Reload(_) => ApiError::unavailable(error.to_string()),
+    })?;
+    // A JSON line has a field `level` of its own.
+    tracing::warn!(target: "oncelog::audit", log_level = level, duration_ms, operator, address, "log level changed");
+    show()
+}

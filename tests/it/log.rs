@@ -1,0 +1,80 @@
+//! The level and the format of a broker's log.
+
+use oncelog_test_support::child::{Server, eventually, free_port, page};
+
+use crate::backup::{said, well};
+use crate::process::serve;
+use crate::raw::http::request;
+
+/// A quiet log does not say where the admin port is.
+fn serve_with(settings: &[&str]) -> (Server, String) {
+    let admin = format!("127.0.0.1:{}", free_port());
+    let server = serve(&[settings, &[&format!("admin.bind={admin}")]].concat());
+    eventually("a ready broker", || page(&admin, "/readyz"));
+    (server, admin)
+}
+
+fn log_level(admin: &str, words: &[&str]) -> String {
+    well(&[&["log-level", "--admin", admin], words].concat())
+}
+
+/// Fences a producer, and returns whether the log says so, which it does in a warning.
+fn is_fencing_logged(server: &Server, id: &str) -> bool {
+    let mut client = server.connect();
+    client.owner(id);
+    server.connect().owner(id);
+    // This answer comes from a later turn of the coordinator than the line.
+    client.owner("later");
+    server.log().contains(&format!("transactional_id={id:?}"))
+}
+
+#[test]
+fn a_level_applies_at_once_and_ends_by_itself() {
+    let with_traces = format!("tracing.endpoint=http://127.0.0.1:{}", free_port());
+    for settings in [&["log.level=error"][..], &["log.level=error", &with_traces]] {
+        let (server, admin) = serve_with(settings);
+        assert!(!is_fencing_logged(&server, "before"));
+        for (level, is_logged) in [
+            ("debug", true),
+            ("off,oncelog::audit=off", false),
+            ("error,oncelog::runtime=debug", true),
+            ("error,oncelog_store=debug", false),
+        ] {
+            let changed = log_level(&admin, &[level]);
+            assert!(changed.starts_with(&format!("The log level is {level} until 2")), "{changed}");
+            assert_eq!(log_level(&admin, &[]), changed);
+            assert!(
+                server.log().contains(&format!("log level changed log_level={level:?} duration_ms=900000 operator="))
+            );
+            assert_eq!(is_fencing_logged(&server, level), is_logged, "{level}");
+        }
+        log_level(&admin, &["debug", "--for", "1s"]);
+        eventually("the setting", || (log_level(&admin, &[]) == "The log level is error.\n").then_some(()));
+        assert_eq!(server.log().matches("the temporary log level ends").count(), 1);
+        assert!(!is_fencing_logged(&server, "after"));
+    }
+}
+
+#[test]
+fn a_refused_change_leaves_the_level_as_it_is() {
+    let (_server, admin) = serve_with(&[]);
+    let before = log_level(&admin, &["warn", "--for", "24h"]);
+    for query in [
+        "",
+        "level=degub",
+        "level=oncelog::audit%5B%7Baction%7D%5D=off",
+        &format!("level={}=debug", "a".repeat(1_024)),
+        "level=debug&duration_ms=0",
+        "level=debug&duration_ms=86400001",
+        "level=debug&duration_ms=soon",
+        "level=debug&for=1000",
+    ] {
+        let line = format!("POST /v1/log-level?{query}");
+        assert_eq!(request(admin.parse().unwrap(), &line, &["X-Oncelog-Operator: me"], "").status, 400, "{query}");
+    }
+    assert_eq!(request(admin.parse().unwrap(), "POST /v1/log-level?level=debug", &[], "").status, 403);
+    assert_eq!(log_level(&admin, &[]), before);
+
+    let (_server, admin) = serve_with(&["admin.read_only=true"]);
+    assert!(said(&["log-level", "debug", "--admin", &admin]).stderr.contains("admin.read_only"));
+}
