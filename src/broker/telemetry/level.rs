@@ -16,6 +16,8 @@ use super::targets;
 
 /// These libraries log every statement and retry, and the broker reports their errors itself. `log.level` can name them.
 const SILENCED: &str = "tokio_postgres=off,object_store=off";
+/// At the level `debug`, these would bury the broker's lines under several for each call of the bucket.
+const HTTP_LIBRARIES: &str = "hyper=info,h2=info,reqwest=info,rustls=info,";
 /// A temporary level must not hide what operators do meanwhile.
 const AUDIT: &str = "oncelog::audit=info";
 const MAX_LEVEL_BYTES: usize = 1_024;
@@ -56,7 +58,8 @@ pub struct LogLevel {
 }
 
 fn filter_of(level: &str) -> Result<EnvFilter, ParseError> {
-    EnvFilter::try_new(format!("{SILENCED},{}", targets::with_current_names(level)))
+    let quieter = if level.split(',').any(|directive| directive == "debug") { HTTP_LIBRARIES } else { "" };
+    EnvFilter::try_new(format!("{SILENCED},{quieter}{}", targets::with_current_names(level)))
 }
 
 impl LogLevel {
@@ -109,5 +112,30 @@ impl LogLevel {
             *temporary = None;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tracing::Level;
+    use tracing_subscriber::filter::Targets;
+
+    use super::*;
+
+    #[test]
+    fn debug_leaves_out_the_http_libraries_unless_it_names_them() {
+        for (level, target, line, is_logged) in [
+            ("debug", "hyper_util::client::legacy::pool", Level::DEBUG, false),
+            ("oncelog_store=warn,debug", "h2::codec", Level::DEBUG, false),
+            ("debug", "reqwest::connect", Level::DEBUG, false),
+            ("debug", "rustls::client", Level::WARN, true),
+            ("debug", "oncelog_http::admin", Level::DEBUG, true),
+            ("debug,reqwest=debug", "reqwest::connect", Level::DEBUG, true),
+            ("trace", "h2::codec", Level::DEBUG, true),
+            ("error", "rustls::client", Level::WARN, false),
+        ] {
+            let targets: Targets = filter_of(level).unwrap().to_string().parse().unwrap();
+            assert_eq!(targets.would_enable(target, &line), is_logged, "{level}: {target}");
+        }
     }
 }
