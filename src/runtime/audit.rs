@@ -54,11 +54,11 @@ impl AuditLines {
     #[cold]
     pub fn write(&self) {
         let by = self.author.principal.as_str();
-        let operator = self.author.operator.as_ref().map(tracing::field::debug);
+        let operator = self.author.operator.as_deref();
         let address = self.author.address.map(tracing::field::display);
         let restore_at = self.before_wall_ms.map(|wall_ms| tracing::field::display(timestamp(wall_ms)));
         for change in &self.changes {
-            tracing::info!(target: "oncelog::audit", ?by, operator, address, restore_at, "{change}");
+            tracing::info!(target: "oncelog::audit", by, operator, address, restore_at, "{change}");
         }
     }
 }

@@ -78,3 +78,22 @@ fn a_refused_change_leaves_the_level_as_it_is() {
     let (_server, admin) = serve_with(&["admin.read_only=true"]);
     assert!(said(&["log-level", "debug", "--admin", &admin]).stderr.contains("admin.read_only"));
 }
+
+#[test]
+fn ids_are_quoted_once_and_cannot_break_a_line() {
+    for format in ["log.format=json", "log.format=text"] {
+        let (server, admin) = serve_with(&[format, "log.level=debug"]);
+        let mut client = server.connect();
+        assert_eq!(client.create_topic("t", 2), 0);
+        for id in ["bank", "a \"b\"\nc\\"] {
+            crate::cluster::begin(&mut client, id);
+            client.owner(id);
+            well(&["txn", "fence", id, "--admin", &admin]);
+            // JSON and the text format escape these characters alike.
+            let quoted = [format!("transactional_id={id:?}"), format!("\"transactional_id\":{id:?}")];
+            assert!(quoted.iter().any(|field| server.log().contains(field)), "{}", server.log());
+        }
+        let log = server.log();
+        assert!(!log.contains(r#"":"\""#) && !log.contains("Some(") && !log.contains("\nc"), "{log}");
+    }
+}

@@ -134,7 +134,7 @@ async fn execute(call: Call) -> RouteResult {
             let snapshot = ops.broker.begin_backup().await.map_err(backup_error)?;
             let backup = snapshot.number;
             let pause_ms = snapshot.pause.as_secs_f64() * 1_000.0;
-            tracing::info!(backup, ?operator, address, pause_ms, "a backup begins");
+            tracing::info!(backup, operator, address, pause_ms, "a backup begins");
             match ops.describe_snapshot(snapshot) {
                 Ok(start) => ok(&start),
                 Err(why) => {
@@ -149,7 +149,7 @@ async fn execute(call: Call) -> RouteResult {
         }
         BackupStep::End { backup } => {
             let cut = ops.broker.end_backup(backup).map_err(backup_error)?;
-            tracing::info!(backup, ?operator, "a backup ends");
+            tracing::info!(backup, operator, "a backup ends");
             ok(&BackupLease { cut: cut.into_iter().map(cut_segment).collect() })
         }
     }

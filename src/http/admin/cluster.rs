@@ -104,9 +104,9 @@ fn leadership(call: &Call) -> Result<&Leadership, ApiError> {
 
 fn audit<T>(Requester { operator, address }: &Requester, action: &str, done: Result<T, String>) -> Result<T, ApiError> {
     match &done {
-        Ok(_) => tracing::warn!(target: "oncelog::audit", action, ?operator, address, "operator action"),
+        Ok(_) => tracing::warn!(target: "oncelog::audit", action, operator, address, "operator action"),
         Err(why) => {
-            tracing::warn!(target: "oncelog::audit", action, ?operator, address, why, "operator action refused")
+            tracing::warn!(target: "oncelog::audit", action, operator, address, why, "operator action refused")
         }
     }
     done.map_err(ApiError::conflict)

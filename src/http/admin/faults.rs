@@ -127,23 +127,23 @@ impl Ops {
     async fn execute_fault(&self, request: FaultRequest, requester: Requester) -> Result<FaultResponse, OpsError> {
         let Requester { operator, address } = requester;
         let fault = request.name();
-        tracing::warn!(target: "oncelog::audit", fault, ?operator, address, "fault requested");
+        tracing::warn!(target: "oncelog::audit", fault, operator, address, "fault requested");
         let result = self.apply_fault(request, operator.clone()).await;
         match &result {
             Ok(FaultResponse::Added(FaultView { number, api, error, transactional_id, client_id, .. })) => {
                 tracing::warn!(
-                    target: "oncelog::audit", number, fault, api, error, ?transactional_id, ?client_id, ?operator,
+                    target: "oncelog::audit", number, fault, api, error, transactional_id, client_id, operator,
                     "fault active"
                 )
             }
             Ok(FaultResponse::Acted(acted)) => tracing::warn!(
-                target: "oncelog::audit", fault, transactional_id = ?acted.transaction.transactional_id, ?operator,
+                target: "oncelog::audit", fault, transactional_id = acted.transaction.transactional_id, operator,
                 "the fault has taken effect"
             ),
             Ok(FaultResponse::Emptied(_) | FaultResponse::Lifted(_)) => {
-                tracing::warn!(target: "oncelog::audit", fault, ?operator, "done");
+                tracing::warn!(target: "oncelog::audit", fault, operator, "done");
             }
-            Err(why) => tracing::warn!(target: "oncelog::audit", fault, ?operator, ?why, "the fault is refused"),
+            Err(why) => tracing::warn!(target: "oncelog::audit", fault, operator, ?why, "the fault is refused"),
         }
         result
     }

@@ -143,18 +143,18 @@ impl Ops {
     ) -> Result<LostCommit, ApiError> {
         let action = remedy.name();
         let forced = matches!(remedy, Remedy::Replay { forced: true });
-        tracing::warn!(target: "oncelog::audit", action, number, forced, ?operator, address, "requested by an operator");
+        tracing::warn!(target: "oncelog::audit", action, number, forced, operator, address, "requested by an operator");
         let result = self.apply_remedy(number, remedy, caller).await;
         match &result {
             Ok(LostCommit { transactional_id, partitions, .. }) => {
                 let records: Option<u64> = partitions.iter().map(|partition| partition.records).sum();
                 tracing::warn!(
-                    target: "oncelog::audit", action, number, ?transactional_id, records, ?operator, address,
+                    target: "oncelog::audit", action, number, transactional_id, records, operator, address,
                     "operator action executed"
                 );
             }
             Err(ApiError { sentence: why, .. }) => {
-                tracing::warn!(target: "oncelog::audit", action, number, ?operator, address, why, "operator action refused");
+                tracing::warn!(target: "oncelog::audit", action, number, operator, address, why, "operator action refused");
             }
         }
         result

@@ -191,7 +191,7 @@ async fn admit(
     call.authorize(right).inspect_err(|ApiError { sentence: why, .. }| {
         if let Ok(Requester { operator, address }) = &call.requester {
             let action = format!("{:.128}", head.uri.path());
-            tracing::warn!(target: "oncelog::audit", action, ?operator, address, why, "operator action refused");
+            tracing::warn!(target: "oncelog::audit", action, operator, address, why, "operator action refused");
         }
     })?;
     run_detached(handler(call)).await.unwrap_or_else(|| Err(ApiError::unavailable(SHUTTING_DOWN)))

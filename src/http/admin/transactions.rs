@@ -204,7 +204,7 @@ impl Ops {
         let name = action.name();
         let Requester { operator, address } = requester;
         tracing::warn!(
-            target: "oncelog::audit", action = name, transactional_id = ?id, ?operator, address,
+            target: "oncelog::audit", action = name, transactional_id = id, operator, address,
             "requested by an operator"
         );
         let result = self.act_on(action, &id, seen, &operator, caller).await;
@@ -213,12 +213,12 @@ impl Ops {
                 let producer_id = transaction.producer_id;
                 let epoch = transaction.producer_epoch;
                 tracing::warn!(
-                    target: "oncelog::audit", action = name, transactional_id = ?id, ?operator, address, producer_id,
+                    target: "oncelog::audit", action = name, transactional_id = id, operator, address, producer_id,
                     epoch, fenced, done, "operator action executed"
                 );
             }
             Err(why) => tracing::warn!(
-                target: "oncelog::audit", action = name, transactional_id = ?id, ?operator, address, ?why,
+                target: "oncelog::audit", action = name, transactional_id = id, operator, address, ?why,
                 "operator action refused"
             ),
         }

@@ -106,9 +106,13 @@ fn log_partition(blocked: &BlockedPartition) {
     let holder = holder.as_ref();
     let client = holder.and_then(|holder| holder.client.as_ref());
     tracing::warn!(
-        topic = ?location.topic, partition = location.partition, last_stable_offset, held_records, held_ms,
-        transactional_id = ?holder.and_then(|holder| holder.transactional_id.as_deref()),
-        client_id = ?client.and_then(|client| client.client_id.as_deref()),
+        topic = location.topic,
+        partition = location.partition,
+        last_stable_offset,
+        held_records,
+        held_ms,
+        transactional_id = holder.and_then(|holder| holder.transactional_id.as_deref()),
+        client_id = client.and_then(|client| client.client_id.as_deref()),
         client_address = client.map(|client| client.address.as_str()),
         time_left_ms = holder.and_then(|holder| holder.time_left_ms),
         "an open transaction holds read_committed readers back"

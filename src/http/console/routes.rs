@@ -161,7 +161,7 @@ impl Audit {
             Ok(_) => (None, "operator action executed"),
             Err(error) => (Some(short(&error.sentence)), "operator action refused"),
         };
-        tracing::warn!(target: "oncelog::audit", action, ?subject, details, ?operator, address, why, "{what}");
+        tracing::warn!(target: "oncelog::audit", action, subject, details, operator, address, why, "{what}");
     }
 }
 

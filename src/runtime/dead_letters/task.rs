@@ -33,7 +33,7 @@ pub async fn run(broker: Arc<Broker>, config: Arc<Config>, mut stop: watch::Rece
             if let Some((OffsetKey { group, part }, refusal)) = pass.failure
                 && let Some(silenced) = admitted(&broker, NOT_WRITTEN)
             {
-                tracing::warn!(group = ?group.as_str(), part = part.0, %refusal, silenced, "{NOT_WRITTEN}");
+                tracing::warn!(group = group.as_str(), part = part.0, %refusal, silenced, "{NOT_WRITTEN}");
             }
             if !pass.has_advanced {
                 tokio::time::sleep(RETRY).await;

@@ -150,14 +150,13 @@ impl FencingLog {
         let Some(left_out) = self.admits(&fencing.id, fencing.now) else { return };
         let Fencing { id, old, new, reason, old_client, new_client, aborts, .. } = fencing;
         let old_client = old_client.as_ref().map(|last| &*last.client);
-        let name =
-            |client: Option<&TxnClient>| client.and_then(|client| client.client_id.clone()).map(tracing::field::debug);
+        let name = |client: Option<&TxnClient>| client.and_then(|client| client.client_id.clone());
         let address = |client: Option<&TxnClient>| client.map(|client| client.address.clone());
         let new_client = new_client.as_deref();
         macro_rules! line {
             ($level:ident, $text:literal) => {
                 tracing::$level!(
-                    transactional_id = ?id.as_str(), producer_id = old.id, old_epoch = old.epoch,
+                    transactional_id = id.as_str(), producer_id = old.id, old_epoch = old.epoch,
                     new_producer_id = new.id, new_epoch = new.epoch, %reason,
                     old_client_id = name(old_client), old_client_address = address(old_client),
                     new_client_id = name(new_client), new_client_address = address(new_client),
@@ -197,7 +196,7 @@ impl FencingLog {
     /// Drops expired windows, and logs how many lines each of them suppressed.
     pub(crate) fn log_suppressed(&self, now: Now) {
         for (id, left_out) in self.take_expired(now) {
-            tracing::warn!(transactional_id = ?id.as_str(), left_out, "further fencing lines were suppressed");
+            tracing::warn!(transactional_id = id.as_str(), left_out, "further fencing lines were suppressed");
         }
     }
 

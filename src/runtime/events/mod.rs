@@ -243,14 +243,18 @@ impl Events {
                 let Decision { outcome, cause, open_ms, .. } = decision;
                 let trace_id = self.trace_id(id);
                 tracing::info!(
-                    transactional_id = ?id.as_str(), ?outcome, ?cause, open_ms, trace_id,
+                    transactional_id = id.as_str(),
+                    ?outcome,
+                    ?cause,
+                    open_ms,
+                    trace_id,
                     "transaction ended by the broker"
                 );
             }
             Event::MarkerReported { result: MarkerStatus::Failed(refusal), pending: Some(pending), .. } => {
                 let trace_id = self.trace_id(&pending.id);
                 tracing::warn!(
-                    transactional_id = ?pending.id.as_str(), error = %refusal, trace_id,
+                    transactional_id = pending.id.as_str(), error = %refusal, trace_id,
                     "commit or abort marker not written, trying again: the transaction stays committed or aborted"
                 );
             }
@@ -258,12 +262,16 @@ impl Events {
                 self.fencings.log(fencing, *previous, self.trace_id(&fencing.id).as_deref());
             }
             Event::CommitLost(Numbered { number, txn }) if txn.has_offsets => tracing::info!(
-                transactional_id = ?txn.id.as_str(), number,
+                transactional_id = txn.id.as_str(),
+                number,
                 "a commit was refused, because its transaction had timed out. It carried offsets, so its application reads \
                  its input again"
             ),
             Event::CommitLost(Numbered { number, txn }) => tracing::warn!(
-                transactional_id = ?txn.id.as_str(), number, partitions = txn.parts.len(), has_offsets = txn.has_offsets,
+                transactional_id = txn.id.as_str(),
+                number,
+                partitions = txn.parts.len(),
+                has_offsets = txn.has_offsets,
                 "a commit was lost, because its transaction had timed out and was aborted. Most applications write such \
                  records again. If this one does not, like Flink, `oncelog txn replay` can write them"
             ),
@@ -287,7 +295,7 @@ impl Events {
             }
             Event::UnguardedOffsets { id, group } => self.log_unguarded(id, group),
             Event::IdExpired { id } => {
-                tracing::info!(transactional_id = ?id.as_str(), "idle transactional id expired");
+                tracing::info!(transactional_id = id.as_str(), "idle transactional id expired");
             }
             Event::MemberLost { group, departure } => log_member_lost(group, departure),
             Event::GivenUp(given_up) => {
@@ -304,7 +312,8 @@ impl Events {
             return;
         }
         tracing::warn!(
-            transactional_id = ?id.as_str(), group = ?group.as_str(),
+            transactional_id = id.as_str(),
+            group = group.as_str(),
             "a transaction commits offsets of a group that has members, without the group's generation: an instance \
              that has lost its partitions is not stopped from committing for them, and records can count twice. Send \
              the consumer's group metadata with the offsets, or use one transactional.id for each input partition"
@@ -324,9 +333,9 @@ fn log_member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, 
     let host = member.client_host.trim_start_matches('/');
     match why {
         DepartureReason::Left(reason) => tracing::info!(
-            ?group,
-            ?member_id,
-            ?client_id,
+            group,
+            member_id,
+            client_id,
             host,
             reason = reason.as_deref(),
             members_left,
@@ -337,7 +346,7 @@ fn log_member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, 
         | DepartureReason::DidNotSync
         | DepartureReason::DidNotRevoke
         | DepartureReason::GroupFull => {
-            tracing::warn!(?group, ?member_id, ?client_id, host, ?why, silent_ms, members_left, "a group lost a member")
+            tracing::warn!(group, member_id, client_id, host, ?why, silent_ms, members_left, "a group lost a member")
         }
     }
 }
@@ -357,7 +366,7 @@ fn log_dropped(Origin { group, topic, partition, .. }: &Origin, Buried { runs, d
             let records = DeadRun::records(&runs);
             let offsets = runs.iter().map(range).collect::<Vec<_>>().join(",");
             tracing::warn!(
-                ?group, topic, partition, %offsets, records, cause = cause.name(),
+                group, topic, partition, %offsets, records, cause = cause.name(),
                 "a share group gave up on records, and they have no dead letters because {why}"
             );
         }

@@ -50,7 +50,7 @@ impl WarningLog {
             ReachedLimit::Bytes(kind) => return self.state_is_full(kind, name, now),
         };
         if let Some(silenced) = self.admits(what, now) {
-            tracing::warn!(?name, silenced, "{what}");
+            tracing::warn!(name, silenced, "{what}");
         }
     }
 
@@ -66,7 +66,7 @@ impl WarningLog {
         if let Some(silenced) = self.admits(what, now) {
             let name: String = name.chars().take(255).collect();
             tracing::warn!(
-                ?name,
+                name,
                 silenced,
                 "memory.state_bytes leaves no room for {what}, so a request was refused with POLICY_VIOLATION; delete \
                  what is unused, give the broker more memory or raise the limit"
@@ -88,7 +88,7 @@ impl WarningLog {
                     more for the prefix of its id in transactions.max_timeout_ms_by_prefix";
         if let Some(silenced) = self.admits(what, now) {
             let transactional_id: String = id.as_str().chars().take(255).collect();
-            tracing::warn!(?transactional_id, timeout_ms, max_ms, silenced, "{what}");
+            tracing::warn!(transactional_id, timeout_ms, max_ms, silenced, "{what}");
         }
     }
 
@@ -97,7 +97,7 @@ impl WarningLog {
                     application like Flink must go back to a state from before the backup";
         if let Some(silenced) = self.admits(what, now) {
             let transactional_id: String = id.as_str().chars().take(255).collect();
-            tracing::warn!(?transactional_id, silenced, "{what}");
+            tracing::warn!(transactional_id, silenced, "{what}");
         }
     }
 
@@ -105,7 +105,7 @@ impl WarningLog {
         let what = "a topic was refused, because a single node cannot have several replicas; set \
                     topics.accept_replication_factor = true to create it with one";
         if let Some(silenced) = self.admits(what, now) {
-            tracing::warn!(topic = ?topic.chars().take(255).collect::<String>(), silenced, "{what}");
+            tracing::warn!(topic = topic.chars().take(255).collect::<String>(), silenced, "{what}");
         }
     }
 

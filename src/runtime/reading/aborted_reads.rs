@@ -81,7 +81,7 @@ impl AbortedReads {
         if before.is_none() {
             tracing::warn!(
                 topic = sent.name.as_str(),
-                ?client_id,
+                client_id,
                 address = client.address,
                 records,
                 "a consumer has read records of aborted transactions; set isolation.level=read_committed in the consumer, \

@@ -80,7 +80,7 @@ impl FetchReader {
         let right = (operation, resource_type, resource.clone());
         if let Some(silenced) = self.denials.admit(principal, right, self.clock().now().mono_ms) {
             let principal = principal.as_str();
-            tracing::warn!(?principal, %address, api, %operation, %resource_type, ?resource, silenced, "request denied");
+            tracing::warn!(principal, %address, api, %operation, %resource_type, resource, silenced, "request denied");
         }
     }
 }

@@ -54,7 +54,7 @@ impl Meter<'_> {
                 let principal = self.principal.as_str();
                 let client_id = format!("{:.255}", self.client_id);
                 let bytes_per_second = self.bytes_per_second;
-                tracing::info!(?principal, ?client_id, bytes_per_second, throttle_ms, silenced, "{what}");
+                tracing::info!(principal, client_id, bytes_per_second, throttle_ms, silenced, "{what}");
             }
         }
         throttle_ms

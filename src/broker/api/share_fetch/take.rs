@@ -207,7 +207,7 @@ impl<'a> Taker<'a> {
                 }
                 (Position::At(position), Ok(end)) if position > end && !log.readable.has_acknowledged(position) => {
                     let group = self.ticket.key.group.as_str();
-                    tracing::info!(?group, part = part.0, position, end, "a share group returns to the end of a log");
+                    tracing::info!(group, part = part.0, position, end, "a share group returns to the end of a log");
                     Ok(end)
                 }
                 (Position::At(_) | Position::Blocked, _) => continue,

@@ -271,6 +271,6 @@ impl Faults {
         self.metrics.fault(active.fault.kind());
         let ActiveFault { number, left, operator, .. } = active;
         let fault = active.fault.name();
-        tracing::warn!(target: "oncelog::audit", number, fault, left, ?operator, "injected fault triggered");
+        tracing::warn!(target: "oncelog::audit", number, fault, left, operator, "injected fault triggered");
     }
 }
