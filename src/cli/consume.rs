@@ -186,7 +186,9 @@ impl Consume {
             // A partition without a record at or after the time starts at its end.
             Start::Lookup(at) => ends.clone().into_iter().chain(look_up(self.isolation, at).await?).collect(),
             Start::Offset(offset) => {
-                offset_in_each(offset, &firsts, &look_up(Isolation::ReadUncommitted, OffsetSpec::End).await?)?
+                let ends = look_up(Isolation::ReadUncommitted, OffsetSpec::End).await?;
+                let ends = cluster.next_offsets(ends).await.map_err(|failure| self.explain(&failure))?;
+                offset_in_each(offset, &firsts, &ends)?
             }
             Start::BeforeEnd(back) => {
                 let unused = cluster.unused_offsets(parts).await.map_err(|failure| self.explain(&failure))?;

@@ -149,6 +149,7 @@ impl ResetPosition {
             return Ok(starts);
         }
         if let Some(offset) = self.to_offset {
+            let ends = cluster.next_offsets(ends).await.map_err(|failure| failure.to_string())?;
             return offset_in_each(offset, &starts, &ends);
         }
         let since = self.by_duration.map(|back| Clock::system().now().wall_ms.saturating_sub(back));

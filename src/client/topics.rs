@@ -200,6 +200,20 @@ impl Cluster {
         Ok(unused)
     }
 
+    /// Moves each of the high watermarks past the hidden gap of a restore that follows it.
+    pub async fn next_offsets(
+        &mut self,
+        mut ends: SortedMap<PartitionName, i64>,
+    ) -> Result<SortedMap<PartitionName, i64>, ClientError> {
+        let parts: Vec<PartitionName> = ends.keys().cloned().collect();
+        for (part, unused) in self.unused_offsets(&parts).await? {
+            if let Some(end) = ends.get_mut(&part) {
+                *end = unused.next_offset(*end);
+            }
+        }
+        Ok(ends)
+    }
+
     /// Omits the partitions that return the error code `without`.
     async fn offsets_except(
         &mut self,

@@ -108,6 +108,14 @@ impl UnusedOffsets {
         self.0.is_empty()
     }
 
+    /// Returns the offset that the next record gets in a log with this high watermark. A hidden gap lies between the two.
+    pub fn next_offset(&self, high_watermark: Offset) -> Offset {
+        match self.0.last() {
+            Some(last) => high_watermark.max(last.end),
+            None => high_watermark,
+        }
+    }
+
     /// Counts the other offsets in the range.
     pub fn used_in(&self, offsets: Range<Offset>) -> i64 {
         let within =

@@ -69,8 +69,9 @@ impl Console {
         let start = |(index, log): &(i32, Readable)| {
             let end = log.published.high_watermark;
             // A partition is new, and is read from 0, if the client has no position in it or one beyond its end.
-            let resumed =
-                |known: &Positions| known.0.get(index).copied().filter(|at| (0..=end).contains(at)).unwrap_or(0);
+            let resumed = |known: &Positions| {
+                known.0.get(index).copied().filter(|at| (0..=end).contains(&log.needed_end(*at))).unwrap_or(0)
+            };
             (*index, resume.as_ref().map_or(end, resumed))
         };
         let positions = Positions(logs.iter().map(start).collect());

@@ -52,10 +52,8 @@ fn end_in(client: &mut Client, topic: &str, index: i32) -> i64 {
     let request = list_offsets_request(topic, index, LATEST, ReadUncommitted);
     let response = client.call(7, &request.with_unknown_tagged_field(UnusedOffsets::TAG, Bytes::new()));
     let listed = &response.topics[0].partitions[0];
-    match listed.unknown_tagged_fields.get(&UnusedOffsets::TAG) {
-        Some(ranges) => listed.offset.max(i64::from_be_bytes(*ranges.last_chunk().unwrap())),
-        None => listed.offset,
-    }
+    let unused = listed.unknown_tagged_fields.get(&UnusedOffsets::TAG).cloned().unwrap_or_default();
+    UnusedOffsets::decode(&unused).next_offset(listed.offset)
 }
 
 fn end(client: &mut Client, topic: &str) -> i64 {

@@ -109,3 +109,13 @@ fn an_empty_changelog_refuses_only_if_it_belongs_to_kafka_streams() {
         assert_eq!(ends(&mut client, topic, 0), [if refuses { 71 } else { 0 }; 2], "{topic}");
     }
 }
+
+#[test]
+fn commands_take_a_position_inside_the_gap() {
+    let mut stage = with_lost_records(&["debits"]);
+    stage.lose_disk(&GAP);
+    let mut client = stage.start();
+    assert_eq!(told(&stage.broker, "consume debits --from 15"), "");
+    told(&stage.broker, "group reset sink -t debits --to-offset 15");
+    assert_eq!(client.offset_fetch("sink", "debits", 0, false), (0, 15));
+}
