@@ -41,7 +41,8 @@ pub(super) async fn run(mut copier: Copier<'_>, config: &Config, even_active: bo
         let advice = "stop its clients, end these transactions, and run this command again";
         return Err(Failure::Final(format!("the source is still in use: {advice}\n{}", lines(&obstacles).trim_end())));
     }
-    let report = report(&copier, &state, config)? + &repeated_jobs(&repeated) + &verdict(&obstacles);
+    let gaps = hidden_gaps(&mut copier).await?;
+    let report = report(&copier, &state, config)? + &gaps + &repeated_jobs(&repeated) + &verdict(&obstacles);
     let positions = state.groups.values().flat_map(|group| group.positions.values());
     let epochs = copier.copied.values().map(|copied| copied.epoch).chain(positions.map(|it| it.leader_epoch));
     let highest = epochs.max().unwrap_or(0);
@@ -198,6 +199,25 @@ fn report(copier: &Copier<'_>, state: &State, config: &Config) -> Result<String,
         report += "the ACLs are enforced only with acl.enabled = true\n";
     }
     Ok(report)
+}
+
+/// Warns if the source is an oncelog with logs that end in the hidden gap of a restore, which no Fetch shows.
+async fn hidden_gaps(copier: &mut Copier<'_>) -> Result<String, Failure> {
+    let parts: Vec<PartitionName> = copier.copied.keys().cloned().collect();
+    let mut widest = 0;
+    for (part, unused) in copier.source.unused_offsets(&parts).await? {
+        if let Some(copied) = copier.copied.get(&part) {
+            widest = widest.max(unused.next_offset(copied.offsets.end).saturating_sub(copied.offsets.end));
+        }
+    }
+    if widest == 0 {
+        return Ok(String::new());
+    }
+    Ok(format!(
+        "warning: some partitions have had no record since the source was restored, and the copy would use their lost offsets \
+         again. Before its first start, run `oncelog mark-restored {} --gap {widest}`\n",
+        copier.target.root.display()
+    ))
 }
 
 fn repeated_jobs(groups: &[String]) -> String {

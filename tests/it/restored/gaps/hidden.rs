@@ -119,3 +119,17 @@ fn commands_take_a_position_inside_the_gap() {
     told(&stage.broker, "group reset sink -t debits --to-offset 15");
     assert_eq!(client.offset_fetch("sink", "debits", 0, false), (0, 15));
 }
+
+#[test]
+fn an_import_says_how_to_keep_the_lost_offsets_unused() {
+    let mut stage = with_lost_records(&["debits"]);
+    stage.lose_disk(&GAP);
+    stage.start();
+    stage.broker.stop();
+    let [source, copy] = [(); 2].map(|()| TempDir::new().unwrap());
+    copy_dir(&stage.data(), &source.path().join("data"));
+    let imported = import::import(&import::start(source), &copy, &[]);
+    assert!(imported.stdout.contains("mark-restored") && imported.stdout.contains("--gap 71`"), "{imported:?}");
+    well(&["mark-restored", text(&copy.path().join("data")), "--gap", "71"]);
+    assert_eq!(put(&mut import::start(copy).connect(), "debits", "new", 1), 82);
+}
