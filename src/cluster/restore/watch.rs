@@ -56,7 +56,9 @@ pub(super) fn find_leader(
         if left_ms <= 0 {
             return Ok(watch.if_silent);
         }
-        progress(Progress::Stage(&format!("watching the bucket for a running leader: {} s left", left_ms / 1_000)));
+        if left_ms == watch.ms {
+            progress(Progress::Stage(&format!("watching the bucket for a running leader: {} s", left_ms / 1_000)));
+        }
         setup.timing.pause(POLL_MS.unsigned_abs());
         left_ms -= POLL_MS;
     }
