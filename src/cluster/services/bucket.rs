@@ -64,7 +64,8 @@ impl Bucket {
     /// Returns those of the prefix's `folders` that have a checkpoint. The others hold no cluster that could be restored.
     pub fn clusters_among(objects: &Arc<dyn Objects>, folders: &[String]) -> Result<Vec<String>, Unavailable> {
         let mut clusters = Vec::new();
-        for folder in folders {
+        // No cluster id begins with a dot, and the back ends refuse to list such a name.
+        for folder in folders.iter().filter(|folder| !folder.starts_with('.')) {
             if !Self::new(Arc::clone(objects), folder).manifests()?.is_empty() {
                 clusters.push(folder.clone());
             }

@@ -62,7 +62,8 @@ fn only_another_cluster_in_the_prefix_blocks_a_restore() {
     crash(&mut broker);
     let id = bucket(&broker.back_ends).id().to_owned();
     let other = format!("other/checkpoints/{0:020}-{0:020}-{0:020}", 1);
-    let rows: [(&[&str], bool); 4] = [
+    let rows: [(&[&str], bool); 5] = [
+        (&[&format!(".{other}")], true),
         (&["exports/monday.tar"], true),
         (&["+first/a", "zz/data/b"], true),
         (&["flink/checkpoints/job/chk-1/_metadata"], true),
