@@ -21,9 +21,10 @@ const LATE_SIGN_MS: i64 = 2_000;
 const WATCHING: &str = "the database has been replaced, so this broker waits for a sign of life from the last leader";
 const DOUBT: &str = "the database is a promoted replica or another server, and the last leader has not resigned, so its last \
                      commits may be lost";
-const REPLACED_WHILE_VACANT: &str = "the database has been replaced since the last leader resigned, as in a planned move. If it is \
-                                     a copy that lacks the commits of a later leader, stop the brokers and run \
-                                     `oncelog cluster restore --gap OFFSETS`";
+const REPLACED_WHILE_VACANT: &str =
+    "the database has been replaced since the last leader resigned, as in a planned move";
+const IF_A_COPY: &str = "If it is a copy that lacks the commits of a later leader, stop the brokers and run \
+                         `oncelog cluster restore --gap OFFSETS`";
 
 /// Returns `None` if the bucket fails or takes too long. The claim goes ahead then, and the leader compares later.
 pub type ReadTraces = Box<dyn Fn(&Arc<Mirror>) -> Option<Traces> + Send>;
@@ -157,10 +158,13 @@ impl Scrutiny {
     /// Acts on the last check, once the claim that has followed it is won.
     pub(super) fn conclude(&self, writer: &Arc<Writer>) -> Result<(), StoreError> {
         if let Finding::Moved = self.finding {
-            tracing::info!(timeline = self.timeline.number, "the cluster has moved to another database server");
+            tracing::info!(
+                timeline = self.timeline.number,
+                "the cluster has moved to another database server. {IF_A_COPY}"
+            );
         }
         if let Finding::ReplacedWhileVacant = self.finding {
-            tracing::warn!(timeline = self.timeline.number, "{REPLACED_WHILE_VACANT}");
+            tracing::warn!(timeline = self.timeline.number, "{REPLACED_WHILE_VACANT}. {IF_A_COPY}");
         }
         if let Finding::Doubt(doubt) = self.finding {
             let action = if doubt.fences {
