@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use super::{Dice, below};
 use crate::raw::Client;
 use crate::raw::admin::{offset_fetch_request, offset_fetched};
-use crate::raw::batch::{Batch, Pid, Stored, crc32c};
+use crate::raw::batch::{Batch, Pid, Stored};
 use crate::raw::data::{Appended, Fetched, Isolation, fetch_request, produce_request};
 use crate::raw::txn::{Member, add_partitions_request, end_txn_request};
 
@@ -255,7 +255,7 @@ impl Log {
         for batch in fetched.batches() {
             let field = |at: usize| u32::from_be_bytes(rest[at..at + 4].try_into().unwrap());
             let (bytes, after) = rest.split_at(12 + usize::try_from(field(8)).unwrap());
-            assert_eq!((bytes[16], field(17)), (2, crc32c(&bytes[21..])), "the batch at {}", batch.base_offset);
+            assert_eq!((bytes[16], field(17)), (2, crc32c::crc32c(&bytes[21..])), "the batch at {}", batch.base_offset);
             let is_old = self.batches.last_key_value().is_some_and(|(_, last)| batch.base_offset <= last.last_offset);
             if is_old && (batch.marker.is_some() || !batch.records.is_empty()) {
                 let fields = |it: &Stored| (it.last_offset, it.producer, it.marker);

@@ -3,6 +3,7 @@
 use std::io::{Read, Write};
 
 use bytes::{Buf, BufMut, Bytes};
+use crc32c::crc32c;
 
 /// A producer id and epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -291,17 +292,6 @@ fn decompress(codec: i16, bytes: &[u8]) -> Vec<u8> {
         other => panic!("compression {other}"),
     }
     out
-}
-
-pub fn crc32c(bytes: &[u8]) -> u32 {
-    let step = |crc: u32, _| if crc & 1 == 1 { (crc >> 1) ^ 0x82f6_3b78 } else { crc >> 1 };
-    !bytes.iter().fold(!0, |crc, byte| (0..8).fold(crc ^ u32::from(*byte), step))
-}
-
-/// Uses the standard check value of CRC-32C.
-#[test]
-fn the_checksum_is_castagnoli() {
-    assert_eq!(crc32c(b"123456789"), 0xe306_9283);
 }
 
 #[test]
