@@ -90,9 +90,12 @@ impl Running {
     }
 
     /// Stops as in a crash. The directory is not marked clean.
-    pub async fn crash(mut self) {
+    ///
+    /// Returns the threads, which may still write. A hand-over must not wait for them, but a caller that opens the
+    /// directory again in this process must.
+    pub async fn crash(mut self) -> Vec<JoinHandle<()>> {
         self.tasks.shutdown().await;
-        self.threads.abandon();
+        self.threads.abandon()
     }
 }
 
@@ -155,7 +158,7 @@ impl Threads {
     }
 
     /// Stops all delivery without closing the logs. The threads exit when they run out of work.
-    fn abandon(self) {
+    fn abandon(self) -> Vec<JoinHandle<()>> {
         self.router.abandon();
         self.router.rounds.close();
         drop(self.sweeps.send(SweepMessage::Stop));
@@ -163,6 +166,12 @@ impl Threads {
         self.pools.iter().for_each(|(pool, _)| self.router.partitions.close(*pool));
         self.router.to_coordinator(CoordinatorMessage::Stop);
         self.router.partitions.commits().close();
+        let mut threads = vec![self.rounds, self.coordinator, self.sweeper];
+        threads.extend(self.journal);
+        threads.extend(self.pools.into_iter().map(|(_, thread)| thread));
+        threads.extend(self.sleepers.into_iter().map(|(_, thread)| thread));
+        threads.extend(self.space_monitor.map(|(_, thread)| thread));
+        threads
     }
 }
 

@@ -4,14 +4,17 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
+use std::thread::JoinHandle;
 
+use oncelog_cluster::Writer;
 use oncelog_config::{Config, ConsoleBind, HostPort, ListenerName};
 use oncelog_server::{Dependencies, Running, start};
 use oncelog_store::disk::Disk;
 use oncelog_store::log::is_partition;
 use oncelog_store::names::{partition_file, root_file};
 use oncelog_store::os_disk::OsDisk;
+use oncelog_test_support::child::until;
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
@@ -160,8 +163,10 @@ impl TestBroker {
     /// Shuts down cleanly.
     pub(crate) fn stop(&mut self) {
         let running = self.take_running();
+        let writer = writer_of(&running);
         let stopped = self.runtime.block_on(running.stop());
         stopped.unwrap_or_else(|error| panic!("the broker does not stop in order: {error}"));
+        await_leader_threads(&writer);
         self.check_names();
     }
 
@@ -183,18 +188,39 @@ impl TestBroker {
             .collect()
     }
 
-    /// Simulates a crash by stopping without a flush.
+    /// Simulates a crash by stopping without a flush. It waits for the threads, so a test that holds one up must
+    /// release it first.
     pub(crate) fn crash(&mut self) {
         let running = self.take_running();
-        self.runtime.block_on(running.crash());
+        let writer = writer_of(&running);
+        let threads = self.runtime.block_on(running.crash());
+        until("the end of the broker's threads", || threads.iter().all(JoinHandle::is_finished));
+        await_leader_threads(&writer);
         self.check_names();
     }
+}
+
+fn writer_of(running: &Running) -> Weak<Writer> {
+    match running.broker.leadership() {
+        Some(leadership) => Arc::downgrade(&leadership.writer),
+        None => Weak::new(),
+    }
+}
+
+/// A leader leaves it to the exit of its process to end its threads. Here they finish their step, and a restore would take
+/// a late frame or sign for a living leader. The next startup would also share its cache with them.
+fn await_leader_threads(writer: &Weak<Writer>) {
+    // `TestBroker` keeps one reference for its disk. A test must drop its own clones of the writer and the broker first.
+    until("the end of the leader's threads", || writer.strong_count() <= 1);
 }
 
 impl Drop for TestBroker {
     fn drop(&mut self) {
         if self.running.is_some() {
-            self.crash();
+            // No broker follows, and a test that has failed may still hold a thread up.
+            let running = self.take_running();
+            self.runtime.block_on(running.crash());
+            self.check_names();
         }
     }
 }

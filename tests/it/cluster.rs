@@ -141,20 +141,11 @@ pub(crate) fn leader(change: impl FnOnce(&mut Config)) -> (TestBroker, Client) {
 }
 
 pub(crate) fn stop(broker: &mut TestBroker) {
-    end_with_threads(broker, TestBroker::stop);
+    broker.stop();
 }
 
 pub(crate) fn crash(broker: &mut TestBroker) {
-    end_with_threads(broker, TestBroker::crash);
-}
-
-/// A leader leaves it to the exit of its process to end its threads. Here they finish their step, and a restore would take
-/// a late frame or sign for a living leader. The next startup would also share its cache with them.
-fn end_with_threads(broker: &mut TestBroker, end: fn(&mut TestBroker)) {
-    let writer = Arc::downgrade(&broker.running().broker.leadership().unwrap().writer);
-    end(broker);
-    // `TestBroker` keeps one reference for its disk.
-    eventually("the end of the leader's threads", || (writer.strong_count() <= 1).then_some(()));
+    broker.crash();
 }
 
 pub(crate) fn metric(broker: &TestBroker, name: &str) -> f64 {

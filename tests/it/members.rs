@@ -278,6 +278,7 @@ fn a_request_that_waits_for_the_database_is_answered_before_a_handover() {
     (0..16).for_each(|_| journal.inject(JournalFault::Refused));
     let created = std::thread::spawn(move || client.create_topic("t", 1));
     eventually("a request", || (broker.router().pending_replies.has_waiters() || created.is_finished()).then_some(()));
+    drop(broker);
     leader.stop();
     assert_eq!(created.join().unwrap(), 0);
 }

@@ -306,6 +306,7 @@ fn an_export_refuses_a_database_that_the_journal_has_left() {
     let writer = Arc::clone(&leader.running().broker.leadership().unwrap().writer);
     let mut checkpoint = Checkpoint::begin(&writer).unwrap();
     while checkpoint.step(&writer).unwrap().is_none() {}
+    drop(writer);
     let old = crate::cluster::MemBackEnds { journal: leader.back_ends.journal.fork(), ..leader.back_ends.clone() };
     assert_eq!(leader.connect().create_topic("t", 1), 0);
     let sign = || leader.get("broker")["storage"]["cluster"]["sign_unix_ms"].clone();
