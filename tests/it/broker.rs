@@ -15,6 +15,7 @@ use oncelog_store::log::is_partition;
 use oncelog_store::names::{partition_file, root_file};
 use oncelog_store::os_disk::OsDisk;
 use oncelog_test_support::child::until;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
@@ -62,6 +63,9 @@ impl TestBroker {
 
     /// Starts a broker with a changed configuration and dependencies, such as a manual clock or a failing disk.
     pub(crate) fn on(change: impl FnOnce(&mut Config), rebuild: impl FnOnce(&mut Dependencies)) -> Self {
+        // The program does this in `main`. Here many brokers and their clients share one process.
+        let limit = getrlimit(Resource::Nofile);
+        setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }).unwrap();
         let dir = Arc::new(TempDir::new().unwrap());
         let mut config = config(&dir);
         if cluster::is_mode_of_this_test() {
