@@ -7,7 +7,7 @@ use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::LazyLock;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 
@@ -20,8 +20,10 @@ use crate::raw::Client;
 pub const PATIENCE: Duration = Duration::from_secs(20);
 const WAIT: Wait = Wait::new(PATIENCE, Duration::from_millis(2));
 
-/// How many ports one test process takes in turn.
+/// How many ports one lock covers.
 const BLOCK_PORTS: u16 = 100;
+/// How many blocks one process takes before it begins again. The integration tests need fewer than half of them.
+const MAX_BLOCKS: usize = 20;
 
 /// An ApiVersions v0 frame with a null client id.
 const API_VERSIONS: &[u8] = &[0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff];
@@ -79,11 +81,16 @@ pub fn until(what: &str, holds: impl FnMut() -> bool) {
 
 /// Returns a free port below the ephemeral range. Otherwise, while the broker is down, a reconnecting client could take
 /// the port or connect to itself.
+///
+/// A port also looks free while its broker is down or has not started yet, so it must not come up again during a test.
 pub fn free_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
-    static BLOCK: LazyLock<(u16, File)> = LazyLock::new(|| eventually("a free block of ports", lock_ports));
+    static BLOCKS: [OnceLock<(u16, File)>; MAX_BLOCKS] = [const { OnceLock::new() }; MAX_BLOCKS];
     eventually("a free port", || {
-        let port = BLOCK.0 + NEXT.fetch_add(1, Ordering::Relaxed) % BLOCK_PORTS;
+        let number = NEXT.fetch_add(1, Ordering::Relaxed);
+        let block = &BLOCKS[usize::from(number / BLOCK_PORTS) % MAX_BLOCKS];
+        let (first, _) = block.get_or_init(|| eventually("a free block of ports", lock_ports));
+        let port = first + number % BLOCK_PORTS;
         TcpListener::bind(("127.0.0.1", port)).is_ok().then_some(port)
     })
 }
@@ -357,4 +364,12 @@ fn log_path(dir: &Path) -> PathBuf {
 fn spawn(command: &mut Command, dir: &Path) -> Child {
     let log = File::options().create(true).append(true).open(log_path(dir)).unwrap();
     command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log).spawn().unwrap()
+}
+
+#[test]
+fn a_port_on_which_nothing_listens_is_not_given_out_again() {
+    let port = free_port();
+    for _ in 0..3 * BLOCK_PORTS {
+        assert_ne!(free_port(), port);
+    }
 }
