@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::broker::TestBroker;
-use crate::process::child::{Said, run, until};
+use crate::process::child::{Said, connect, run, until};
 use crate::process::oncelog;
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
@@ -44,7 +44,7 @@ pub(crate) fn text(path: &Path) -> &str {
 
 /// Requests one backup step, as the command does. Returns the HTTP status and body.
 pub(crate) fn step(admin: SocketAddr, step: &str) -> (u16, Value) {
-    let mut stream = TcpStream::connect(admin).unwrap();
+    let mut stream = connect(admin).unwrap();
     let head = format!("POST /v1/backup/{step} HTTP/1.1\r\nHost: a\r\nX-Oncelog-Operator: ada\r\n");
     write!(stream, "{head}Content-Length: 0\r\nConnection: close\r\n\r\n").unwrap();
     let mut answer = String::new();

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use crate::backup::{said, text, well};
 use crate::broker::TestBroker;
 use crate::cluster::{self, evict, large};
-use crate::process::child::{eventually, page, series};
+use crate::process::child::{eventually, output_of, page, series};
 use crate::process::copies::copy_dir;
 use crate::produce_consume::start;
 use crate::raw::batch::Batch;
@@ -130,7 +130,7 @@ fn consume_prints_what_is_readable_before_it_names_the_damage() {
     let broker = filled();
     flip_last_byte(&segment(&broker, 0));
     for (flags, records) in [("", 7), (" --partition 0", 2), (" --from 1 --json", 5)] {
-        let said = start(&broker, &format!("consume t{flags}"), "").wait_with_output().unwrap();
+        let said = output_of(start(&broker, &format!("consume t{flags}"), ""));
         assert_eq!((said.status.code(), String::from_utf8_lossy(&said.stdout).lines().count()), (Some(1), records));
         let error = String::from_utf8_lossy(&said.stderr);
         // A client cannot tell whether the broker is part of a cluster, where `oncelog repair` does not work.

@@ -1,14 +1,13 @@
 //! Runs `oncelog demo` against a broker process.
 
 use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
-use crate::process::child::{Server, eventually, free_port, run};
+use crate::process::child::{Server, connect, eventually, free_port, run};
 use crate::process::{oncelog, serve};
 
 /// The minimum effects that the load must have.
@@ -34,7 +33,7 @@ fn value(metrics: &str, series: &str) -> f64 {
 }
 
 fn metrics(server: &Server) -> Option<String> {
-    let mut stream = TcpStream::connect(server.admin()).ok()?;
+    let mut stream = connect(server.admin()).ok()?;
     stream.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
     stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").ok()?;
     let mut answer = String::new();

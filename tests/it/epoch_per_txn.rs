@@ -8,7 +8,6 @@ use kafka_protocol::protocol::Decodable;
 use crate::broker::TestBroker;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::{Isolation, produce_request};
-use crate::raw::txn::end_txn_request;
 use crate::raw::{Client, http, text};
 
 const FENCED: i16 = 90;
@@ -29,13 +28,10 @@ fn write(client: &mut Client, producer: Pid, sequence: i32, value: &str) -> i16 
 }
 
 fn end(client: &mut Client, producer: Pid, commit: bool) -> Result<Pid, i16> {
-    loop {
-        let response = client.call(5, &end_txn_request("id", producer, commit));
-        match response.error_code {
-            0 => return Ok(Pid { id: response.producer_id.0, epoch: response.producer_epoch }),
-            51 => {}
-            code => return Err(code),
-        }
+    let response = client.end_retrying_in(5, "id", producer, commit);
+    match response.error_code {
+        0 => Ok(Pid { id: response.producer_id.0, epoch: response.producer_epoch }),
+        code => Err(code),
     }
 }
 

@@ -1,7 +1,6 @@
 //! Injected faults. Each is visible to clients, ends, and breaks no guarantee.
 
 use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
@@ -13,6 +12,7 @@ use serde_json::Value;
 
 use crate::broker::TestBroker;
 use crate::operators::series;
+use crate::process::child::connect;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 use crate::raw::data::{Appended, produce_request};
@@ -54,7 +54,7 @@ fn ask(broker: &TestBroker, fault: &str) -> (u16, Value) {
 }
 
 fn post(broker: &TestBroker, fault: &str, headers: &str) -> (u16, Value) {
-    let mut stream = TcpStream::connect(broker.admin()).unwrap();
+    let mut stream = connect(broker.admin()).unwrap();
     let head = format!("POST /v1/faults/{fault} HTTP/1.1\r\nHost: a\r\n{headers}");
     write!(stream, "{head}Connection: close\r\nContent-Length: 0\r\n\r\n").unwrap();
     let mut text = String::new();

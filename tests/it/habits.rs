@@ -7,7 +7,7 @@ use tempfile::TempDir;
 
 use crate::broker::TestBroker;
 use crate::commands::{refused, told, told_json};
-use crate::process::child::run;
+use crate::process::child::{output_of, run};
 use crate::process::{oncelog, serve_among};
 use crate::produce_consume::{play, start};
 
@@ -131,7 +131,7 @@ fn every_setting_that_would_drop_jobs_gets_a_warning() {
         ("--remove errors.deadletterqueue.topic.name", "are dropped"),
         ("errors.deadletterqueue.copy.record.enable=true", "are dropped"),
     ] {
-        let said = start(&broker, &format!("group set g {change}"), "").wait_with_output().unwrap();
+        let said = output_of(start(&broker, &format!("group set g {change}"), ""));
         assert!(said.status.success() && String::from_utf8_lossy(&said.stderr).contains(cause), "{change}: {said:?}");
     }
 }

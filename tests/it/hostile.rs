@@ -3,7 +3,7 @@
 mod shapes;
 
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -15,6 +15,7 @@ use oncelog_wire::Api;
 
 use crate::bad_batches::bombs;
 use crate::broker::TestBroker;
+use crate::process::child::connect;
 use crate::raw::{Client, framed, text};
 use shapes::{Weak, default_body, weak_spot};
 
@@ -301,7 +302,7 @@ fn names_that_are_not_names() {
 
 /// The body of the admin port's metrics.
 fn scrape(admin: SocketAddr) -> String {
-    let mut stream = TcpStream::connect(admin).unwrap();
+    let mut stream = connect(admin).unwrap();
     stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).unwrap();

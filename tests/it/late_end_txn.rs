@@ -68,15 +68,12 @@ impl Producer {
     }
 
     fn end(&mut self, commit: bool) -> i16 {
-        loop {
-            let response = self.client.call(self.version, &end_txn_request("id", self.pid, commit));
-            match response.error_code {
-                51 => continue,
-                0 if self.version >= 5 => (self.pid.epoch, self.sequence) = (response.producer_epoch, 0),
-                _ => {}
-            }
-            return response.error_code;
+        let response = self.client.end_retrying_in(self.version, "id", self.pid, commit);
+        if response.error_code == 0 && self.version >= 5 {
+            self.pid.epoch = response.producer_epoch;
+            self.sequence = 0;
         }
+        response.error_code
     }
 }
 

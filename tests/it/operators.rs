@@ -10,7 +10,7 @@ use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 use serde_json::Value;
 
 use crate::broker::TestBroker;
-use crate::process::child::eventually;
+use crate::process::child::{connect, eventually};
 use crate::process::{oncelog, serve};
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation;
@@ -34,9 +34,8 @@ pub(crate) fn series(broker: &TestBroker, name: &str) -> f64 {
 pub(crate) fn txn(admin: SocketAddr, words: &[&str]) -> (bool, String) {
     let dir = tempfile::tempdir().unwrap();
     let mut command: Command = oncelog(dir.path());
-    let said = command.arg("txn").args(["--admin", &admin.to_string()]).args(words).output().unwrap();
-    let text = if said.status.success() { said.stdout } else { said.stderr };
-    (said.status.success(), String::from_utf8(text).unwrap())
+    let said = crate::process::child::run(command.arg("txn").args(["--admin", &admin.to_string()]).args(words));
+    if said.code == Some(0) { (true, said.stdout) } else { (false, said.stderr) }
 }
 
 #[test]
@@ -313,7 +312,7 @@ fn no_name_forges_a_line_of_the_log() {
         "POST /v1/transactions/{id}/abort HTTP/1.1\r\nHost: a\r\nX-Oncelog-Operator: ada address=10.0.0.1\r\n\
          Connection: close\r\nContent-Length: 0\r\n\r\n"
     );
-    let mut stream = std::net::TcpStream::connect(server.admin()).unwrap();
+    let mut stream = connect(server.admin()).unwrap();
     stream.write_all(request.as_bytes()).unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).unwrap();

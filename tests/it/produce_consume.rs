@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::broker::TestBroker;
 use crate::commands::told;
-use crate::process::child::{eventually, run};
+use crate::process::child::{eventually, output_of, run};
 use crate::process::oncelog;
 use crate::quotas;
 use crate::raw::batch::{Batch, Codec};
@@ -34,7 +34,7 @@ pub(crate) fn start(broker: &TestBroker, line: &str, input: &str) -> Child {
 
 /// Ends the input, and returns the exit code with the output, or with the error if the command failed.
 fn finish(child: Child) -> (i32, String) {
-    let said = child.wait_with_output().unwrap();
+    let said = output_of(child);
     let (text, other) = if said.status.success() { (said.stdout, said.stderr) } else { (said.stderr, said.stdout) };
     let other = String::from_utf8_lossy(&other);
     assert_eq!(other.lines().find(|line| !line.contains("not all of these records are committed")), None);

@@ -3,14 +3,14 @@
 
 use std::fs;
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use oncelog_store::names::THIS_BOOT;
 
 use crate::broker::TestBroker;
 use crate::commands::told;
-use crate::process::child::{eventually, run};
+use crate::process::child::{connect, eventually, run};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
@@ -35,7 +35,7 @@ pub(crate) fn admin(broker: &TestBroker, page: &str) -> String {
 
 /// Like `admin`, but takes the port's address.
 pub(crate) fn page_at(admin: SocketAddr, page: &str) -> String {
-    let mut stream = TcpStream::connect(admin).unwrap();
+    let mut stream = connect(admin).unwrap();
     write!(stream, "GET {page} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n").unwrap();
     let mut text = String::new();
     stream.read_to_string(&mut text).unwrap();

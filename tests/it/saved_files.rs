@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::broker::TestBroker;
 use crate::commands::told;
 use crate::console::{fields, open};
-use crate::process::child::eventually;
+use crate::process::child::{eventually, output_of};
 use crate::produce_consume::{json_lines, play, start};
 use crate::raw::batch::Batch;
 
@@ -17,7 +17,7 @@ fn produce(broker: &TestBroker, arguments: &str, input: &[u8]) -> (bool, String)
     if let Err(error) = child.stdin.as_mut().unwrap().write_all(input) {
         assert_eq!(error.kind(), ErrorKind::BrokenPipe);
     }
-    let said = child.wait_with_output().unwrap();
+    let said = output_of(child);
     (said.status.success(), String::from_utf8(said.stderr).unwrap())
 }
 
@@ -107,7 +107,7 @@ fn a_record_is_written_before_its_file_has_ended() {
         let mut child = start(&broker, &format!("produce {arguments}"), "");
         child.stdin.as_mut().unwrap().write_all(&input).unwrap();
         eventually(topic, || (told(&broker, &format!("consume {topic}")) == "a\n").then_some(()));
-        child.wait_with_output().unwrap();
+        output_of(child);
     }
 }
 
@@ -160,6 +160,6 @@ fn no_export_that_is_read_back_commits_an_open_or_aborted_record() {
         assert!(has_succeeded && said.contains("are left out"), "{said}");
         assert_eq!(stored(&broker, &copy, "value"), committed, "{export}");
     }
-    let plain = start(&broker, "consume t --isolation read_uncommitted", "").wait_with_output().unwrap();
+    let plain = output_of(start(&broker, "consume t --isolation read_uncommitted", ""));
     assert!(String::from_utf8_lossy(&plain.stderr).contains("not all of these records are committed"), "{plain:?}");
 }

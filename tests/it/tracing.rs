@@ -4,10 +4,9 @@
 mod collector;
 
 use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::time::Duration;
 
-use crate::process::child::{Server, eventually, free_port, now};
+use crate::process::child::{Server, connect, eventually, free_port, now};
 use crate::process::{serve, serve_among};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Codec};
@@ -202,7 +201,7 @@ fn a_hanging_collector_delays_no_client() {
 }
 
 fn dropped(server: &Server) -> Option<u64> {
-    let mut stream = TcpStream::connect(server.admin()).unwrap();
+    let mut stream = connect(server.admin()).unwrap();
     stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").unwrap();
     let mut text = String::new();
     stream.read_to_string(&mut text).unwrap();

@@ -6,7 +6,7 @@ use oncelog_clock::Clock;
 use oncelog_config::Config;
 
 use super::invariants::check_invariants;
-use crate::process::child::until;
+use crate::process::child::{eventually, until};
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::Isolation;
 use crate::raw::txn::Member;
@@ -70,12 +70,11 @@ fn c_22_the_first_epoch_is_forgotten_and_the_second_is_not() {
         assert_eq!(client.produce(FREE, 0, Some("id"), &batch).code, 0);
     };
     begin(&mut client, first, "lost");
-    let second = loop {
-        match client.init_for(4, Some("id"), 900_000, NOBODY) {
-            (0, owner) => break owner,
-            (code, _) => assert_eq!(code, 51),
-        }
-    };
+    let second = eventually("the next epoch", || match client.init_for(4, Some("id"), 900_000, NOBODY) {
+        (0, owner) => Some(owner),
+        (51, _) => None,
+        (code, _) => panic!("InitProducerId: error {code}"),
+    });
     begin(&mut client, second, "kept");
     forget_the_idle(&mut client, &clock);
     assert_eq!(client.produce(FREE, 0, Some("id"), &Batch::transactional(first, 1, 1)).code, 47);

@@ -1,13 +1,12 @@
 //! How fencing, open transactions and readiness are reported to operators and tools.
 
 use std::io::{Read, Write};
-use std::net::TcpStream;
 
 use kafka_protocol::messages::{DescribeTransactionsRequest, ListTransactionsRequest, ListTransactionsResponse};
 use oncelog_clock::Clock;
 
 use super::invariants::check_invariants;
-use crate::process::child::{PATIENCE, Server, eventually, now};
+use crate::process::child::{PATIENCE, Server, connect, eventually, now, until};
 use crate::process::serve;
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::Isolation;
@@ -32,9 +31,10 @@ fn c_51_an_id_fenced_by_an_administrator() {
     begin(&mut client, "id", owner, "lost");
     let mut admin = scene.connect();
     let mut codes = Vec::new();
-    while codes.last() != Some(&0) {
+    until("the next epoch", || {
         codes.push(admin.init_for(4, Some("id"), 1, NOBODY).0);
-    }
+        codes.last() == Some(&0)
+    });
     assert_eq!(codes[0], 51, "the first answer is no error");
     assert!(codes[1..codes.len() - 1].iter().all(|code| *code == 51), "{codes:?}");
     assert_eq!(client.end_txn("id", owner, true), 90);
@@ -173,7 +173,7 @@ fn fences(server: &Server) -> Vec<String> {
 }
 
 fn counted(server: &Server, reason: &str) -> u64 {
-    let mut stream = TcpStream::connect(server.admin()).unwrap();
+    let mut stream = connect(server.admin()).unwrap();
     write!(stream, "GET /metrics HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n").unwrap();
     let mut page = String::new();
     stream.read_to_string(&mut page).unwrap();

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{OWN, fields, open, with_topic};
 use crate::broker::TestBroker;
 use crate::commands::told;
-use crate::process::child::eventually;
+use crate::process::child::{connect, eventually, output_of};
 use crate::produce_consume::{json_lines, play, start};
 use crate::raw::batch::{Batch, Codec};
 use crate::scrub::flip_last_byte;
@@ -39,7 +39,7 @@ fn an_export_has_the_whole_view_and_is_read_back() {
     let committed = export(&broker, "partition=0&view=committed");
     play(&broker, &[("produce copy --json", &committed, 0, "wrote 2 records in topic copy\n")]);
     assert_eq!(told(&broker, "consume copy --json").replace("\"copy\"", "\"t\""), committed);
-    let said = start(&broker, "produce other --json", &export(&broker, "partition=0")).wait_with_output().unwrap();
+    let said = output_of(start(&broker, "produce other --json", &export(&broker, "partition=0")));
     assert_eq!(said.stdout, b"wrote 2 records in topic other\n");
     assert!(String::from_utf8_lossy(&said.stderr).contains("aborted are left out"));
     let csv = "partition,offset,time,aborted,key,value,headers\r\n\
@@ -53,7 +53,7 @@ fn an_export_has_the_whole_view_and_is_read_back() {
 
 /// With HTTP/1.1, a body is whole only if its last chunk is empty.
 fn begin(broker: &TestBroker) -> TcpStream {
-    let mut socket = TcpStream::connect(broker.running().console.unwrap()).unwrap();
+    let mut socket = connect(broker.running().console.unwrap()).unwrap();
     socket.write_all(b"GET /v1/topics/t/export HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").unwrap();
     socket
 }

@@ -7,7 +7,7 @@ use kafka_protocol::messages::{ApiVersionsRequest, FetchRequest, FetchResponse};
 use oncelog_clock::Clock;
 use oncelog_config::{Config, DeclaredAcl, IsolationLevel, Reads};
 use oncelog_server::BackEnds;
-use oncelog_test_support::child::{eventually, page};
+use oncelog_test_support::child::{DEADLINE, eventually, page};
 use parking_lot::Mutex;
 
 use super::{Follower, NOT_LEADER, TOPIC_AUTHORIZATION_FAILED, follower, follower_on, leader, metric, spawn_follower};
@@ -250,7 +250,7 @@ fn an_upload_that_hangs_delays_no_other_partition_and_falls_back() {
     leader.back_ends.objects.before_put(Some(Arc::new(move |_| _ = (begun.send(()), released.lock().recv()))));
     std::thread::scope(|scope| {
         let hanging = scope.spawn(|| writer.produce("t", 0, None, &large("b")).code);
-        has_begun.recv().unwrap();
+        has_begun.recv_timeout(DEADLINE).unwrap();
         let owner = client.owner("x");
         assert_eq!(client.add_partitions("x", owner, &[("small", 0)]), [0]);
         assert_eq!(client.produce("small", 0, Some("x"), &Batch::transactional(owner, 0, 1)).code, 0);

@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{Read, Write};
-use std::net::TcpStream;
 
 use serde_json::Value;
 
-use super::child::{self, Server, eventually, free_port};
+use super::child::{self, Server, connect, eventually, free_port};
 use super::sync_failure::{arm, serve_with_admin};
 use crate::raw::batch::Batch;
 use crate::raw::groups::reads;
@@ -75,7 +74,7 @@ impl Troubled {
     }
 
     fn abort(&self, id: &str) {
-        let mut stream = TcpStream::connect(&self.admin).unwrap();
+        let mut stream = connect(&self.admin).unwrap();
         let head = "Host: a\r\nX-Oncelog-Operator: a\r\nConnection: close\r\nContent-Length: 0";
         write!(stream, "POST /v1/transactions/{id}/abort HTTP/1.1\r\n{head}\r\n\r\n").unwrap();
         stream.read_to_string(&mut String::new()).unwrap();

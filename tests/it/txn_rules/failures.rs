@@ -1,7 +1,6 @@
 //! Storage failures. A refused request changes nothing, and a stored decision is always completed (P7, P6).
 
 use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -10,7 +9,7 @@ use oncelog_store::StoreError;
 use oncelog_store::meta::CoordinatorStore;
 
 use super::{FREE, HELD, Scene};
-use crate::process::child::until;
+use crate::process::child::{connect, until};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::Isolation;
@@ -122,7 +121,7 @@ fn fencing_is_retried_on_a_full_disk() {
 
 /// The sum of a counter over its labels, as it is scraped.
 fn scraped(scene: &Scene, name: &str) -> f64 {
-    let mut stream = TcpStream::connect(scene.broker.admin()).unwrap();
+    let mut stream = connect(scene.broker.admin()).unwrap();
     stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: admin\r\nConnection: close\r\n\r\n").unwrap();
     let mut said = String::new();
     stream.read_to_string(&mut said).unwrap();

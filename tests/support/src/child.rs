@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{Read, Write};
-use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::io::{self, Read, Write};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU16, Ordering};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, getuid, kill_process};
@@ -16,9 +17,11 @@ use tempfile::TempDir;
 
 use crate::raw::Client;
 
-/// The timeout for any expected event.
+/// How long a client may go without progress.
 pub const PATIENCE: Duration = Duration::from_secs(20);
-const WAIT: Wait = Wait::new(PATIENCE, Duration::from_millis(2));
+/// When a helper gives up. It only ends a test that hangs, so it allows for a very busy machine.
+pub const DEADLINE: Duration = Duration::from_secs(60);
+const WAIT: Wait = Wait::new(DEADLINE, Duration::from_millis(2));
 
 /// How many ports one lock covers.
 const BLOCK_PORTS: u16 = 100;
@@ -67,13 +70,13 @@ impl Wait {
     }
 }
 
-/// Polls until the closure returns a value. Panics after [`PATIENCE`].
+/// Polls until the closure returns a value. Panics after [`DEADLINE`].
 #[track_caller]
 pub fn eventually<T>(what: &str, look: impl FnMut() -> Option<T>) -> T {
     WAIT.eventually(what, look)
 }
 
-/// Polls until the condition holds. Panics after [`PATIENCE`].
+/// Polls until the condition holds. Panics after [`DEADLINE`].
 #[track_caller]
 pub fn until(what: &str, holds: impl FnMut() -> bool) {
     WAIT.until(what, holds);
@@ -106,6 +109,13 @@ fn lock_ports() -> Option<(u16, File)> {
     })
 }
 
+/// Opens a connection whose reads fail after [`DEADLINE`].
+pub fn connect(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
+    let stream = TcpStream::connect(address)?;
+    stream.set_read_timeout(Some(DEADLINE))?;
+    Ok(stream)
+}
+
 /// Builds a command that picks up no settings from the environment or from a configuration file.
 pub fn quiet(program: &Path, dir: &Path) -> Command {
     let mut command = Command::new(program);
@@ -128,13 +138,28 @@ pub struct Said {
 
 /// Runs the command to completion.
 pub fn run(command: &mut Command) -> Said {
-    run_within(PATIENCE, command)
+    run_within(DEADLINE, command)
 }
 
 /// Like `run`, but kills the command only after `patience`.
 pub fn run_within(patience: Duration, command: &mut Command) -> Said {
     let began = now();
-    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let Output { status, stdout, stderr } = output_within(patience, child);
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    Said { code: status.code(), stdout: text(stdout), stderr: text(stderr), took: began.elapsed() }
+}
+
+/// Like [`Child::wait_with_output`], but kills the process after [`DEADLINE`].
+pub fn output_of(child: Child) -> Output {
+    output_within(DEADLINE, child)
+}
+
+fn output_within(patience: Duration, mut child: Child) -> Output {
+    drop(child.stdin.take());
+    // A process that has filled a pipe cannot end until that pipe is read.
+    let stdout = read_on_thread(child.stdout.take());
+    let stderr = read_on_thread(child.stderr.take());
     let ended = catch_unwind(AssertUnwindSafe(|| {
         Wait { patience, ..WAIT }.eventually("its end", || child.try_wait().unwrap())
     }));
@@ -142,15 +167,19 @@ pub fn run_within(patience: Duration, command: &mut Command) -> Said {
         child.kill().unwrap();
         child.wait().unwrap()
     });
-    let took = began.elapsed();
-    let text = |pipe: &mut dyn Read| {
-        let mut text = String::new();
-        pipe.read_to_string(&mut text).unwrap();
-        text
-    };
-    let stdout = text(&mut child.stdout.take().unwrap());
-    let stderr = text(&mut child.stderr.take().unwrap());
-    Said { code: status.code(), stdout, stderr, took }
+    // A process that it has started may keep the pipes open.
+    until("the end of its output", || stdout.is_finished() && stderr.is_finished());
+    Output { status, stdout: stdout.join().unwrap(), stderr: stderr.join().unwrap() }
+}
+
+fn read_on_thread(pipe: Option<impl Read + Send + 'static>) -> JoinHandle<Vec<u8>> {
+    std::thread::spawn(move || {
+        let mut bytes = Vec::new();
+        if let Some(mut pipe) = pipe {
+            pipe.read_to_end(&mut bytes).unwrap();
+        }
+        bytes
+    })
 }
 
 /// A broker process that keeps its port across restarts. Dropping it kills the process.
@@ -210,8 +239,7 @@ impl Server {
 
     /// On an empty directory the port opens before the broker serves. It closes a connection only once it has accepted it.
     fn accepts(&self) -> bool {
-        let closed = TcpStream::connect(self.address()).and_then(|mut stream| {
-            stream.set_read_timeout(Some(PATIENCE))?;
+        let closed = connect(self.address()).and_then(|mut stream| {
             stream.shutdown(Shutdown::Write)?;
             stream.read_to_end(&mut Vec::new())
         });
@@ -230,7 +258,7 @@ impl Server {
     /// one by one.
     pub fn connect_again(&self) -> Client {
         eventually("a broker that serves again", || {
-            let mut stream = TcpStream::connect(self.address()).ok()?;
+            let mut stream = connect(self.address()).ok()?;
             stream.write_all(API_VERSIONS).ok()?;
             stream.read_exact(&mut [0; 4]).ok()?;
             Some(self.connect())
@@ -328,7 +356,7 @@ impl Server {
 
 /// Fetches a page from an admin port. Returns `None` if the response is missing or incomplete.
 pub fn page(admin: &str, path: &str) -> Option<String> {
-    let mut stream = TcpStream::connect(admin).ok()?;
+    let mut stream = connect(admin).ok()?;
     write!(stream, "GET {path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n").ok()?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer).ok()?;
@@ -372,4 +400,10 @@ fn a_port_on_which_nothing_listens_is_not_given_out_again() {
     for _ in 0..3 * BLOCK_PORTS {
         assert_ne!(free_port(), port);
     }
+}
+
+#[test]
+fn a_command_may_print_more_than_a_pipe_holds() {
+    let said = run(Command::new("sh").args(["-c", "printf %2000000s out; printf %2000000s err >&2"]));
+    assert_eq!((said.code, said.stdout.len(), said.stderr.len()), (Some(0), 2_000_000, 2_000_000));
 }

@@ -8,6 +8,7 @@ use oncelog_config::{AdminAuth, ClientAuth, Tls};
 
 use super::{LOCAL, REMOTE, TOKEN, admin, basic, console, ok, secure, set_rules, sign_in, text};
 use crate::broker::TestBroker;
+use crate::process::child::connect;
 use crate::raw::http::request;
 use crate::raw::secure::tls_connection;
 
@@ -113,7 +114,7 @@ fn a_password_that_anybody_could_have_set_does_not_replace_the_token() {
 fn over_tls(at: SocketAddr, certs: &Path, with_certificate: bool, line: &str, body: &str) -> String {
     let [ca, cert, key] = ["ca.crt", "client.crt", "client.key"].map(|name| certs.join(name));
     let tls = tls_connection(&ca, with_certificate.then_some((&cert, &key)));
-    let mut stream = rustls::StreamOwned::new(tls, TcpStream::connect(at).unwrap());
+    let mut stream = rustls::StreamOwned::new(tls, connect(at).unwrap());
     let (headers, length, mut answer) = (LOCAL.join("\r\n"), body.len(), String::new());
     write!(stream, "{line} HTTP/1.0\r\n{headers}\r\n{REMOTE}\r\nContent-Length: {length}\r\n\r\n{body}").unwrap();
     stream.read_to_string(&mut answer).unwrap();

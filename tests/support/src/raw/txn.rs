@@ -6,12 +6,13 @@ use kafka_protocol::messages::txn_offset_commit_request::{
 };
 use kafka_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use kafka_protocol::messages::{
-    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, InitProducerIdRequest, ProducerId,
-    TxnOffsetCommitRequest, WriteTxnMarkersRequest,
+    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, EndTxnResponse, InitProducerIdRequest,
+    ProducerId, TxnOffsetCommitRequest, WriteTxnMarkersRequest,
 };
 
 use super::batch::Pid;
 use super::{Client, text};
+use crate::child::eventually;
 
 /// The group membership sent with an offset commit. The default claims no membership.
 #[derive(Debug, Clone)]
@@ -106,13 +107,11 @@ impl Client {
 
     /// Sends InitProducerId and, like a real client, retries while the previous transaction is ending.
     pub fn owner(&mut self, id: &str) -> Pid {
-        loop {
-            match self.init_producer(Some(id), TIMEOUT_MS) {
-                (0, producer) => return producer,
-                (CONCURRENT_TRANSACTIONS, _) => {}
-                (code, _) => panic!("InitProducerId of {id}: error {code}"),
-            }
-        }
+        eventually("the end of the previous transaction", || match self.init_producer(Some(id), TIMEOUT_MS) {
+            (0, producer) => Some(producer),
+            (CONCURRENT_TRANSACTIONS, _) => None,
+            (code, _) => panic!("InitProducerId of {id}: error {code}"),
+        })
     }
 
     /// Sends AddPartitionsToTxn and returns the error codes in the order of `parts`.
@@ -179,13 +178,24 @@ impl Client {
     }
 
     /// Sends EndTxn and, like a real client, retries while markers are being written.
+    #[track_caller]
+    pub fn end_txn_retrying(&mut self, id: &str, producer: Pid, commit: bool) -> i16 {
+        self.end_retrying_in(3, id, producer, commit).error_code
+    }
+
+    /// Like `end_txn_retrying`, in this version and with the whole response.
+    #[track_caller]
+    pub fn end_retrying_in(&mut self, version: i16, id: &str, producer: Pid, commit: bool) -> EndTxnResponse {
+        let request = end_txn_request(id, producer, commit);
+        eventually("the end of the transaction", || {
+            let response = self.call(version, &request);
+            (response.error_code != CONCURRENT_TRANSACTIONS).then_some(response)
+        })
+    }
+
+    /// Like `end_txn_retrying`, but panics at an error.
+    #[track_caller]
     pub fn end_txn_surely(&mut self, id: &str, producer: Pid, commit: bool) {
-        loop {
-            match self.end_txn(id, producer, commit) {
-                0 => return,
-                CONCURRENT_TRANSACTIONS => {}
-                code => panic!("EndTxn of {id}: error {code}"),
-            }
-        }
+        assert_eq!(self.end_txn_retrying(id, producer, commit), 0, "EndTxn of {id}");
     }
 }
