@@ -172,7 +172,7 @@ pub(crate) fn begin(client: &mut Client, id: &str) -> Pid {
 
 pub(crate) fn commit(client: &mut Client, id: &str) {
     let producer = begin(client, id);
-    assert_eq!(client.end_txn(id, producer, true), 0);
+    client.end_txn_surely(id, producer, true);
 }
 
 pub(crate) fn counts(client: &mut Client) -> [usize; 2] {
@@ -211,7 +211,7 @@ fn an_open_transaction_survives_the_loss_of_the_disk() {
     let (mut client, after) = (broker.connect(), broker.running().broker.identity());
     assert!(after.cluster_id == before.cluster_id && after.incarnation > before.incarnation);
     assert_eq!(counts(&mut client), [1, 1]);
-    assert_eq!(client.end_txn("open", open, true), 0);
+    client.end_txn_surely("open", open, true);
     assert_eq!(counts(&mut client), [2, 2]);
 }
 
@@ -235,7 +235,7 @@ fn a_follower_keeps_its_ports_closed_until_the_leader_resigns() {
     first.stop();
     let second = runtime.block_on(second).unwrap().unwrap();
     let mut client = Client::connect(second.external().unwrap());
-    assert_eq!((client.end_txn("open", open, true), counts(&mut client)), (0, [1, 1]));
+    assert_eq!((client.end_txn_retrying("open", open, true), counts(&mut client)), (0, [1, 1]));
     runtime.block_on(second.stop()).unwrap();
 }
 
@@ -286,7 +286,7 @@ fn a_leader_that_is_cut_off_sends_its_clients_away_and_goes_on_later() {
     eventually("a scrape", || (metric(&broker, "oncelog_cluster_leader") == 0.0).then_some(()));
     broker.back_ends.journal.set_away(false);
     eventually("ready", || page(&broker.admin().to_string(), "/readyz"));
-    assert_eq!((broker.connect().end_txn("open", open, true), broker.is_broken()), (0, false));
+    assert_eq!((broker.connect().end_txn_retrying("open", open, true), broker.is_broken()), (0, false));
 }
 
 #[test]
@@ -422,7 +422,7 @@ fn a_full_journal_or_cache_refuses_records_until_a_checkpoint_has_emptied_it() {
             writer.mirror().tidy().unwrap();
             assert!(writer.mirror().counts().cache_bytes <= cache_bytes + LIMIT / 2, "the cache is beyond its limit");
         }
-        assert_eq!(client.end_txn("open", open, true), 0);
+        client.end_txn_surely("open", open, true);
         broker.back_ends.objects.set_away(false);
         eventually("space", || (client.produce("t", 1, None, &Batch::plain(1)).code == 0).then_some(()));
     }
@@ -515,7 +515,7 @@ fn the_bucket_alone_restores_whole_transactions() {
     let open = begin(&mut client, "open");
     await_checkpoint(&broker);
     broker.back_ends.objects.set_away(true);
-    assert_eq!(client.end_txn("open", open, true), 0);
+    client.end_txn_surely("open", open, true);
     crash(&mut broker);
     broker.back_ends = MemBackEnds { journal: MemJournal::default(), objects: broker.back_ends.objects.fork() };
     let dir = TempDir::new().unwrap();

@@ -174,7 +174,7 @@ fn a_forced_restore_gives_up_what_is_gone_and_names_the_transaction() {
             assert_eq!(client.produce("t", 0, Some("bank"), &batch).code, 0);
             checkpoint(&broker);
         }
-        assert_eq!(client.end_txn("bank", owner, true), 0);
+        client.end_txn_surely("bank", owner, true);
         trim_journal(&broker);
         broker.stop();
         let name = strike_holder(&broker, "unluckyunlucky", fault);

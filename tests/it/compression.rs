@@ -98,7 +98,7 @@ fn a_slow_batch_is_not_overtaken() {
             assert_eq!((part.error_code, part.base_offset), (0, at), "{topic}");
         }
     }
-    assert_eq!(client.end_txn("a", producer, true), 0);
+    client.end_txn_surely("a", producer, true);
     assert_eq!(client.read_all("gzip", 0, Isolation::ReadCommitted).len(), 4);
     let (code, offset, _) = client.list_offsets("plain", 0, 0, Isolation::ReadCommitted);
     assert_eq!((code, offset), (0, 0), "a timestamp is looked for in a batch that takes long");

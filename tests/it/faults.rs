@@ -103,7 +103,7 @@ fn check_clean(broker: &TestBroker, expected: &[&str]) {
     assert_eq!(active(broker), 0, "every fault has ended");
     assert_eq!(committed(&mut client), [expected, expected]);
     let owner = begin(&mut client, "afterwards", "clean");
-    assert_eq!(client.end_txn("afterwards", owner, true), 0);
+    client.end_txn_surely("afterwards", owner, true);
     let all: Vec<&str> = expected.iter().copied().chain(["clean-0"]).collect();
     assert_eq!(committed(&mut client), [all.clone(), all]);
 }
@@ -221,7 +221,7 @@ fn markers_are_held_back_until_they_are_released() {
     let owner = begin(&mut client, "id", "held");
     let fault = cause(&broker, "hold-markers?transactional_id=id");
     assert_eq!((&fault["fault"], &fault["transactional_id"]), (&"hold-markers".into(), &"id".into()));
-    assert_eq!(client.end_txn("other", other, true), 0, "another id's commit is none of it");
+    assert_eq!(client.end_txn_retrying("other", other, true), 0, "another id's commit is none of it");
     assert_eq!(client.end_txn("id", owner, true), CONCURRENT, "decided, and its markers take long");
     assert_eq!(committed(&mut client), [["other-0"], ["other-0"]], "nothing of it in either partition");
     assert_eq!(client.offset_fetch("g", "t", 0, true).0, UNSTABLE_OFFSET);
@@ -333,7 +333,7 @@ fn requests_are_answered_with_an_error_and_not_carried_out() {
     cause(&broker, "error?api=EndTxn&error=NOT_COORDINATOR&count=2");
     assert_eq!([(); 2].map(|()| client.end_txn("id", owner, true)), [NOT_COORDINATOR; 2]);
     assert_eq!(committed(&mut client), [[""; 0]; 2]);
-    assert_eq!(client.end_txn("id", owner, true), 0, "only twice");
+    assert_eq!(client.end_txn_retrying("id", owner, true), 0, "only twice");
     cause(&broker, "error?api=Produce&error=19&client_id=unlucky");
     assert_eq!(client.produce("t", 0, None, &Batch::plain(1).values("a", 1)).code, 0);
     let mut unlucky = broker.connect().named(Some("unlucky"));
@@ -361,7 +361,7 @@ fn a_full_disk_is_pretended_for_a_time() {
     assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, STORAGE_ERROR);
     assert_eq!(client.create_topic("new", 1), STORAGE_ERROR);
     assert!(admin(&broker, "/readyz").contains("a full disk is simulated"));
-    assert_eq!(client.end_txn("id", owner, true), 0, "decisions are taken and carried out");
+    assert_eq!(client.end_txn_retrying("id", owner, true), 0, "decisions are taken and carried out");
     clock.advance(1_000);
     assert_eq!(client.create_topic("new", 1), 0);
     assert_eq!(counted(&broker, "disk_full"), 1.0);
@@ -378,7 +378,7 @@ fn a_reset_leaves_nothing_and_clients_go_on() {
     }
     assert_eq!(client.create_topic("t", 2), 0);
     let idle = begin(&mut client, "idle", "gone");
-    assert_eq!(client.end_txn("idle", idle, true), 0);
+    client.end_txn_surely("idle", idle, true);
     let open = begin(&mut client, "open", "gone");
     let member = client.join("members", "consumer", &reads("t"));
     assert_eq!(client.sync("members", &member, b""), 0);
@@ -401,7 +401,7 @@ fn a_reset_leaves_nothing_and_clients_go_on() {
     assert_eq!(client.add_partitions("idle", idle, &[("t", 0)]), [0], "who had nothing open goes on");
     let batch = Batch::transactional(idle, 1, 1).values("next", 1);
     assert_eq!(client.produce("t", 0, Some("idle"), &batch).code, 0);
-    assert_eq!(client.end_txn("idle", idle, true), 0);
+    client.end_txn_surely("idle", idle, true);
     assert_eq!(client.read_all("t", 0, ReadCommitted), ["next-0"], "and nothing of before");
     assert_eq!(client.end_txn("open", open, true), INVALID_MAPPING, "half a transaction is not committed");
     let (code, again) = client.init_producer_as(Some("open"), 60_000, open);

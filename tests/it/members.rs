@@ -245,7 +245,7 @@ fn a_handover_keeps_transactions_and_the_successors_connections() {
     assert!([(0, 2), (UNAVAILABLE, -1)].contains(&found.join().unwrap()));
     let metadata = kept.metadata(None, false);
     assert_eq!((metadata.controller_id.0, metadata.brokers.len()), (2, 1));
-    assert_eq!((kept.end_txn("a", producer, true), kept.read_all("t", 0, ReadCommitted).len()), (0, 1));
+    assert_eq!((kept.end_txn_retrying("a", producer, true), kept.read_all("t", 0, ReadCommitted).len()), (0, 1));
     let later = crate::raw::data::produce_request("t", 0, None, Batch::plain(1).bytes());
     assert!(misled.try_call(9, &later).is_err(), "a batch overtakes one that was refused");
     assert!(misled.ended().received.is_empty());

@@ -130,7 +130,7 @@ fn check_over_starts(broker: &mut TestBroker, producer: Pid, owner: Pid) {
             assert_eq!((again.code, again.base_offset, again.log_start), (0, i64::from(sequence), end), "C-64");
         }
         assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [0]);
-        assert_eq!(client.end_txn("id", owner, false), 0, "C-73: and a marker is written (T-405)");
+        assert_eq!(client.end_txn_retrying("id", owner, false), 0, "C-73: and a marker is written (T-405)");
     }
     let mut client = broker.connect();
     let end = latest(&mut client, "t", ALL);

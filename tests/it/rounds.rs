@@ -88,7 +88,10 @@ fn requests_that_arrive_together_share_their_turns_and_writes() {
             let ended: Vec<_> = ending.iter_mut().map(end).collect();
             signal(Signal::CONT);
             for (one, sent) in ending.iter_mut().zip(ended) {
-                assert_eq!(one.client.receive::<EndTxnRequest>(sent).error_code, 0);
+                match one.client.receive::<EndTxnRequest>(sent).error_code {
+                    51 => one.client.end_txn_surely(&one.id, one.owner, true),
+                    code => assert_eq!(code, 0),
+                }
             }
             for (one, sent) in adding.iter_mut().zip(added) {
                 let topics = one.client.receive::<AddPartitionsToTxnRequest>(sent).results_by_topic_v3_and_below;

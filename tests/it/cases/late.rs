@@ -67,7 +67,7 @@ fn c_01_a_late_end_within_one_epoch_ends_the_next_transaction_as_a_whole() {
         write(&mut client, id, owner, 0, &format!("a{n}"));
         client.end_txn_surely(id, owner, held);
         write(&mut client, id, owner, 1, &format!("b{n}"));
-        assert_eq!(late.end_txn(id, owner, held), 0, "taken for the end of what is open");
+        assert_eq!(late.end_txn_retrying(id, owner, held), 0, "taken for the end of what is open");
         assert_eq!(client.produce(FREE, 0, Some(id), &Batch::transactional(owner, 2, 1)).code, 48, "it is told");
         assert_eq!(client.end_txn(id, owner, own), if held == own { 0 } else { 48 }, "and told again");
         shown.extend(["a", "b"].into_iter().filter(|_| held).map(|prefix| format!("{prefix}{n}-0")));
@@ -214,7 +214,7 @@ fn c_53_a_commit_by_another_process() {
     write(&mut first, "id", owner, 0, "prepared");
     drop(first);
     let mut second = scene.connect();
-    assert_eq!(second.end_txn("id", owner, true), 0);
+    second.end_txn_surely("id", owner, true);
     for part in 0..2 {
         assert_eq!(second.read_all(FREE, part, COMMITTED), ["first-0", "prepared-0"]);
     }

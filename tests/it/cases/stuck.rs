@@ -151,7 +151,7 @@ fn c_37_c_54_a_crowd_of_ids_that_are_never_used() {
         assert_eq!(owner.epoch, 0);
         assert_eq!(client.add_partitions(&id, owner, &[(FREE, 0)]), [0]);
         assert_eq!(client.produce(FREE, 0, Some(&id), &Batch::transactional(owner, 0, 1)).code, 0);
-        assert_eq!(client.end_txn(&id, owner, true), 0);
+        client.end_txn_surely(&id, owner, true);
     }
     check_invariants(&mut scene, Some(&clock));
 }

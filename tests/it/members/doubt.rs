@@ -178,7 +178,7 @@ fn a_new_leader_on_another_timeline_acts_by_the_settings() {
         broker.start_again(|_| {});
         let mut client = broker.connect();
         let expected = if outcome == Outcome::Fenced { (INVALID_PRODUCER_ID_MAPPING, [0, 0]) } else { (0, [1, 1]) };
-        assert_eq!((client.end_txn("open", open, true), counts(&mut client)), expected, "{what}");
+        assert_eq!((client.end_txn_retrying("open", open, true), counts(&mut client)), expected, "{what}");
         let since = if outcome == Outcome::Nothing { 0.0 } else { last_sign.unwrap_or(1.0) };
         assert!(
             metric(broker.admin(), DOUBT) >= since && (metric(broker.admin(), DOUBT) > 0.0) == (since > 0.0),
@@ -190,7 +190,7 @@ fn a_new_leader_on_another_timeline_acts_by_the_settings() {
             let next = begin(&mut client, "next");
             killed_alone(&mut broker);
             broker.start_again(|_| {});
-            assert_eq!(broker.connect().end_txn("next", next, true), 0, "{what}: one doubt fences twice");
+            assert_eq!(broker.connect().end_txn_retrying("next", next, true), 0, "{what}: one doubt fences twice");
         }
     }
 }
@@ -209,7 +209,7 @@ fn a_leader_that_lives_without_the_new_database_leaves_no_doubt() {
     journal.fail_over(0);
     eventually("a take-over", || follower.started.is_finished().then_some(()));
     let mut client = Client::connect(follower.kafka);
-    assert_eq!((client.end_txn("open", open, true), counts(&mut client)), (0, [1, 1]));
+    assert_eq!((client.end_txn_retrying("open", open, true), counts(&mut client)), (0, [1, 1]));
     assert_eq!(metric(follower.admin, DOUBT), 0.0);
 }
 

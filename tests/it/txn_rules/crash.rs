@@ -70,7 +70,7 @@ fn check_before_the_end(journal_bytes: i64) {
     assert_eq!(client.produce(FREE, 1, Some("id"), &Batch::transactional(owner, 0, 1)).code, 48, "T-373");
     assert_eq!(client.add_partitions("id", owner, &[(FREE, 1)]), [0]);
     assert_eq!(client.produce(FREE, 1, Some("id"), &Batch::transactional(owner, 0, 1)).code, 0);
-    assert_eq!(client.end_txn("id", owner, true), 0);
+    client.end_txn_surely("id", owner, true);
     for topic in TOPICS {
         assert_eq!(client.read_all(topic, 0, COMMITTED), ["first-0", "id-0", "id-0"], "P2");
     }
@@ -130,7 +130,7 @@ fn check_right_after_the_answer(journal_bytes: i64) {
         let mut scene = scene(journal_bytes);
         let mut client = scene.connect();
         let owner = begin(&mut client, "id");
-        assert_eq!(client.end_txn("id", owner, commit), 0);
+        client.end_txn_surely("id", owner, commit);
         for _ in 0..3 {
             scene.crash_and_start(|_| {});
             client = scene.connect();
@@ -151,7 +151,7 @@ fn check_right_after_the_answer_and_into_the_next_transaction(journal_bytes: i64
     let mut scene = scene(journal_bytes);
     let mut client = scene.connect();
     let owner = begin(&mut client, "id");
-    assert_eq!(client.end_txn("id", owner, false), 0);
+    client.end_txn_surely("id", owner, false);
     assert_eq!(client.add_partitions("id", owner, &[(HELD, 0), (FREE, 0)]), [0, 0]);
     for topic in TOPICS {
         assert_eq!(client.produce(topic, 0, Some("id"), &Batch::transactional(owner, 1, 1).values("next", 1)).code, 0);
@@ -162,7 +162,7 @@ fn check_right_after_the_answer_and_into_the_next_transaction(journal_bytes: i64
         assert_eq!(client.fetch(topic, 0, 0, COMMITTED).last_stable, 3, "P3: the next one is open");
         assert_eq!(markers(&mut client, topic), [(owner, false)], "and was not ended");
     }
-    assert_eq!(client.end_txn("id", owner, true), 0);
+    client.end_txn_surely("id", owner, true);
     for topic in TOPICS {
         assert_eq!(client.read_all(topic, 0, COMMITTED), ["first-0", "next-0"], "P2");
     }

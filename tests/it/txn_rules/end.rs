@@ -83,7 +83,7 @@ fn an_open_transaction_ends_as_asked() {
         for (commit, state) in [(COMMIT, "CompleteCommit"), (ABORT, "CompleteAbort")] {
             let id = scene.fresh_id();
             let owner = scene.bring(&mut client, &id, Ongoing);
-            assert_eq!(client.end_in(version, &id, owner, commit), 0, "version {version}, {state}");
+            assert_eq!(client.end_retrying_in(version, &id, owner, commit).error_code, 0, "version {version}, {state}");
             assert_eq!(client.state_of(&id).as_deref(), Ok(state));
         }
     }

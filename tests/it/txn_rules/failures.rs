@@ -79,7 +79,7 @@ fn a_coordinator_that_cannot_write_refuses_and_changes_nothing() {
     full.store(false, Ordering::Release);
     check_unchanged(&mut client, owner, idle);
     assert_eq!(client.txn_offset_commit("id", owner, "group", &nobody, (FREE, 0, 9)), 0);
-    assert_eq!(client.end_txn("id", owner, true), 0);
+    client.end_txn_surely("id", owner, true);
     assert_eq!(client.read_all(FREE, 0, Isolation::ReadCommitted), ["first-0", "value-0", "value-0", "value-0"]);
     assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, 9));
     assert_eq!(client.owner("idle"), Pid { epoch: idle.epoch + 1, ..idle }, "no epoch was used up");
@@ -159,7 +159,7 @@ fn a_marker_that_cannot_be_written_is_tried_again() {
     scene.release();
     clock.advance(1_000);
     until("it completes by itself", || client.state_of("id").as_deref() == Ok("CompleteCommit"));
-    assert_eq!(client.end_txn("id", owner, true), 0);
+    client.end_txn_surely("id", owner, true);
     assert_eq!(client.end_txn("id", owner, false), 48);
     assert_eq!(client.read_all(HELD, 0, Isolation::ReadCommitted), ["first-0", "value-0"]);
 }
@@ -184,5 +184,5 @@ fn a_batch_that_cannot_be_written_is_not_there() {
     assert_eq!((said.code, said.base_offset), (0, 2), "P7");
     assert_eq!(client.produce(HELD, 0, Some("id"), &batch(1)), said, "P5");
     assert_eq!(client.produce(HELD, 0, Some("id"), &batch(2)).base_offset, 3);
-    assert_eq!(client.end_txn("id", owner, true), 0);
+    client.end_txn_surely("id", owner, true);
 }

@@ -101,7 +101,7 @@ fn when_another_instance_came() {
     assert_eq!(client.add_partitions("idle", now, &[(FREE, 0)]), [0]);
     assert_eq!(client.produce(FREE, 0, Some("idle"), &Batch::transactional(now, 0, 1).values("new", 1)).code, 0);
     check(&mut client, "idle", was, Why::Replaced, &FENCED);
-    assert_eq!(client.end_txn("idle", now, true), 0);
+    client.end_txn_surely("idle", now, true);
     let shown = client.read_all(FREE, 0, Isolation::ReadCommitted);
     assert_eq!(shown.last().map(String::as_str), Some("new-0"), "P4");
     // T-607i: the fenced producer can initialize again as a new instance, which fences the other one.

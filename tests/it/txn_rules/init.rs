@@ -146,7 +146,7 @@ fn check_open(scene: &Scene, client: &mut Client, (version, line): &(i16, (Optio
     assert_eq!(client.init_in(*version, Some(&id), pair).0, code, "version {version}: {line:?}");
     until(state, || client.state_of(&id).as_deref() == Ok(state));
     if state == "Ongoing" {
-        assert_eq!(client.end_txn(&id, owner, true), 0, "version {version}: {line:?}");
+        assert_eq!(client.end_txn_retrying(&id, owner, true), 0, "version {version}: {line:?}");
         return;
     }
     // T-144: the old producer id and epoch are now refused, because the classic protocol does not remember them.

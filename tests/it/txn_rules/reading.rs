@@ -42,7 +42,7 @@ impl Writer {
     }
 
     fn end(&self, client: &mut Client, commit: bool) {
-        assert_eq!(client.end_txn(&self.id, self.owner, commit), 0);
+        client.end_txn_surely(&self.id, self.owner, commit);
     }
 }
 

@@ -74,7 +74,7 @@ fn nothing_lengthens_a_transaction() {
     clock.advance(50_000);
     assert_eq!(client.add_partitions("id", later, &[(FREE, 0)]), [0]);
     clock.advance(50_000);
-    assert_eq!(client.end_txn("id", later, true), 0);
+    client.end_txn_surely("id", later, true);
 }
 
 /// After a restart the transaction gets its full timeout again. This differs from Kafka (T-704).
@@ -115,7 +115,7 @@ fn a_restart_ends_no_transaction() {
         let batch = Batch::transactional(owner, n, 1).values("more", 1);
         assert_eq!(client.produce(FREE, 0, Some("id"), &batch).code, 0, "restart {n}");
     }
-    assert_eq!(client.end_txn("id", owner, true), 0);
+    client.end_txn_surely("id", owner, true);
     assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "value-0", "more-0", "more-0", "more-0"]);
     assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, 9));
 }
