@@ -70,6 +70,7 @@ impl TestBroker {
         let mut config = config(&dir);
         if cluster::is_mode_of_this_test() {
             cluster::enable(&mut config);
+            cluster::long_lease_until_crash(&mut config);
             // Some tests start their only broker again without ACLs.
             config.cluster.relax_acls = true;
             if cluster::spreads_reads() {
@@ -200,6 +201,9 @@ impl TestBroker {
         let threads = self.runtime.block_on(running.crash());
         until("the end of the broker's threads", || threads.iter().all(JoinHandle::is_finished));
         await_leader_threads(&writer);
+        if self.config.cluster.lease_ms == cluster::UNTIL_CRASH_LEASE_MS {
+            self.config.cluster.lease_ms = cluster::SHORT_LEASE_MS;
+        }
         self.check_names();
     }
 }

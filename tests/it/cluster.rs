@@ -78,6 +78,11 @@ const LOCAL: &[(&str, &[&str])] = &[
 /// not resign, and leaves a rescue.
 pub(crate) const LONG_LEASE_MS: i64 = 30_000;
 
+/// `TestBroker::crash` replaces this lease with the short one, because the next broker waits for a whole lease.
+pub(crate) const UNTIL_CRASH_LEASE_MS: i64 = 120_000;
+/// For tests that wait for a take-over, or for a restore to find a leader's signs of life silent.
+pub(crate) const SHORT_LEASE_MS: i64 = 2_000;
+
 const NOT_LEADER: i16 = 6;
 const INVALID_PRODUCER_ID_MAPPING: i16 = 49;
 const KAFKA_STORAGE_ERROR: i16 = 56;
@@ -124,6 +129,11 @@ pub(crate) fn is_mode_of_this_test() -> bool {
 pub(crate) fn enable(config: &mut Config) {
     config.cluster.is_enabled = true;
     config.cluster.checkpoint_interval_ms = 300;
+    config.cluster.lease_ms = SHORT_LEASE_MS;
+}
+
+pub(crate) fn long_lease_until_crash(config: &mut Config) {
+    config.cluster.lease_ms = UNTIL_CRASH_LEASE_MS;
 }
 
 pub(crate) fn long_lease(config: &mut Config) {
@@ -201,7 +211,7 @@ pub(crate) fn evict(broker: &TestBroker) {
 
 #[test]
 fn an_open_transaction_survives_the_loss_of_the_disk() {
-    let (mut broker, mut client) = leader(|_| {});
+    let (mut broker, mut client) = leader(long_lease_until_crash);
     commit(&mut client, "early");
     await_checkpoint(&broker);
     let (open, before) = (begin(&mut client, "open"), broker.running().broker.identity().clone());
@@ -217,7 +227,7 @@ fn an_open_transaction_survives_the_loss_of_the_disk() {
 
 #[test]
 fn a_follower_keeps_its_ports_closed_until_the_leader_resigns() {
-    let (mut first, mut client) = leader(|_| {});
+    let (mut first, mut client) = leader(long_lease);
     let open = begin(&mut client, "open");
     let (dir, runtime) = (TempDir::new().unwrap(), tokio::runtime::Runtime::new().unwrap());
     let (mut config, admin, port) = (config(&dir), free_port(), free_port());
@@ -359,7 +369,10 @@ fn watch_uploads(objects: &MemObjects) -> Arc<Mutex<String>> {
 #[test]
 fn a_bucket_without_the_last_checkpoint_is_reported_and_not_used() {
     for kind in ["empty", "stale", "without manifests"] {
-        let (mut broker, mut client) = leader(|config| config.cluster.database_bytes_per_second = 0);
+        let (mut broker, mut client) = leader(|config| {
+            long_lease_until_crash(config);
+            config.cluster.database_bytes_per_second = 0;
+        });
         let objects = broker.back_ends.objects.clone();
         let stale = objects.with(|objects| objects.clone());
         let last_upload = watch_uploads(&objects);
@@ -445,7 +458,10 @@ fn the_console_shows_the_journal_the_cache_and_the_checkpoint() {
 #[test]
 fn many_large_appends_are_read_back_through_their_pages() {
     const BATCHES: usize = 140;
-    let (mut broker, mut client) = leader(|config| config.cluster.database_bytes_per_second = 0);
+    let (mut broker, mut client) = leader(|config| {
+        long_lease_until_crash(config);
+        config.cluster.database_bytes_per_second = 0;
+    });
     let batch = Batch::plain(1).values(&"x".repeat(70_000), 1);
     (0..BATCHES).for_each(|_| assert_eq!(client.produce("t", 0, None, &batch).code, 0));
     await_checkpoint(&broker);
@@ -571,7 +587,7 @@ fn a_damaged_checkpoint_costs_nothing_while_the_journal_reaches_back_to_another(
 #[test]
 #[expect(clippy::disallowed_methods, reason = "it changes the cache behind the broker's back")]
 fn damage_in_the_cache_restarts_the_broker() {
-    let (mut broker, mut client) = leader(|_| {});
+    let (mut broker, mut client) = leader(long_lease_until_crash);
     assert_eq!(client.produce("t", 0, None, &large()).code, 0);
     await_checkpoint(&broker);
     // A chunk that is removed meanwhile does not matter.
