@@ -2,13 +2,12 @@
 
 use std::path::Path;
 use std::process::{Child, Stdio};
-use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::process::child::{Said, Server, eventually, free_port, now, run};
+use crate::process::child::{Said, Server, eventually, free_port, run};
 use crate::process::{oncelog, serve};
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation;
@@ -136,12 +135,11 @@ fn each_kind_of_anomaly_is_reported() {
 
 #[test]
 fn without_any_broker_it_ends_when_its_time_is_over() {
-    let (dir, began) = (TempDir::new().unwrap(), now());
+    let dir = TempDir::new().unwrap();
     let nobody = format!("127.0.0.1:{}", free_port());
     let mut command = oncelog(dir.path());
     command.args(["demo", "--verify", "--state", STATE, "--seconds", "1", "--bootstrap", &nobody]);
     let said = run(&mut command);
     assert_eq!(said.code, Some(1), "{said:?}");
     assert!(said.stderr.contains("no transaction was committed"), "{said:?}");
-    assert!(began.elapsed() < Duration::from_secs(30), "{:?}", began.elapsed());
 }

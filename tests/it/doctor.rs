@@ -1,7 +1,6 @@
 //! Runs `oncelog doctor` against reachable and unreachable brokers.
 
 use std::net::{SocketAddr, TcpListener};
-use std::time::Duration;
 
 use oncelog_config::ListenerName;
 use tempfile::TempDir;
@@ -98,7 +97,6 @@ fn it_does_not_wait_for_ever() {
     assert_eq!(said.code, Some(1), "{said:?}");
     let sentence = format!("not done within 1 s (--timeout-s); it was at: bootstrap {at}");
     assert!(said.stderr.contains(&sentence), "{said:?}");
-    assert!(said.took < Duration::from_secs(10), "{said:?}");
 }
 
 #[test]

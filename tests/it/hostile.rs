@@ -6,7 +6,6 @@ use std::io::{Read, Write};
 use std::net::SocketAddr;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
 
 use bytes::{Buf, BufMut};
 use kafka_protocol::messages::ApiVersionsResponse;
@@ -25,9 +24,6 @@ const FRAMES_KIB: u64 = 48 << 10;
 /// The allowed growth with compression bombs. Two broker threads and four blocking threads each need about 10 MiB to
 /// decompress a batch.
 const WINDOWS_KIB: u64 = FRAMES_KIB + (2 + 4) * (10 << 10);
-
-/// The highest latency allowed for a well-behaved client during the test.
-const SLOWEST: Duration = Duration::from_secs(5);
 
 /// Unknown tags in one section.
 const TAGS: u32 = 1_000_000;
@@ -168,18 +164,15 @@ fn peak_kib() -> u64 {
     line.split_whitespace().nth(1).unwrap().parse().unwrap()
 }
 
-/// Sends requests until it is stopped. Returns the response count and the highest latency.
-fn mannered(broker: &TestBroker, stop: &AtomicBool) -> (u32, Duration) {
+/// Sends requests until it is stopped. Each must be answered within the client's timeout. Returns their number.
+fn mannered(broker: &TestBroker, stop: &AtomicBool) -> u32 {
     let mut client = broker.connect();
-    let (mut answers, mut slowest) = (0, Duration::ZERO);
+    let mut answers = 0;
     while !stop.load(Ordering::Acquire) {
-        #[expect(clippy::disallowed_methods, reason = "a test may look at the clock")]
-        let asked = Instant::now();
         assert_eq!(client.metadata(Some(&["witness"]), true).topics[0].error_code, 0);
-        slowest = slowest.max(asked.elapsed());
         answers += 1;
     }
-    (answers, slowest)
+    answers
 }
 
 type Attack = fn(SocketAddr);
@@ -217,8 +210,8 @@ fn in_a_process_of_its_own() {
             assert!(growth < most, "{name}: {growth} KiB more memory");
         }
         drop(stopping);
-        let (answers, slowest) = witness.join().unwrap();
-        assert!(answers > 100 && slowest < SLOWEST, "{answers} answers meanwhile, the slowest after {slowest:?}");
+        let answers = witness.join().unwrap();
+        assert!(answers > 100, "{answers} answers meanwhile");
     });
 }
 

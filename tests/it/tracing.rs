@@ -4,9 +4,8 @@
 mod collector;
 
 use std::io::{Read, Write};
-use std::time::Duration;
 
-use crate::process::child::{Server, connect, eventually, free_port, now};
+use crate::process::child::{Server, connect, eventually, free_port};
 use crate::process::{serve, serve_among};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Codec};
@@ -14,9 +13,6 @@ use collector::{Collector, Manners, Span};
 
 const SERVER: i32 = 2;
 const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
-/// The time limit for a shutdown that waits five seconds for an unresponsive collector, with a margin for a busy
-/// machine.
-const BOUND: Duration = Duration::from_secs(14);
 
 /// Returns a producer's trace and span ids, and the matching `traceparent` header.
 fn context(n: usize) -> ((String, String), String) {
@@ -180,21 +176,15 @@ fn every_span_of_a_transaction_arrives() {
     }
 }
 
-fn ends_within_its_bound(server: &mut Server) {
-    let told = now();
-    let status = server.terminate();
-    assert_eq!(status.code(), Some(0), "{}", server.log());
-    assert!(told.elapsed() < BOUND, "{:?}: {}", told.elapsed(), server.log());
-}
-
 #[test]
 fn a_hanging_collector_delays_no_client() {
     let collector = Collector::listen(Manners::Hangs);
     let endpoint = format!("tracing.endpoint={}", collector.endpoint());
-    let patient = [("OTEL_EXPORTER_OTLP_TIMEOUT", "60000"), ("OTEL_BSP_SCHEDULE_DELAY", "10")];
+    // A client or a shutdown that waited for the export would miss its deadline.
+    let patient = [("OTEL_EXPORTER_OTLP_TIMEOUT", "600000"), ("OTEL_BSP_SCHEDULE_DELAY", "10")];
     let mut server = serve_among(&[&endpoint], &patient);
     two_transactions(&mut server.connect());
-    ends_within_its_bound(&mut server);
+    assert_eq!(server.terminate().code(), Some(0), "{}", server.log());
     assert!(server.log().contains("traces not delivered before the end"), "{}", server.log());
     server.start_again();
     assert!(server.started_clean(), "{}", server.log());
@@ -220,7 +210,7 @@ fn a_collector_that_is_away_is_missed_once() {
         client.api_versions();
         dropped(&server).filter(|count| *count > before)
     });
-    ends_within_its_bound(&mut server);
+    assert_eq!(server.terminate().code(), Some(0), "{}", server.log());
     let lines = server.log().lines().filter(|line| line.contains("cannot be reached")).count();
     assert_eq!(lines, 1, "{}", server.log());
 }

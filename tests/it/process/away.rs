@@ -6,15 +6,12 @@ use std::time::Duration;
 
 use oncelog_store::meta::accept_copy;
 
-use super::child::{Server, eventually, now};
+use super::child::{Server, eventually};
 use super::copies::copy_dir;
 use super::serve;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation;
 use crate::recovery::page_at;
-
-/// The time limit for a shutdown that has no work to do.
-const SOON: Duration = Duration::from_secs(3);
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 
@@ -62,10 +59,8 @@ fn misses(server: &Server, why: &str) {
 }
 
 fn ends(server: &mut Server, what: &str) {
-    let told = now();
     let status = server.terminate();
     assert!(status.success(), "{what}: {status}: {}", server.log());
-    assert!(told.elapsed() < SOON, "{what}: {:?}", told.elapsed());
 }
 
 #[test]

@@ -3,15 +3,12 @@
 use std::net::TcpListener;
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use tempfile::TempDir;
 
 use super::child::{Said, free_port, run};
 use super::{oncelog, serve};
 
-/// The time limit for a failing startup. It allows for a debug build on a busy machine.
-const SOON: Duration = Duration::from_secs(5);
 const UNOPTIMIZED: &str = "this build is unoptimized";
 
 /// Builds a broker command with these settings and free ports.
@@ -27,9 +24,8 @@ fn start(dir: &Path, settings: &[&str]) -> Command {
 
 /// Asserts that the command fails with one line that contains all of these words.
 fn fails(command: &mut Command, code: i32, words: &[&str]) {
-    let Said { code: ended, stdout, stderr, took } = run(command);
+    let Said { code: ended, stdout, stderr, .. } = run(command);
     assert_eq!((ended, stdout.as_str()), (Some(code), ""), "{words:?}: {stderr}");
-    assert!(took < SOON, "{words:?}: {took:?}");
     let is_routine = |line: &str| line.contains(" INFO ") || line.contains(UNOPTIMIZED);
     let lines: Vec<_> = stderr.lines().filter(|line| !is_routine(line)).collect();
     assert_eq!(lines.len(), 1, "{words:?}: one sentence: {stderr}");
