@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 const ASYNC: [&str; 2] = ["async ", ".await"];
 const FILES: [&str; 1] = ["std::fs"];
@@ -82,9 +83,19 @@ fn read_to_string(path: impl AsRef<Path>) -> std::io::Result<String> {
     std::fs::read_to_string(path)
 }
 
-/// Every file under `dir`, in order. Build output and hidden folders are passed over.
+/// Every file under `dir` that git tracks, in order. A clone may also hold its user's notes, data and tools.
 fn files(dir: &Path) -> Vec<PathBuf> {
     enter_repository();
+    let listed = match Command::new("git").args(["ls-files", "-z"]).current_dir(dir).output() {
+        Ok(output) if !output.stdout.is_empty() => String::from_utf8(output.stdout).unwrap(),
+        Ok(_) | Err(_) => return files_on_disk(dir),
+    };
+    let paths = listed.split_terminator('\0').map(|name| dir.join(name));
+    paths.filter(|path| path.is_file() && !path.is_symlink()).collect()
+}
+
+/// A source archive has no list of its files. Build output, the broker's data and hidden folders are passed over.
+fn files_on_disk(dir: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(dir).unwrap();
     let mut found = Vec::new();
     for path in entries.map(|entry| entry.unwrap().path()).filter(|path| !path.is_symlink()) {
@@ -92,9 +103,10 @@ fn files(dir: &Path) -> Vec<PathBuf> {
         if path.is_dir() {
             if name != "target"
                 && name != "node_modules"
+                && path != Path::new("./data")
                 && (!name.starts_with('.') || [".ci", ".github"].contains(&name.as_str()))
             {
-                found.extend(files(&path));
+                found.extend(files_on_disk(&path));
             }
         } else if name != ".git" {
             // In a further worktree this one is a file, which names a path of the machine.
@@ -336,7 +348,7 @@ fn only_the_commit_of_a_release_has_its_version() {
     }
     assert_eq!(entries.first(), Some(&version), "between releases, the version in Cargo.toml must end in -dev");
     // A source archive has no history. The tag cannot tell, because it comes after the checks and a clone may lack it.
-    if let Ok(parent) = std::process::Command::new("git").args(["show", "HEAD~1:./Cargo.toml"]).output() {
+    if let Ok(parent) = Command::new("git").args(["show", "HEAD~1:./Cargo.toml"]).output() {
         let had_version = String::from_utf8_lossy(&parent.stdout).contains(&format!("\nversion = \"{version}\""));
         assert!(!had_version, "an earlier commit is {version}: amend it, or set the next version, with -dev");
     }
