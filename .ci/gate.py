@@ -23,7 +23,7 @@ import signal
 import subprocess
 import sys
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 
 import folder
@@ -54,6 +54,8 @@ class Result:
     outcome: Outcome
     seconds: float = 0
     cpu_seconds: float = 0
+    # The lines in which the step says what it has left out.
+    skips: list[str] = field(default_factory=list)
 
     def is_good(self) -> bool:
         return self.outcome in (Outcome.PASSED, Outcome.REMEMBERED)
@@ -126,11 +128,12 @@ def cpu_seconds_of_ended_steps() -> float:
 
 def report(run: Run, outcome: Outcome, cpu_seconds: float) -> Result:
     lines = run.log.read_text(errors="replace").splitlines()
+    skips = [line for line in lines if re.search(r"^skip(ped)? |\bskipped: ", line)]
     if outcome == Outcome.PASSED:
         lines = [line for line in lines[:-PASSED_LINES] if line.startswith("test result:")] + lines[-PASSED_LINES:]
     heading = f"\n== {run.step.name}: {outcome.value} in {run.seconds():.0f} s, with {cpu_seconds:.0f} s of CPU"
     print(heading, f"$ {run.step.command}", *lines, sep="\n", flush=True)
-    return Result(outcome, run.seconds(), cpu_seconds)
+    return Result(outcome, run.seconds(), cpu_seconds, skips)
 
 
 class Gate:
@@ -173,7 +176,8 @@ class Gate:
             if not all(self.results[name].is_good() for name in step.needs):
                 self.results[step.name] = Result(Outcome.NOT_RUN)
             elif earlier := record.earlier_pass(step, self.inputs(step)):
-                self.results[step.name] = Result(Outcome.REMEMBERED, earlier.seconds, earlier.cpu_seconds)
+                result = Result(Outcome.REMEMBERED, earlier.seconds, earlier.cpu_seconds, earlier.skips)
+                self.results[step.name] = result
                 print(f"\n== {step.name}: not repeated, because it has passed with the same inputs", flush=True)
             else:
                 self.ready.append(step)
@@ -204,13 +208,16 @@ class Gate:
                 soak.keep_finding(step, run.log.read_text(errors="replace"))
             # If a program was replaced meanwhile, nobody knows which of the two has passed.
             if outcome == Outcome.PASSED and not step.always and self.inputs(step) == run.inputs:
-                record.remember(step, record.Pass(run.inputs, record.tools(), result.seconds, result.cpu_seconds))
+                passed = record.Pass(run.inputs, record.tools(), result.seconds, result.cpu_seconds, result.skips)
+                record.remember(step, passed)
 
 
 def print_results(results: dict[str, Result], seconds: float, aim_minutes: int | None) -> None:
     print("\n== results")
     for name, result in results.items():
         print(f"{result.outcome.value:10} {name:20} {result.seconds:5.0f} s {result.cpu_seconds:6.0f} s of CPU")
+        for line in result.skips:
+            print(f"{'':12} {line}")
     aim = f", where the aim is at most {aim_minutes * 60}" if aim_minutes else ""
     print(f"{'':10} {'this run':20} {seconds:5.0f} s {cpu_seconds_of_ended_steps():6.0f} s of CPU{aim}")
     if any(result.outcome == Outcome.REMEMBERED for result in results.values()):

@@ -32,6 +32,7 @@ class Pass:
     tools: dict[str, str]
     seconds: float
     cpu_seconds: float
+    skips: list[str]
 
 
 def output_of(command: str) -> str:

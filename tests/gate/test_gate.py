@@ -162,6 +162,12 @@ class Gate(unittest.TestCase):
         self.assertNotIn("not repeated", self.check(scene, FIRST))
         self.assertIn("== suite: not repeated", self.check(scene, Call("build")))
 
+    def test_the_results_show_what_a_step_has_skipped_even_if_it_is_remembered(self):
+        scene = self.scene()
+        for call in [Call(ALL, variables="MEANWHILE='echo skipped: the full disk; seq 50'"), Call("build")]:
+            _, results = self.check(scene, call).split("== results")
+            self.assertRegex(results, r" suite .*\n +skipped: the full disk\n")
+
     def test_only_a_changed_file_gets_a_new_time(self):
         scene = self.scene()
         self.check(scene, FIRST)
