@@ -28,6 +28,8 @@ pub mod catalog;
 pub mod client_metrics;
 pub mod compaction;
 pub mod coordinator;
+#[cfg(any(test, feature = "testing"))]
+pub mod dice;
 pub mod fetch;
 pub mod fields;
 pub mod group;

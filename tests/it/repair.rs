@@ -9,6 +9,7 @@ use std::sync::Arc;
 use oncelog_engine::SortedMap;
 use oncelog_store::faults::{DiskFaults, FaultyDisk, Operation};
 use oncelog_store::names::{LOSS_NOTES, is_loss_note, partition_file, root_file};
+use oncelog_test_support::dice::{Dice, repair_seeds};
 
 use crate::backup::{refused, said, text, well};
 use crate::broker::TestBroker;
@@ -99,16 +100,16 @@ fn lost(plan: &str) -> Vec<i64> {
     plan.lines().filter(|line| line.starts_with("lost: ")).flat_map(range).collect()
 }
 
-/// `REPAIR_SEEDS` sets the number of seeds for a long run.
 #[test]
 fn after_any_flipped_bit_both_kinds_of_repair_end_with_a_ready_broker() {
-    for seed in 0..std::env::var("REPAIR_SEEDS").map_or(12, |count| count.parse::<usize>().unwrap()) {
-        let random = |salt: u8| usize::try_from(crc32c::crc32c(format!("{salt}{seed}{salt}").as_bytes())).unwrap() / 7;
+    for seed in repair_seeds(12) {
+        let mut dice = Dice::new(seed);
+        let seed = usize::try_from(seed).unwrap();
         let (when, gives_up) = (["stopped", "killed", "running"][seed % 3], seed % 2 == 0);
         let mut broker = filled(["delete", "compact"][seed / 6 % 2]);
         let (backup, truth, files) = (back_up(&broker, "backup"), committed(&broker), logs(&broker));
-        let path = &files[random(1) % files.len()];
-        let bit = random(2) % bits(path);
+        let path = &files[dice.index(files.len())];
+        let bit = dice.index(bits(path));
         println!("seed {seed}: bit {bit} of {}, {when}", path.display());
         match when {
             "stopped" => broker.stop(),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
-use oncelog_test_support::dice::{Dice, first_seed};
+use oncelog_test_support::dice::{Dice, one_seed};
 
 use crate::broker::TestBroker;
 use crate::raw::batch::{self, Batch};
@@ -205,8 +205,7 @@ fn known(answer: &FetchResponse) -> impl Iterator<Item = ((String, i32), Known)>
 /// The merged responses of a session always equal the response to a sessionless fetch.
 #[test]
 fn session_responses_add_up_to_a_full_fetch() {
-    let seed = first_seed();
-    println!("TEST_SEED={seed}");
+    let seed = one_seed();
     let mut dice = Dice::new(seed);
     let mut roll = |sides: u64| dice.roll(sides);
     let broker = TestBroker::start();

@@ -10,6 +10,7 @@ use oncelog_config::Config;
 use oncelog_engine::batch::marker::{self, Marker};
 use oncelog_engine::batch::{Header, samples};
 use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::dice::one_seed;
 use oncelog_engine::log::SegmentSettings;
 use oncelog_engine::{Offset, Outcome, Producer, TopicId};
 use oncelog_store::StoreError;
@@ -104,9 +105,10 @@ fn a_copy_has_the_sources_bytes_and_an_empty_batch_for_each_gap() {
 
 #[test]
 fn a_copy_resumes_after_a_power_cut_at_any_change() {
+    let cut_seed = one_seed();
     let whole = undisturbed();
     for changes in 0..whole.power().spent() {
-        for cut in [PowerCut::LoseAll, PowerCut::LoseNothing, PowerCut::Seed(changes)] {
+        for cut in [PowerCut::LoseAll, PowerCut::LoseNothing, PowerCut::Seed(cut_seed + changes)] {
             let (disk, mut row) = (MemDisk::default(), EMPTY);
             disk.power().off_after(changes);
             drop(resume(&disk, &mut row));

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use oncelog_engine::batch::{Header, samples};
+use oncelog_engine::dice::{one_seed, repair_seeds};
 use oncelog_engine::log::Incarnations;
 use oncelog_engine::{Outcome, PartitionId, Producer, SortedMap};
 use oncelog_runtime::harness::build::HarnessOptions;
@@ -21,6 +22,7 @@ use super::*;
 const DIR: &str = "t-0";
 const NAMES: [&str; 3] = ["a", "b", "c"];
 
+/// The tests that name their seeds get their cases only from this generator.
 struct Random(u64);
 
 impl Random {
@@ -28,11 +30,6 @@ impl Random {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         usize::try_from(self.0 >> 33).unwrap() % end
     }
-}
-
-/// The seeds of a random test. `REPAIR_SEEDS` sets their number for a long run.
-fn seeds(usual: u64) -> Range<u64> {
-    0..std::env::var("REPAIR_SEEDS").map_or(usual, |count| count.parse().unwrap())
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -303,7 +300,7 @@ fn check(data: &Data, truth: &Served, repaired: &Repaired, case: &str) {
 #[test]
 fn a_flipped_bit_costs_one_batch_at_most_and_none_with_a_backup() {
     let (mut losses, mut mended) = (0, 0);
-    for seed in seeds(3) {
+    for seed in repair_seeds(3) {
         let (mut random, end) = (Random(seed), ENDS[usize::try_from(seed % 3).unwrap()]);
         let sound = Data::written(seed, end);
         let (truth, batches) = (sound.served(), sound.batches());
@@ -363,7 +360,7 @@ fn wreck(data: &Data, kind: usize, random: &mut Random) -> String {
 fn wider_damage_changes_no_outcome_and_reuses_no_offset() {
     let (mut markers, mut asked) = (0, 0);
     // Seed 31 loses an abort marker, and has its last snapshot before the same producer's next abort.
-    for seed in [31].into_iter().chain(seeds(6)) {
+    for seed in [31].into_iter().chain(repair_seeds(6)) {
         // Without a journal, nothing proves after a kill that a log was longer.
         let (mut random, end) = (Random(seed), ENDS[usize::try_from(seed % 2).unwrap()]);
         let sound = Data::written(seed, end);
@@ -493,6 +490,7 @@ fn zeros_that_end_in_a_base_offset_move_no_record_and_hide_no_loss() {
 
 #[test]
 fn a_repair_that_is_interrupted_at_any_change_is_finished_by_the_next() {
+    let cut_seed = one_seed();
     let mut points = 0;
     for (seed, end, kind, has_backup) in
         [(1, End::Stopped, 1, false), (2, End::Killed, 3, false), (3, End::Killed, 2, true), (4, End::Stopped, 5, true)]
@@ -510,7 +508,7 @@ fn a_repair_that_is_interrupted_at_any_change_is_finished_by_the_next() {
             if cut.repair(&flags, backup, Some(changes)).is_done {
                 break;
             }
-            let how = if changes % 2 == 0 { PowerCut::LoseAll } else { PowerCut::Seed(changes) };
+            let how = if changes % 2 == 0 { PowerCut::LoseAll } else { PowerCut::Seed(cut_seed + changes) };
             for (how, disk) in [cut.disk.killed(), cut.disk.crash(how)].into_iter().enumerate() {
                 let (case, mut data) =
                     (format!("{case}, crash {how} at change {changes}"), Data { disk, ..cut.copy() });
@@ -647,7 +645,7 @@ fn what_an_older_backup_has_is_put_back_even_if_the_rest_is_not_given_up() {
 #[test]
 fn a_flipped_bit_in_any_other_file_of_a_log_costs_nothing() {
     let mut found = 0;
-    for seed in seeds(2) {
+    for seed in repair_seeds(2) {
         let (sound, mut random) = (Data::written(seed, End::Stopped), Random(seed));
         let truth = sound.served();
         let mut files = sound.files("");

@@ -1,11 +1,10 @@
 //! Table tests of ACLs, and a comparison of the indexed decision with a plain reading of the rules.
 
-#![expect(clippy::arithmetic_side_effects, reason = "small numbers of tests")]
-
 use super::Operation::*;
 use super::ResourceType::{Cluster, Group, Topic, TransactionalId};
 use super::samples::{acl, credential};
 use super::*;
+use crate::dice::{Dice, seeds};
 
 const ADDRESS: &str = "10.0.0.7";
 
@@ -204,32 +203,23 @@ fn debug_output_holds_no_secret() {
     assert!(shown.contains("alice") && !shown.contains("20"), "{shown}");
 }
 
-struct Dice(u64);
+/// Two of the characters share their first byte, so common prefixes can end inside a character.
+fn random_name(dice: &mut Dice) -> String {
+    (0..dice.pick(&[1, 2, 3, 3, 4, 4, 4, 5, 5, 5])).map(|_| dice.pick(&['a', 'b', 'ä', 'ö', '*'])).collect()
+}
 
-impl Dice {
-    fn pick<T: Copy>(&mut self, from: &[T]) -> T {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        from[usize::try_from(self.0 >> 33).unwrap() % from.len()]
-    }
-
-    /// Two of the characters share their first byte, so common prefixes can end inside a character.
-    fn name(&mut self) -> String {
-        (0..self.pick(&[1, 2, 3, 3, 4, 4, 4, 5, 5, 5])).map(|_| self.pick(&['a', 'b', 'ä', 'ö', '*'])).collect()
-    }
-
-    fn acl(&mut self) -> Acl {
-        let (permission, user) = (self.pick(&["allow", "allow", "deny"]), self.pick(&["alice", "alic", "bob", "*"]));
-        let (operation, kind) = (self.pick(&[Read, Write]), self.pick(&[Topic, Group, TransactionalId]));
-        acl(&format!("{permission} {user} {operation} {kind} {}{}", self.name(), self.pick(&["", "+"])))
-    }
+fn random_acl(dice: &mut Dice) -> Acl {
+    let (permission, user) = (dice.pick(&["allow", "allow", "deny"]), dice.pick(&["alice", "alic", "bob", "*"]));
+    let (operation, kind) = (dice.pick(&[Read, Write]), dice.pick(&[Topic, Group, TransactionalId]));
+    acl(&format!("{permission} {user} {operation} {kind} {}{}", random_name(dice), dice.pick(&["", "+"])))
 }
 
 #[test]
 fn the_index_agrees_with_a_scan_of_all_acls() {
     let mut outcomes = [0; 2];
-    for seed in 0..60 {
-        let (mut dice, open) = (Dice(seed), seed % 2 == 1);
-        let mut acls: Vec<Acl> = (0..dice.pick(&[15, 150, 900])).map(|_| dice.acl()).collect();
+    for seed in seeds(60) {
+        let (mut dice, open) = (Dice::new(seed), seed % 2 == 1);
+        let mut acls: Vec<Acl> = (0..dice.pick(&[15, 150, 900])).map(|_| random_acl(&mut dice)).collect();
         let mut access = Access::of(acls.clone(), []);
         for gone in acls.split_off(acls.len() * 2 / 3) {
             acls.retain(|acl| *acl != gone);
@@ -248,7 +238,7 @@ fn the_index_agrees_with_a_scan_of_all_acls() {
             !has(Permission::Deny) && (has(Permission::Allow) || (open && found.is_empty()))
         };
         let caller = alice(Arc::new(access), open, ADDRESS);
-        for name in (0..100).map(|_| dice.name()).chain([String::new()]) {
+        for name in (0..100).map(|_| random_name(&mut dice)).chain([String::new()]) {
             let expected = scan(&name);
             assert_eq!(caller.allows(Read, Group, &name), expected, "seed {seed}, {name:?}");
             outcomes[usize::from(expected)] += 1;

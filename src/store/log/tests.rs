@@ -21,6 +21,7 @@ use std::sync::{Arc, LazyLock};
 use oncelog_engine::batch::CodecBudget;
 use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
 use oncelog_engine::batch::{Header, marker};
+use oncelog_engine::dice::{Dice, one_seed, seeds};
 use oncelog_engine::log::Incarnations;
 use oncelog_engine::partition::{Aborted, Partition};
 use oncelog_engine::{Now, Outcome, Producer, SortedMap, TopicId};

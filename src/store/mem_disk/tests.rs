@@ -1,3 +1,5 @@
+use oncelog_engine::dice::seeds;
+
 use super::*;
 use crate::disk::replace_file;
 use crate::faults::{DiskFault, Rule};
@@ -20,7 +22,7 @@ fn made(disk: &MemDisk) -> Arc<dyn File> {
 
 #[test]
 fn what_was_synced_survives_and_the_rest_may_not() {
-    for seed in 0..200 {
+    for seed in seeds(200) {
         let disk = MemDisk::default();
         let file = made(&disk);
         write(&file, &[2; 1024], 512);
@@ -59,7 +61,7 @@ fn a_failed_sync_leaves_lost_data_in_the_cache() {
 
 #[test]
 fn a_replaced_file_is_old_or_new() {
-    for seed in 0..100 {
+    for seed in seeds(100) {
         let disk = MemDisk::default();
         replace_file(&disk, path("a"), b"old").unwrap();
         disk.faults().add(Rule { after: 1, ..Rule::once(Operation::Sync, "", DiskFault::Io) });

@@ -4,7 +4,8 @@
 #![expect(clippy::indexing_slicing, reason = "a test that finds less than it asked for has failed")]
 
 pub mod child;
-pub mod dice;
 pub mod raw;
 pub mod relay;
 pub mod servers;
+
+pub use oncelog_engine::dice;

@@ -8,8 +8,9 @@ use super::*;
 use crate::catalog::Change;
 use crate::coordinator::CoordinatorLimits;
 use crate::coordinator::rows::{RowKey, RowValue};
+use crate::dice::{Dice, seeds};
 use crate::group::consumer::MemberRow;
-use crate::group::consumer::tests::{Bench, CONFIG, Rng, SESSION_MS, claim, group};
+use crate::group::consumer::tests::{Bench, CONFIG, SESSION_MS, claim, group};
 use crate::group::epochs::Sender;
 
 /// Reads a topology such as `t>r; r3+c`. In a subtopology, `t` and `u` are sources, other characters are repartition
@@ -387,19 +388,19 @@ fn a_cut_row_is_damaged() {
 /// Members come and go in random processes.
 #[test]
 fn assignments_are_complete_even_and_sticky() {
-    for seed in 0..300 {
-        let mut rng = Rng(seed);
-        let count = i32::try_from(1 + rng.roll(12)).unwrap();
+    for seed in seeds(300) {
+        let mut dice = Dice::new(seed);
+        let count = i32::try_from(1 + dice.index(12)).unwrap();
         let tasks: SortedSet<Task> =
             (0..2).flat_map(|subtopology| (0..count).map(move |partition| Task { subtopology, partition })).collect();
         let stateful: Vec<Task> = tasks.iter().copied().filter(|task| task.subtopology == 1).collect();
-        let standbys = rng.roll(3);
+        let standbys = dice.index(3);
         let mut members: Vec<StreamsMember> = Vec::new();
         for _ in 0..12 {
-            if members.len() > 1 && rng.roll(3) == 0 {
-                members.remove(rng.roll(members.len()));
+            if members.len() > 1 && dice.index(3) == 0 {
+                members.remove(dice.index(members.len()));
             } else {
-                let own = StreamThread { process: rng.roll(4).to_string().into(), ..StreamThread::default() };
+                let own = StreamThread { process: dice.index(4).to_string().into(), ..StreamThread::default() };
                 members.push(StreamsMember { own, ..StreamsMember::new("m".into()) });
             }
             let targets = assignor::assign(&members.iter().collect::<Vec<_>>(), &tasks, &stateful, standbys);

@@ -1,26 +1,9 @@
 use super::*;
-
-/// A SplitMix64 generator, so that a seed determines the whole history.
-struct Rng(u64);
-
-impl Rng {
-    fn roll(&mut self, sides: u64) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (z ^ (z >> 31)) % sides
-    }
-
-    fn pick<'a, T>(&mut self, from: &'a [T]) -> &'a T {
-        let at = self.roll(from.len() as u64);
-        &from[usize::try_from(at).unwrap()]
-    }
-}
+use crate::dice::{Dice, seeds};
 
 /// Simulated clients that mostly follow their latest reply and sometimes act as zombies.
 struct Clients {
-    rng: Rng,
+    dice: Dice,
     bench: Bench,
     asked: u64,
     /// Ids ever used, with their instance.
@@ -29,26 +12,26 @@ struct Clients {
 
 impl Clients {
     fn new(seed: u64) -> Self {
-        let mut rng = Rng(seed);
+        let mut dice = Dice::new(seed);
         let mut bench = Bench::empty();
-        bench.settings.initial_rebalance_delay_ms = *rng.pick(&[0, 0, 3000]);
-        bench.settings.max_size = *rng.pick(&[2, 3, 100]);
-        Self { rng, bench, asked: 0, ids: vec![(String::new(), "")] }
+        bench.settings.initial_rebalance_delay_ms = dice.pick(&[0, 0, 3000]);
+        bench.settings.max_size = dice.pick(&[2, 3, 100]);
+        Self { dice, bench, asked: 0, ids: vec![(String::new(), "")] }
     }
 
     fn join(&mut self) {
-        let i = *self.rng.pick(&["", "", "", "i1", "i2"]);
+        let i = self.dice.pick(&["", "", "", "i1", "i2"]);
         let fresh = format!("m{}", self.bench.replies);
-        let known = self.rng.roll(2) == 0;
-        let (member, i) = if known { self.rng.pick(&self.ids).clone() } else { (String::new(), i) };
-        let offered = *self.rng.pick(&["range", "range,sticky", "sticky,range", "odd"]);
+        let known = self.dice.roll(2) == 0;
+        let (member, i) = if known { self.ids[self.dice.index(self.ids.len())].clone() } else { (String::new(), i) };
+        let offered = self.dice.pick(&["range", "range,sticky", "sticky,range", "odd"]);
         let offered: Vec<&str> = offered.split(',').collect();
         let join = JoinRequest {
             member: MemberId::from(member),
             instance: instance(i),
-            rebalance_timeout_ms: *self.rng.pick(&[-1, 0, 5000, REBALANCE_MS, i32::MAX]),
+            rebalance_timeout_ms: self.dice.pick(&[-1, 0, 5000, REBALANCE_MS, i32::MAX]),
             protocols: protocols(&offered),
-            version: *self.rng.pick(&[JoinVersion::V0, JoinVersion::V4, JoinVersion::V9]),
+            version: self.dice.pick(&[JoinVersion::V0, JoinVersion::V4, JoinVersion::V9]),
             ..new(&fresh)
         };
         self.ids.push((fresh, i));
@@ -57,16 +40,16 @@ impl Clients {
     }
 
     fn claim(&mut self) -> MemberClaim {
-        let (member, i) = self.rng.pick(&self.ids).clone();
-        let generation = self.bench.group.generation - i32::from(self.rng.roll(8) == 0);
-        claim(generation, &member, if self.rng.roll(4) == 0 { "i1" } else { i })
+        let (member, i) = self.ids[self.dice.index(self.ids.len())].clone();
+        let generation = self.bench.group.generation - i32::from(self.dice.roll(8) == 0);
+        claim(generation, &member, if self.dice.roll(4) == 0 { "i1" } else { i })
     }
 
     /// Sends a SyncGroup, half of the time from the leader and otherwise from a random client.
     fn sync(&mut self) {
         let leader = self.bench.group.elected().map(|elected| elected.leader.clone());
         let mut claim = self.claim();
-        if let Some(leader) = leader.filter(|_| self.rng.roll(2) == 0) {
+        if let Some(leader) = leader.filter(|_| self.dice.roll(2) == 0) {
             claim = MemberClaim { generation: self.bench.group.generation, member: leader, instance: None };
         }
         let mut sync = sync_of(claim, &[]);
@@ -77,7 +60,7 @@ impl Clients {
     }
 
     fn turn(&mut self) {
-        match self.rng.roll(20) {
+        match self.dice.roll(20) {
             0..=6 => self.join(),
             7..=11 => self.sync(),
             12..=14 => {
@@ -86,7 +69,7 @@ impl Clients {
                 self.asked += 1;
             }
             15 => {
-                let (member, i) = self.rng.pick(&self.ids).clone();
+                let (member, i) = self.ids[self.dice.index(self.ids.len())].clone();
                 self.bench.leave(&[(&member, i)]);
                 self.asked += 1;
             }
@@ -97,7 +80,7 @@ impl Clients {
                 }
             }
             _ => {
-                let ms = *self.rng.pick(&[0, 1, 1000, 5000, 11_000, 61_000]);
+                let ms = self.dice.pick(&[0, 1, 1000, 5000, 11_000, 61_000]);
                 self.bench.pass(ms);
             }
         }
@@ -118,8 +101,7 @@ impl Clients {
 #[test]
 fn random_histories() {
     let mut generations = 0;
-    for seed in 0..3000 {
-        println!("seed {seed}");
+    for seed in seeds(3000) {
         let mut clients = Clients::new(seed);
         for _ in 0..60 {
             clients.turn();

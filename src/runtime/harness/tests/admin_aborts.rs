@@ -3,6 +3,7 @@
 use oncelog_config::Durability;
 use oncelog_engine::coordinator::describe::KafkaTxnState;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::dice::one_seed;
 use oncelog_engine::partition::{AdminMarker, Grant, MarkerRequest, TxnProtocol};
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo};
 use oncelog_store::faults::{DiskFault, Operation, Rule};
@@ -114,12 +115,16 @@ fn many_partitions_of_one_request_are_judged_on_one_state() {
 /// must show the transaction or neither, and every reply must have been true.
 #[test]
 fn an_abort_by_a_tool_never_breaks_atomicity() {
+    let cut_seed = one_seed();
     let mut met = oncelog_engine::SortedSet::new();
     for journal_bytes in JOURNALS {
         for (before, after) in (0..18).flat_map(|before| [1, 2, 3, 5, 8, 13, 99].map(|after| (before, after))) {
-            for cut in
-                [None, Some(PowerCut::LoseAll), Some(PowerCut::LoseNothing), Some(PowerCut::Seed(before + 31 * after))]
-            {
+            for cut in [
+                None,
+                Some(PowerCut::LoseAll),
+                Some(PowerCut::LoseNothing),
+                Some(PowerCut::Seed(cut_seed + before + 31 * after)),
+            ] {
                 let (mut harness, p, q, a) = ready(with(journal_bytes));
                 harness.add("a", a, &[p, q]);
                 harness.send_produce("a", (a, 0), p);

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use oncelog_config::Durability;
+use oncelog_engine::dice::seeds;
 use oncelog_engine::log::segments::FileKind;
 use oncelog_engine::{Outcome, PartitionId, Refusal, SortedSet, TopicId};
 use oncelog_store::disk::Disk;
@@ -36,7 +37,7 @@ fn check_after_a_crash(harness: &mut Harness, p: PartitionId, what: &str) {
 
 #[test]
 fn a_crash_between_any_two_steps_loses_nothing_and_damages_nothing() {
-    let cuts = [PowerCut::LoseAll, PowerCut::LoseNothing].into_iter().chain((0..12).map(PowerCut::Seed));
+    let cuts = [PowerCut::LoseAll, PowerCut::LoseNothing].into_iter().chain(seeds(12).map(PowerCut::Seed));
     let mut moved = SortedSet::new();
     for cut in cuts {
         for steps in 0..9 {

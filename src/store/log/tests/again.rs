@@ -50,7 +50,7 @@ fn torn(seed: u64) -> (Rig, MemDisk) {
 
 #[test]
 fn recovery_interrupted_at_any_point_reaches_the_same_state_c_71() {
-    for seed in [41, 42, 43] {
+    for seed in seeds(3) {
         let (rig, disk) = torn(seed);
         let (log, opened, state) = rig.reopened(&disk.crash(PowerCut::LoseNothing), 0).unwrap();
         let right = recovered(&log, &state);

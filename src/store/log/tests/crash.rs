@@ -83,8 +83,7 @@ fn live_on(rig: Rig, disk: &MemDisk, seed: u64) {
 /// C-72, and C-76 for the roll. The segments are so small that many power cuts hit a roll.
 #[test]
 fn nothing_synced_is_lost() {
-    let seeds = std::env::var("ONCELOG_TEST_SEEDS").map_or(300, |seeds| seeds.parse().unwrap());
-    for seed in 0..seeds {
+    for seed in seeds(300) {
         live_and_crash(seed);
     }
 }

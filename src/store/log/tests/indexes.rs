@@ -122,7 +122,7 @@ fn any_file_but_a_segment_may_be_lost_or_wrong_c_70_e_f() {
 /// Indexes that are copied after their segments have entries for newer batches.
 #[test]
 fn a_later_copy_opens_as_the_log_was_at_the_backup_point() {
-    for seed in 0..12 {
+    for seed in seeds(12) {
         let mut rig = Rig::new();
         busy(&mut rig, 120, seed);
         rig.write_recovery_point();
@@ -217,7 +217,7 @@ fn behind_its_snapshot(seed: u64) -> (Rig, LogFacts<'static>) {
 
 #[test]
 fn reloading_a_log_does_not_affect_existing_readers_t_513() {
-    for seed in 1..40 {
+    for seed in seeds(40) {
         // The newest snapshot is lost, so replay produces entries that the index files already have.
         let (mut rig, facts) = behind_its_snapshot(seed);
         let end = rig.log.next_offset();
@@ -246,7 +246,7 @@ fn rebuilt_transaction_indexes_are_written_only_with_a_recovery_point_t_513() {
         let names = disk.list(Path::new(DIR)).unwrap();
         names.into_iter().filter(|name| name.ends_with(".txnindex")).collect()
     };
-    for seed in 1..20 {
+    for seed in seeds(20) {
         let (rig, facts) = behind_its_snapshot(seed);
         let (disk, end) = (rig.disk.clone(), rig.log.next_offset());
         let path = Path::new(DIR).join(names(&disk).remove(0));
@@ -270,7 +270,7 @@ fn rebuilt_transaction_indexes_are_written_only_with_a_recovery_point_t_513() {
 #[test]
 fn a_damaged_log_with_short_indexes_exposes_no_aborted_records_c_70_t_513() {
     let mut visible = 0;
-    for seed in 1..40_u64 {
+    for seed in seeds(40) {
         let mut rig = Rig::new();
         busy(&mut rig, 200, seed);
         rig.write_recovery_point();

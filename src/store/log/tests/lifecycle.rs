@@ -21,7 +21,7 @@ fn a_new_log_is_durable_and_looks_like_kafkas() {
 
 #[test]
 fn an_interrupted_creation_is_completed() {
-    for seed in 0..50 {
+    for seed in seeds(50) {
         let disk = MemDisk::default();
         disk.faults().add(Rule { after: (seed % 4) as u32, ..Rule::once(Operation::Sync, "", DiskFault::Io) });
         assert!(Log::create(Arc::new(disk.clone()), Path::new(DIR), TOPIC, 1, SETTINGS).is_err());
@@ -130,7 +130,7 @@ fn retention_removes_whole_segments() {
     // The directory was not flushed, so a power cut may bring back any of the files, even with gaps.
     let end = rig.log.next_offset();
     let log_start = rig.log.extents()[0].base;
-    for seed in 0..50 {
+    for seed in seeds(50) {
         let disk = rig.disk.crash(PowerCut::Seed(seed));
         let facts = LogFacts {
             point: rig.point,
@@ -167,7 +167,7 @@ fn the_recovery_point_may_be_in_a_deleted_segment() {
 
 #[test]
 fn a_deleted_directory_never_comes_back_under_its_name() {
-    for seed in 0..20 {
+    for seed in seeds(20) {
         let mut rig = Rig::new();
         rig.append_data(1, 10, None);
         rig.sync();

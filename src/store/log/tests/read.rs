@@ -84,7 +84,7 @@ fn check_aborted(log: &Log, aborted: &[Aborted]) {
 
 #[test]
 fn aborted_lists_are_exact_wherever_the_entries_are() {
-    for seed in 0..4 {
+    for seed in seeds(4) {
         let mut rig = Rig::new();
         busy(&mut rig, 150, seed);
         assert!(rig.aborted.len() > 5, "seed {seed}");
@@ -170,10 +170,10 @@ fn limits_hold() {
 fn timestamps_find_the_first_record_in_order_of_offsets() {
     let mut rig = Rig::new();
     let mut stamps: Vec<i64> = Vec::new();
-    let mut seed = 5_u64;
+    let mut dice = Dice::new(one_seed());
     for _ in 0..120 {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        let (records, at_ms) = (i32::try_from(seed >> 60).unwrap() % 4 + 1, i64::try_from(seed >> 50).unwrap() % 500);
+        let records = dice.pick(&[1, 2, 3, 4]);
+        let at_ms = dice.ms(500);
         let bytes = rig.data(records, 60, at_ms, None);
         rig.append(bytes);
         stamps.extend((0..i64::from(records)).map(|at| at_ms + at));

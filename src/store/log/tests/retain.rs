@@ -30,7 +30,7 @@ fn filled() -> Rig {
 
 #[test]
 fn a_new_active_segment_is_durable_and_the_old_one_whole() {
-    for seed in 0..30 {
+    for seed in seeds(30) {
         let mut rig = filled();
         let end = rig.log.next_offset();
         rig.log.roll(0).unwrap();

@@ -6,6 +6,8 @@ use std::fs;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 
+use oncelog_engine::dice::{Dice, one_seed};
+
 use super::*;
 use crate::names::{META, META_WAL, THIS_BOOT};
 
@@ -61,16 +63,10 @@ fn bits(content: &[u8], count: usize) -> Vec<usize> {
     if std::env::var("META_FLIPS").is_ok_and(|flips| flips == "all") {
         return (0..content.len() * 8).collect();
     }
-    let seed = std::env::var("TEST_SEED").unwrap_or_else(|_| include_str!("../../../../tests/seed").to_owned());
-    let mut seed: u64 = seed.trim().parse().unwrap();
-    println!("TEST_SEED={seed}");
+    let mut dice = Dice::new(one_seed());
     let is_used = |at: &usize| content[*at..].iter().take(8).any(|byte| *byte != 0);
     let used: Vec<usize> = (0..content.len()).filter(is_used).collect();
-    let mut draw = || {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        usize::try_from(seed >> 33).unwrap()
-    };
-    (0..count).map(|_| used[draw() % used.len()] * 8 + draw() % 8).collect()
+    (0..count).map(|_| dice.pick(&used) * 8 + dice.index(8)).collect()
 }
 
 impl Saved {

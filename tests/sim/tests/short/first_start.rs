@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use oncelog_engine::dice::seeds;
 use oncelog_sim::sizes::small_disk;
 use oncelog_sim::vfs;
 use oncelog_store::StoreError;
@@ -31,7 +32,7 @@ fn a_crash_at_any_change_of_the_first_startup_leaves_a_directory_that_starts() {
         let disk = small_disk();
         disk.power().off_after(change);
         drop(start(&disk, "first", 1));
-        let cuts = [PowerCut::LoseAll, PowerCut::LoseNothing].into_iter().chain((0..8).map(PowerCut::Seed));
+        let cuts = [PowerCut::LoseAll, PowerCut::LoseNothing].into_iter().chain(seeds(8).map(PowerCut::Seed));
         for (at, left) in cuts.map(|cut| disk.crash(cut)).chain([disk.killed()]).enumerate() {
             let cluster_id = start(&left, "second", 2).unwrap_or_else(|error| panic!("{change}, {at}: {error}"));
             assert!(!left.exists(Path::new("meta.db.tmp")).unwrap(), "{change}, {at}");

@@ -3,6 +3,7 @@
 mod first_start;
 mod full_meta;
 
+use oncelog_engine::dice::seeds;
 use oncelog_sim::seeds::{run, violation_of};
 use oncelog_sim::simulations::named;
 
@@ -21,7 +22,7 @@ fn the_kept_seeds_pass() {
 /// The same seed produces an identical trace.
 #[test]
 fn a_seed_repeats_itself() {
-    for seed in 1..=12 {
+    for seed in seeds(12) {
         let (once, again) = (run(seed, None, true), run(seed, None, true));
         assert!(once.trace.len() > 100, "seed {seed} does something");
         assert_eq!((once.turns, once.counts, once.violation), (again.turns, again.counts, again.violation));

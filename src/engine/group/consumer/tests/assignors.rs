@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::super::Assignor;
 use super::super::member::{ConsumerMember, Subscribed, Subscriber};
 use super::*;
+use crate::dice::{Dice, seeds};
 
 /// Members with these subscriptions, of which equal ones are shared as in a group.
 fn members(subscriptions: &[&str]) -> Vec<ConsumerMember> {
@@ -68,12 +69,12 @@ fn any_subscriptions_get_a_complete_and_lasting_assignment() {
     let mut bench = Bench::new(11);
     [("u", 1), ("v", 6), ("w", 23)].into_iter().for_each(|(name, partitions)| bench.create(name, partitions));
     let choices = ["", "t", "u", "w", "t u", "v w", "t v", "u v w", "t u v w"];
-    for seed in 0..300 {
-        let mut rng = Rng(seed);
-        let assignor = [Assignor::Uniform, Assignor::Range][rng.roll(2)];
+    for seed in seeds(300) {
+        let mut dice = Dice::new(seed);
+        let assignor = [Assignor::Uniform, Assignor::Range][dice.index(2)];
         let mut before: Vec<ConsumerMember> = Vec::new();
         for _ in 0..3 {
-            let mut members = members(&(0..rng.roll(9)).map(|_| choices[rng.roll(9)]).collect::<Vec<_>>());
+            let mut members = members(&(0..dice.index(9)).map(|_| choices[dice.index(9)]).collect::<Vec<_>>());
             members.iter_mut().zip(before).for_each(|(member, before)| member.target = before.target);
             assign(assignor, &mut members, &bench);
             for (topic, part) in

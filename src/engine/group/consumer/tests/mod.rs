@@ -35,18 +35,6 @@ pub(in crate::group) const CONFIG: GroupConfig = GroupConfig {
     tuning: crate::group::GroupTuning::DEFAULT,
 };
 
-/// A SplitMix64 generator, so that a seed determines the whole history.
-pub(in crate::group) struct Rng(pub(in crate::group) u64);
-
-impl Rng {
-    pub(in crate::group) fn roll(&mut self, sides: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let z = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        usize::try_from((z ^ (z >> 31)) % sides as u64).unwrap()
-    }
-}
-
 /// A coordinator with the group `g`.
 pub(in crate::group) struct Bench {
     pub(in crate::group) state: CoordinatorState,

@@ -5,6 +5,7 @@
 
 use super::super::embedded;
 use super::*;
+use crate::dice::{Dice, seeds};
 use crate::group::{GroupType, JoinReply, LeavingMember};
 use crate::{InstanceId, MemberId};
 
@@ -189,19 +190,19 @@ fn lead(joined: &JoinReply, bench: &Bench) -> Vec<(MemberId, Bytes)> {
 
 struct World {
     seed: u64,
-    rng: Rng,
+    dice: Dice,
     bench: Bench,
     clients: Vec<Client>,
 }
 
 impl World {
     fn add_client(&mut self) {
-        let kind = [Kind::Names, Kind::Pattern, Kind::Eager, Kind::Cooperative][self.rng.roll(4)];
-        let instance = ["i", "j"].get(self.rng.roll(6)).map(|name| InstanceId::from(*name));
+        let kind = [Kind::Names, Kind::Pattern, Kind::Eager, Kind::Cooperative][self.dice.index(4)];
+        let instance = ["i", "j"].get(self.dice.index(6)).map(|name| InstanceId::from(*name));
         let mut client = Client {
             kind,
             claim: MemberClaim { instance, ..claim("", 0) },
-            names: SUBSCRIPTIONS[self.rng.roll(SUBSCRIPTIONS.len())],
+            names: SUBSCRIPTIONS[self.dice.index(SUBSCRIPTIONS.len())],
             consuming: SortedSet::new(),
             told: SortedSet::new(),
             reported: None,
@@ -216,9 +217,9 @@ impl World {
     }
 
     fn change_topics(&mut self) {
-        let name = TOPICS[self.rng.roll(TOPICS.len())];
+        let name = TOPICS[self.dice.index(TOPICS.len())];
         match (self.bench.state.catalog().topic(name).is_some(), TOPICS.get(usize::from(self.bench.topics_made))) {
-            (true, _) if name != "t" && self.rng.roll(3) == 0 => self.bench.delete(name),
+            (true, _) if name != "t" && self.dice.index(3) == 0 => self.bench.delete(name),
             (true, _) => self.bench.grow(name),
             (false, Some(next)) => self.bench.create(next, 3),
             (false, None) => {}
@@ -227,11 +228,11 @@ impl World {
 
     fn step(&mut self) {
         let live: Vec<usize> = (0..self.clients.len()).filter(|n| !self.clients[*n].has_ended).collect();
-        let action = self.rng.roll(100);
+        let action = self.dice.index(100);
         if live.is_empty() || (action < 4 && live.len() < 5) {
             return self.add_client();
         }
-        let client = &mut self.clients[live[self.rng.roll(live.len())]];
+        let client = &mut self.clients[live[self.dice.index(live.len())]];
         match action {
             4..6 => client.leave(&mut self.bench),
             6 => client.has_ended = true,
@@ -241,8 +242,10 @@ impl World {
                 let waiting = self.clients.iter_mut().filter(|client| matches!(client.phase, Phase::Await(_)));
                 waiting.for_each(|client| client.phase = Phase::Join);
             }
-            9..13 => self.bench.wait([500, 3_000, 3_000, 16_000][self.rng.roll(4)]),
-            13 => (client.names, client.reported, client.phase) = (SUBSCRIPTIONS[self.rng.roll(5)], None, Phase::Join),
+            9..13 => self.bench.wait([500, 3_000, 3_000, 16_000][self.dice.index(4)]),
+            13 => {
+                (client.names, client.reported, client.phase) = (SUBSCRIPTIONS[self.dice.index(5)], None, Phase::Join)
+            }
             14..28 if !client.is_classic() => client.consuming.clone_from(&client.told),
             _ => client.act(&mut self.bench, action >= 96),
         }
@@ -297,13 +300,11 @@ impl World {
     }
 }
 
-/// `ONCELOG_TEST_SEEDS` sets the number of histories.
 #[test]
 fn no_partition_has_two_owners_and_all_get_one() {
-    let seeds = std::env::var("ONCELOG_TEST_SEEDS").map_or(80, |seeds| seeds.parse().unwrap());
     let mut conversions = 0;
-    for seed in 0..seeds {
-        let mut world = World { seed, rng: Rng(seed), bench: Bench::new(4), clients: Vec::new() };
+    for seed in seeds(80) {
+        let mut world = World { seed, dice: Dice::new(seed), bench: Bench::new(4), clients: Vec::new() };
         let group_type = |world: &World| world.bench.state.groups.get("g").map(AnyGroup::group_type);
         for _ in 0..400 {
             let before = group_type(&world);
@@ -313,5 +314,5 @@ fn no_partition_has_two_owners_and_all_get_one() {
         }
         world.settle();
     }
-    assert!(conversions > seeds, "only {conversions} conversions");
+    assert!(conversions > 80, "only {conversions} conversions");
 }

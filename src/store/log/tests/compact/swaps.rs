@@ -32,6 +32,7 @@ fn check_interrupted(mut log: Compacted, before: &[Seen], what: &str) {
 
 #[test]
 fn a_kill_or_a_power_cut_at_any_step_loses_nothing() {
+    let cut_seed = one_seed();
     let (start, mut overlaps) = (due(), 0);
     let before = start.consume(0, usize::MAX);
     for step in 1.. {
@@ -42,7 +43,8 @@ fn a_kill_or_a_power_cut_at_any_step_loses_nothing() {
             return;
         }
         let disk = &log.rig.disk;
-        let cuts = [PowerCut::LoseAll, PowerCut::Seed(step), PowerCut::Seed(step + 1000)].map(|cut| disk.crash(cut));
+        let cuts = [PowerCut::LoseAll, PowerCut::Seed(cut_seed + step), PowerCut::Seed(cut_seed + step + 1000)]
+            .map(|cut| disk.crash(cut));
         for (kind, disk) in cuts.into_iter().chain([disk.killed()]).enumerate() {
             let what = format!("step {step}, crash {kind}");
             assert_eq!(start.damage(&disk), [], "{what}");
@@ -50,7 +52,7 @@ fn a_kill_or_a_power_cut_at_any_step_loses_nothing() {
             let reopened = start.on_disk(disk);
             overlaps += usize::from(reopened.rig.log.extents().len() < segments);
             // A power cut after the repair must not undo half of it.
-            check_interrupted(start.on_disk(reopened.rig.disk.crash(PowerCut::Seed(step))), &before, &what);
+            check_interrupted(start.on_disk(reopened.rig.disk.crash(PowerCut::Seed(cut_seed + step))), &before, &what);
         }
     }
 }
