@@ -6,6 +6,8 @@
 pub mod apis;
 pub mod codes;
 mod cursor;
+#[cfg(feature = "testing")]
+pub mod error_codes;
 pub mod fetch_response;
 pub mod fields;
 pub mod frame;

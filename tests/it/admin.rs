@@ -9,6 +9,11 @@ use kafka_protocol::messages::{
     ApiVersionsRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeClusterRequest, DescribeConfigsRequest,
     FindCoordinatorRequest, MetadataRequest,
 };
+use oncelog_test_support::error_codes::{
+    INVALID_CONFIG, INVALID_PARTITIONS, INVALID_REPLICATION_FACTOR, INVALID_REQUEST, INVALID_TOPIC_EXCEPTION,
+    MISMATCHED_ENDPOINT_TYPE, POLICY_VIOLATION, TOPIC_ALREADY_EXISTS, UNKNOWN_TOPIC_OR_PARTITION,
+    UNSUPPORTED_ENDPOINT_TYPE,
+};
 use oncelog_wire::Api;
 
 use crate::broker::TestBroker;
@@ -51,9 +56,14 @@ fn api_versions_lists_what_is_served() {
 fn api_versions_refuses_odd_software() {
     let broker = TestBroker::start();
     let mut client = broker.connect();
-    for (name, version, code) in
-        [("", "1", 42), ("a b", "1", 42), ("ok-1.0", "1.0", 0), ("ok", "1\n2", 42), ("ok", "", 42), ("ok", "1", 0)]
-    {
+    for (name, version, code) in [
+        ("", "1", INVALID_REQUEST),
+        ("a b", "1", INVALID_REQUEST),
+        ("ok-1.0", "1.0", 0),
+        ("ok", "1\n2", INVALID_REQUEST),
+        ("ok", "", INVALID_REQUEST),
+        ("ok", "1", 0),
+    ] {
         let request = ApiVersionsRequest::default()
             .with_client_software_name(text(name))
             .with_client_software_version(text(version));
@@ -110,24 +120,32 @@ fn metadata_makes_topics() {
     let broker = TestBroker::with(|config| config.topics.default_partitions = 3);
     let mut client = broker.connect();
     let forbidden = client.metadata(Some(&["x"]), false);
-    assert_eq!((forbidden.topics[0].error_code, forbidden.topics[0].partitions.len()), (3, 0), "M-206");
+    assert_eq!(
+        (forbidden.topics[0].error_code, forbidden.topics[0].partitions.len()),
+        (UNKNOWN_TOPIC_OR_PARTITION, 0),
+        "M-206"
+    );
     let made = client.metadata(Some(&["x", "bad name", "x", "y", ".."]), true);
     let shown: Vec<_> = (made.topics.iter())
         .map(|topic| (topic.name.as_ref().unwrap().as_str(), topic.error_code, topic.partitions.len()))
         .collect();
-    assert_eq!(shown, [("x", 0, 3), ("bad name", 17, 0), ("y", 0, 3), ("..", 17, 0)], "M-207, M-211, M-213");
+    assert_eq!(
+        shown,
+        [("x", 0, 3), ("bad name", INVALID_TOPIC_EXCEPTION, 0), ("y", 0, 3), ("..", INVALID_TOPIC_EXCEPTION, 0)],
+        "M-207, M-211, M-213"
+    );
     let again = client.metadata(Some(&["x", "y"]), false);
     assert!(again.topics.iter().all(|topic| topic.error_code == 0 && topic.partitions.len() == 3));
     let colliding = client.metadata(Some(&["p.q", "p_q", "__transaction_state"]), true);
     let codes: Vec<_> = colliding.topics.iter().map(|topic| topic.error_code).collect();
-    assert_eq!(codes, [0, 17, 3], "M-201, M-225 R");
+    assert_eq!(codes, [0, INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION], "M-201, M-225 R");
     let topics = (0..2).map(|n| MetadataRequestTopic::default().with_name(Some(text(&format!("old-{n}")).into())));
     let old = client.call(0, &MetadataRequest::default().with_topics(Some(topics.collect())));
     assert!(old.topics.iter().all(|topic| topic.error_code == 0), "M-207: below version 4 the flag is true");
 
     let closed = TestBroker::with(|config| config.topics.auto_create = false);
     let answer = closed.connect().metadata(Some(&["x"]), true);
-    assert_eq!(answer.topics[0].error_code, 3, "M-210");
+    assert_eq!(answer.topics[0].error_code, UNKNOWN_TOPIC_OR_PARTITION, "M-210");
 }
 
 /// M-213: when many clients request the same topics at once, each topic is created once and all responses agree.
@@ -177,7 +195,19 @@ fn topics_are_created_one_by_one() {
         let answer = client.call(version, &request.clone());
         for answer in [&only, &answer] {
             let codes: Vec<_> = answer.topics.iter().map(|topic| topic.error_code).collect();
-            assert_eq!(codes, [0, 17, 42, 38, 37, 40, 0], "version {version}");
+            assert_eq!(
+                codes,
+                [
+                    0,
+                    INVALID_TOPIC_EXCEPTION,
+                    INVALID_REQUEST,
+                    INVALID_REPLICATION_FACTOR,
+                    INVALID_PARTITIONS,
+                    INVALID_CONFIG,
+                    0
+                ],
+                "version {version}"
+            );
             let said = answer.topics.iter().all(|topic| topic.error_message.is_some() == (topic.error_code != 0));
             assert!(said, "M-220, version {version}");
             let good = &answer.topics[0];
@@ -190,12 +220,12 @@ fn topics_are_created_one_by_one() {
             assert_eq!(good.topic_id.is_nil(), version < 7, "M-227, version {version}");
         }
         let again = client.call(version, &request);
-        assert_eq!(again.topics[0].error_code, 36, "M-222, version {version}");
+        assert_eq!(again.topics[0].error_code, TOPIC_ALREADY_EXISTS, "M-222, version {version}");
     }
     assert_eq!(client.metadata(None, false).topics.len(), 12, "validated alone, nothing is made (M-227)");
     let many = CreateTopicsRequest::default().with_topics(vec![topic("m1", 6000, 1), topic("m2", 6000, 1)]);
     let codes: Vec<_> = client.call(7, &many).topics.iter().map(|topic| topic.error_code).collect();
-    assert_eq!(codes, [44, 44], "M-221");
+    assert_eq!(codes, [POLICY_VIOLATION, POLICY_VIOLATION], "M-221");
 }
 
 /// M-231, M-232: topic deletion and creation are durable.
@@ -205,7 +235,7 @@ fn topics_are_deleted_and_stay_so() {
     let mut client = broker.connect();
     for version in 1..=5 {
         for name in ["gone", "twice"] {
-            assert!(matches!(client.create_topic(name, 2), 0 | 36));
+            assert!(matches!(client.create_topic(name, 2), 0 | TOPIC_ALREADY_EXISTS));
         }
         let names = ["gone", "twice", "never", "twice"].map(|name| text(name).into());
         let request = DeleteTopicsRequest::default().with_topic_names(names.to_vec());
@@ -213,8 +243,12 @@ fn topics_are_deleted_and_stay_so() {
         let mut codes: Vec<_> =
             (answer.responses.iter()).map(|topic| (topic.name.as_ref().unwrap().as_str(), topic.error_code)).collect();
         codes.sort_unstable();
-        assert_eq!(codes, [("gone", 0), ("never", 3), ("twice", 42)], "M-231, M-232, version {version}");
-        assert_eq!(client.metadata(Some(&["gone"]), false).topics[0].error_code, 3);
+        assert_eq!(
+            codes,
+            [("gone", 0), ("never", UNKNOWN_TOPIC_OR_PARTITION), ("twice", INVALID_REQUEST)],
+            "M-231, M-232, version {version}"
+        );
+        assert_eq!(client.metadata(Some(&["gone"]), false).topics[0].error_code, UNKNOWN_TOPIC_OR_PARTITION);
     }
     drop(client);
     broker.stop();
@@ -253,13 +287,17 @@ fn configs_are_described() {
             ]),
         );
         let codes: Vec<_> = answer.results.iter().map(|result| result.error_code).collect();
-        assert_eq!(codes, [0, 3, 17, 0, 42, 0], "A-302, version {version}");
+        assert_eq!(
+            codes,
+            [0, UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION, 0, INVALID_REQUEST, 0],
+            "A-302, version {version}"
+        );
         let [retention] = answer.results[0].configs.as_slice() else { panic!("A-304: one key") };
         assert_eq!((retention.value.as_deref(), retention.config_source), (Some("5"), 1), "A-306");
         assert!(retention.synonyms.len() >= 2, "A-306: the broker's level stands behind the topic's");
         assert!(answer.results[3].configs.len() > 20, "A-304: an empty list asks for all");
         let odd = client.call(version, &ask(&[resource(2, "t", None), resource(3, "t", None)]));
-        assert!(odd.results.iter().all(|result| result.error_code == 42), "A-303, version {version}");
+        assert!(odd.results.iter().all(|result| result.error_code == INVALID_REQUEST), "A-303, version {version}");
     }
 }
 
@@ -280,7 +318,7 @@ fn the_cluster_is_described() {
     }
     let asked = DescribeClusterRequest::default().with_include_cluster_authorized_operations(true);
     assert_eq!(client.call(1, &asked).cluster_authorized_operations, 8096, "M-215");
-    for (endpoint_type, code) in [(2, 114), (3, 115)] {
+    for (endpoint_type, code) in [(2, MISMATCHED_ENDPOINT_TYPE), (3, UNSUPPORTED_ENDPOINT_TYPE)] {
         let answer = client.call(1, &DescribeClusterRequest::default().with_endpoint_type(endpoint_type));
         assert_eq!(answer.error_code, code, "M-216, M-217");
     }
@@ -307,7 +345,7 @@ fn a_topic_made_again_is_another() {
             assert_eq!(client.read_all("t", 0, Isolation::ReadUncommitted), ["round-1-0", "round-1-1"]);
         }
         assert_eq!(client.delete_topic("t"), 0, "round {round}");
-        assert_eq!(client.produce("t", 0, None, &batch).code, 3, "round {round}");
+        assert_eq!(client.produce("t", 0, None, &batch).code, UNKNOWN_TOPIC_OR_PARTITION, "round {round}");
     }
 }
 
@@ -378,7 +416,7 @@ fn the_topic_of_offsets_comes_with_the_first_group() {
         let found = client.call(8, &request).topics;
         found.iter().map(|topic| (topic.name.as_ref().unwrap().to_string(), topic.is_internal)).collect::<Vec<_>>()
     };
-    assert_eq!(client.create_topic(NAME, 1), 42, "M-211");
+    assert_eq!(client.create_topic(NAME, 1), INVALID_REQUEST, "M-211");
     assert_eq!(seen(&mut client), []);
     let ask = |kind: i8| FindCoordinatorRequest::default().with_key(text("g")).with_key_type(kind);
     assert_eq!(client.call(3, &ask(1)).error_code, 0);
@@ -387,9 +425,9 @@ fn the_topic_of_offsets_comes_with_the_first_group() {
         assert_eq!(client.call(3, &ask(0)).error_code, 0);
         assert_eq!(seen(&mut client), [(NAME.to_owned(), true)], "M-201, M-211");
     }
-    assert_eq!(client.produce(NAME, 0, None, &Batch::plain(1)).code, 17, "T-309");
-    assert_eq!(client.create_topic(NAME, 1), 36);
+    assert_eq!(client.produce(NAME, 0, None, &Batch::plain(1)).code, INVALID_TOPIC_EXCEPTION, "T-309");
+    assert_eq!(client.create_topic(NAME, 1), TOPIC_ALREADY_EXISTS);
     let name = vec![text(NAME).into()];
     let deleted = client.call(3, &DeleteTopicsRequest::default().with_topic_names(name));
-    assert_eq!(deleted.responses[0].error_code, 42, "M-232 R");
+    assert_eq!(deleted.responses[0].error_code, INVALID_REQUEST, "M-232 R");
 }

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use bytes::Bytes;
 use kafka_protocol::messages::ProduceRequest;
 use kafka_protocol::messages::produce_request::PartitionProduceData;
+use oncelog_test_support::error_codes::{CORRUPT_MESSAGE, INVALID_RECORD, UNSUPPORTED_COMPRESSION_TYPE};
 
 use crate::broker::TestBroker;
 use crate::raw::Client;
@@ -62,35 +63,39 @@ fn malformed_batches() {
     let mut monster = Vec::new();
     put_varint(&mut monster, i64::from(i32::MAX));
     let rows: Vec<(&str, i16, Option<Vec<u8>>)> = vec![
-        ("T-321 null", 87, None),
-        ("T-321 empty", 87, Some(Vec::new())),
-        ("T-321 half a batch", 87, Some(unsealed(|bytes| bytes.truncate(70)))),
-        ("T-322 two batches", 87, Some([Batch::plain(1).bytes(), Batch::plain(1).bytes()].concat())),
-        ("T-323 magic 0", 87, Some(unsealed(|bytes| bytes[16] = 0))),
-        ("T-323 magic 1", 87, Some(unsealed(|bytes| bytes[16] = 1))),
-        ("T-323 magic 3", 2, Some(unsealed(|bytes| bytes[16] = 3))),
-        ("T-323 magic -1", 2, Some(unsealed(|bytes| bytes[16] = 0xff))),
-        ("T-323 negative length", 2, Some(unsealed(|bytes| bytes[8] = 0x80))),
-        ("T-323 no length", 2, Some(unsealed(|bytes| bytes[8..12].fill(0)))),
-        ("T-330 base offset", 87, Some(unsealed(|bytes| bytes[7] = 1))),
-        ("T-332 checksum", 2, Some(unsealed(|bytes| bytes[65] ^= 1))),
-        ("T-333 count and delta", 87, Some(sealed(|bytes| bytes[26] = 9))),
-        ("T-333 count 0", 87, Some(sealed(|bytes| bytes[57..61].fill(0)))),
-        ("T-333 greatest count", 87, Some(sealed(|bytes| bytes[57..61].copy_from_slice(&[0x7f, 0xff, 0xff, 0xff])))),
-        ("T-334 control", 87, Some(sealed(|bytes| bytes[22] |= 0x20))),
-        ("T-335 no sequence", 87, Some(Batch { sequence: -1, ..Batch::idempotent(ANYONE, 0, 1) }.bytes())),
-        ("T-336 a record beyond the batch", 87, Some(sealed(|bytes| bytes[61] = 0x7e))),
-        ("T-336 a record of two gigabytes", 87, Some(packed(Codec::None, &monster))),
-        ("T-336 not what the codec makes", 87, Some(packed(Codec::Gzip, b"no gzip"))),
-        ("T-346 codec 5", 87, Some(sealed(|bytes| bytes[22] = 5))),
-        ("T-346 codec 7", 87, Some(sealed(|bytes| bytes[22] = 7))),
+        ("T-321 null", INVALID_RECORD, None),
+        ("T-321 empty", INVALID_RECORD, Some(Vec::new())),
+        ("T-321 half a batch", INVALID_RECORD, Some(unsealed(|bytes| bytes.truncate(70)))),
+        ("T-322 two batches", INVALID_RECORD, Some([Batch::plain(1).bytes(), Batch::plain(1).bytes()].concat())),
+        ("T-323 magic 0", INVALID_RECORD, Some(unsealed(|bytes| bytes[16] = 0))),
+        ("T-323 magic 1", INVALID_RECORD, Some(unsealed(|bytes| bytes[16] = 1))),
+        ("T-323 magic 3", CORRUPT_MESSAGE, Some(unsealed(|bytes| bytes[16] = 3))),
+        ("T-323 magic -1", CORRUPT_MESSAGE, Some(unsealed(|bytes| bytes[16] = 0xff))),
+        ("T-323 negative length", CORRUPT_MESSAGE, Some(unsealed(|bytes| bytes[8] = 0x80))),
+        ("T-323 no length", CORRUPT_MESSAGE, Some(unsealed(|bytes| bytes[8..12].fill(0)))),
+        ("T-330 base offset", INVALID_RECORD, Some(unsealed(|bytes| bytes[7] = 1))),
+        ("T-332 checksum", CORRUPT_MESSAGE, Some(unsealed(|bytes| bytes[65] ^= 1))),
+        ("T-333 count and delta", INVALID_RECORD, Some(sealed(|bytes| bytes[26] = 9))),
+        ("T-333 count 0", INVALID_RECORD, Some(sealed(|bytes| bytes[57..61].fill(0)))),
+        (
+            "T-333 greatest count",
+            INVALID_RECORD,
+            Some(sealed(|bytes| bytes[57..61].copy_from_slice(&[0x7f, 0xff, 0xff, 0xff]))),
+        ),
+        ("T-334 control", INVALID_RECORD, Some(sealed(|bytes| bytes[22] |= 0x20))),
+        ("T-335 no sequence", INVALID_RECORD, Some(Batch { sequence: -1, ..Batch::idempotent(ANYONE, 0, 1) }.bytes())),
+        ("T-336 a record beyond the batch", INVALID_RECORD, Some(sealed(|bytes| bytes[61] = 0x7e))),
+        ("T-336 a record of two gigabytes", INVALID_RECORD, Some(packed(Codec::None, &monster))),
+        ("T-336 not what the codec makes", INVALID_RECORD, Some(packed(Codec::Gzip, b"no gzip"))),
+        ("T-346 codec 5", INVALID_RECORD, Some(sealed(|bytes| bytes[22] = 5))),
+        ("T-346 codec 7", INVALID_RECORD, Some(sealed(|bytes| bytes[22] = 7))),
     ];
     let count = rows.len();
     for (name, code, bytes) in rows {
         assert_eq!(produce_both(&mut client, 9, bytes), (code, 0), "{name}");
     }
     let zstd = Batch::plain(3).compressed(Codec::Zstd).bytes();
-    assert_eq!(produce_both(&mut client, 6, Some(zstd)), (76, 0), "T-324");
+    assert_eq!(produce_both(&mut client, 6, Some(zstd)), (UNSUPPORTED_COMPRESSION_TYPE, 0), "T-324");
     assert_eq!(client.read_all("t", 0, Isolation::ReadUncommitted), Vec::<String>::new(), "nothing bad is stored");
     assert_eq!(client.read_all("t", 1, Isolation::ReadUncommitted).len(), count + 1, "everything good is");
     for codec in [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
@@ -180,10 +185,14 @@ pub(crate) fn bombs(address: SocketAddr) {
         });
     }
     let chunk = [b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01".as_slice(), &[0xff, 0xff, 0xff, 0xff, 1, 2, 3]].concat();
-    assert_eq!(produce_both(&mut client, 9, Some(packed(Codec::Snappy, &chunk))).0, 87, "C-116: a chunk of length -1");
+    assert_eq!(
+        produce_both(&mut client, 9, Some(packed(Codec::Snappy, &chunk))).0,
+        INVALID_RECORD,
+        "C-116: a chunk of length -1"
+    );
     assert_eq!(
         produce_both(&mut client, 9, Some(packed(Codec::Zstd, &bomb(Codec::Zstd)[61..]))).0,
-        87,
+        INVALID_RECORD,
         "three records"
     );
     let (code, end, _) = client.list_offsets("t", 0, -1, Isolation::ReadUncommitted);

@@ -2,6 +2,10 @@
 
 use kafka_protocol::messages::{ApiVersionsRequest, GetTelemetrySubscriptionsRequest, PushTelemetryRequest};
 use oncelog_clock::Clock;
+use oncelog_test_support::error_codes::{
+    INVALID_RECORD, INVALID_REQUEST, TELEMETRY_TOO_LARGE, THROTTLING_QUOTA_EXCEEDED, UNKNOWN_SUBSCRIPTION_ID,
+    UNSUPPORTED_COMPRESSION_TYPE,
+};
 use opentelemetry_proto::tonic::metrics::v1::metric::Data;
 use opentelemetry_proto::tonic::metrics::v1::number_data_point::Value::AsDouble;
 use opentelemetry_proto::tonic::metrics::v1::{
@@ -70,7 +74,7 @@ fn the_requests_are_advertised_while_a_subscription_is_stored() {
     }
     let keys = ["metrics", "interval.ms", "match"].map(|key| (key, DELETE, None));
     assert_eq!(broker.connect().alter_keys(SUBSCRIPTION, &keys), 0);
-    assert_eq!((listed(&broker), connect(&broker, "app").call(0, &push).error_code), (0, 117));
+    assert_eq!((listed(&broker), connect(&broker, "app").call(0, &push).error_code), (0, UNKNOWN_SUBSCRIPTION_ID));
     broker.stop();
     broker.start_again(|_| {});
     assert_eq!(listed(&broker), 0);
@@ -90,7 +94,7 @@ fn the_last_push_is_shown_until_it_is_too_old() {
         let value = f64::from(codec as i8);
         let push =
             push.clone().with_compression_type(codec as i8).with_metrics(compress(codec, &payload(value)).into());
-        assert_eq!([(); 2].map(|()| client.call(0, &push).error_code), [0, 89], "{codec:?}");
+        assert_eq!([(); 2].map(|()| client.call(0, &push).error_code), [0, THROTTLING_QUOTA_EXCEEDED], "{codec:?}");
         let id = get(&broker, "")["items"][0]["client_instance_id"].as_str().unwrap().to_owned();
         let expected = json!({
             "client_instance_id": id, "client_id": "raw", "principal": "User:ANONYMOUS",
@@ -100,7 +104,7 @@ fn the_last_push_is_shown_until_it_is_too_old() {
         });
         assert_eq!(get(&broker, &format!("/{id}")), expected);
     }
-    assert_eq!([(); 2].map(|()| client.call(0, &push.clone().with_terminating(true)).error_code), [0, 42]);
+    assert_eq!([(); 2].map(|()| client.call(0, &push.clone().with_terminating(true)).error_code), [0, INVALID_REQUEST]);
     assert_eq!(get(&broker, "")["items"][0]["terminating"], true);
     clock.advance(60_001);
     assert_eq!(get(&broker, ""), json!({"total": 0, "items": []}));
@@ -116,14 +120,14 @@ fn a_refused_push_leaves_nothing() {
     let with = |codec: i8, bytes: Vec<u8>| push.clone().with_compression_type(codec).with_metrics(bytes.into());
     let large = vec![0; (1 << 20) + 1];
     for (what, push, code) in [
-        ("no instance id", push.clone().with_client_instance_id(Default::default()), 42),
-        ("another subscription", push.clone().with_subscription_id(!push.subscription_id), 117),
-        ("an unknown codec", with(5, payload(1.0)), 76),
-        ("the wrong codec", with(Codec::Gzip as i8, payload(1.0)), 87),
-        ("not OTLP", with(0, vec![0xff; 9]), 87),
-        ("too large", with(0, large.clone()), 118),
-        ("too large after zstd", with(Codec::Zstd as i8, compress(Codec::Zstd, &large)), 118),
-        ("too large after snappy", with(Codec::Snappy as i8, compress(Codec::Snappy, &large)), 118),
+        ("no instance id", push.clone().with_client_instance_id(Default::default()), INVALID_REQUEST),
+        ("another subscription", push.clone().with_subscription_id(!push.subscription_id), UNKNOWN_SUBSCRIPTION_ID),
+        ("an unknown codec", with(5, payload(1.0)), UNSUPPORTED_COMPRESSION_TYPE),
+        ("the wrong codec", with(Codec::Gzip as i8, payload(1.0)), INVALID_RECORD),
+        ("not OTLP", with(0, vec![0xff; 9]), INVALID_RECORD),
+        ("too large", with(0, large.clone()), TELEMETRY_TOO_LARGE),
+        ("too large after zstd", with(Codec::Zstd as i8, compress(Codec::Zstd, &large)), TELEMETRY_TOO_LARGE),
+        ("too large after snappy", with(Codec::Snappy as i8, compress(Codec::Snappy, &large)), TELEMETRY_TOO_LARGE),
     ] {
         assert_eq!(client.call(0, &push).error_code, code, "{what}");
     }

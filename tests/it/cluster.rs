@@ -15,6 +15,7 @@ use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_server::{BackEnds, Dependencies, start};
 use oncelog_test_support::child::{eventually, free_port, page, series};
+use oncelog_test_support::error_codes::{INVALID_PRODUCER_ID_MAPPING, KAFKA_STORAGE_ERROR, NOT_LEADER_OR_FOLLOWER};
 use tempfile::TempDir;
 
 use crate::broker::{TestBroker, config};
@@ -82,10 +83,6 @@ pub(crate) const LONG_LEASE_MS: i64 = 30_000;
 pub(crate) const UNTIL_CRASH_LEASE_MS: i64 = 120_000;
 /// For tests that wait for a take-over, or for a restore to find a leader's signs of life silent.
 pub(crate) const SHORT_LEASE_MS: i64 = 2_000;
-
-const NOT_LEADER: i16 = 6;
-const INVALID_PRODUCER_ID_MAPPING: i16 = 49;
-const KAFKA_STORAGE_ERROR: i16 = 56;
 
 #[derive(Clone, Default)]
 pub(crate) struct MemBackEnds {
@@ -306,7 +303,7 @@ fn without_the_bucket_commits_go_on_and_cold_reads_wait() {
     evict(&broker);
     broker.back_ends.objects.set_away(true);
     let cold = client.fetch("t", 0, 0, ReadCommitted);
-    assert_eq!(cold.code, NOT_LEADER);
+    assert_eq!(cold.code, NOT_LEADER_OR_FOLLOWER);
     commit(&mut client, "a");
     eventually("a warning", || readiness(&broker).contains("a checkpoint cannot go on").then_some(()));
     broker.back_ends.objects.set_away(false);
@@ -334,7 +331,7 @@ fn a_response_without_records_refuses_the_partitions_that_have_some() {
             let partitions = client.call(version, request).responses.remove(0).partitions;
             Vec::from_iter(partitions.into_iter().map(|it| (it.error_code, !it.records.unwrap_or_default().is_empty())))
         };
-        assert_eq!(ask(&request), [(NOT_LEADER, false), (0, false)], "version {version}");
+        assert_eq!(ask(&request), [(NOT_LEADER_OR_FOLLOWER, false), (0, false)], "version {version}");
         request.topics[0].partitions[1].fetch_offset = 0;
         assert_eq!(ask(&request), [(0, false), (0, true)], "with other records, an empty partition is no gap");
     }
@@ -349,7 +346,7 @@ fn a_waiting_fetch_gets_its_records_when_the_bucket_is_back() {
     let mut waiting = broker.connect();
     let sent = waiting.send(12, &fetch_request("t", 0, 0, ReadCommitted).with_max_wait_ms(3_600_000));
     let hurried = fetch_request("t", 0, 0, ReadCommitted).with_max_wait_ms(500);
-    assert_eq!(Fetched::of(&client.call(12, &hurried)).code, NOT_LEADER);
+    assert_eq!(Fetched::of(&client.call(12, &hurried)).code, NOT_LEADER_OR_FOLLOWER);
     broker.back_ends.objects.set_away(false);
     assert_eq!(Fetched::of(&waiting.receive::<FetchRequest>(sent)).batches().len(), 1);
 }
@@ -399,7 +396,7 @@ fn a_bucket_without_the_last_checkpoint_is_reported_and_not_used() {
         let first = broker.back_ends.journal.positions()[0];
         assert!(readiness(&broker).contains("the journal is kept, because the bucket lacks"), "{kind}");
         assert!(
-            [0, NOT_LEADER].contains(&client.fetch("t", 0, 0, ReadCommitted).code),
+            [0, NOT_LEADER_OR_FOLLOWER].contains(&client.fetch("t", 0, 0, ReadCommitted).code),
             "{kind}: no damage is reported"
         );
         assert_eq!(client.produce("t", 1, None, &large()).code, 0);

@@ -9,6 +9,7 @@ use oncelog_config::Config;
 use oncelog_store::damage_notes;
 use oncelog_store::log::repair::Chosen;
 use oncelog_test_support::child::eventually;
+use oncelog_test_support::error_codes::KAFKA_STORAGE_ERROR;
 use tempfile::TempDir;
 
 use crate::broker::TestBroker;
@@ -17,8 +18,6 @@ use crate::cluster_restore::checkpoint;
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::ReadCommitted;
-
-const KAFKA_STORAGE_ERROR: i16 = 56;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fault {

@@ -4,6 +4,7 @@ use std::io::pipe;
 use std::net::{SocketAddr, TcpListener};
 use std::thread;
 
+use oncelog_test_support::error_codes::INVALID_REPLICATION_FACTOR;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -303,7 +304,7 @@ fn more_replicas_are_refused_unless_a_setting_accepts_them() {
 
     let topic = CreatableTopic::default().with_name(crate::raw::text("t").into()).with_num_partitions(1);
     let request = CreateTopicsRequest::default().with_topics(vec![topic.with_replication_factor(3)]);
-    for (accepts, code) in [(false, 38), (true, 0)] {
+    for (accepts, code) in [(false, INVALID_REPLICATION_FACTOR), (true, 0)] {
         let server = crate::process::serve(&[&format!("topics.accept_replication_factor={accepts}")]);
         let answer = server.connect().call(7, &request.clone().with_timeout_ms(30_000)).topics.remove(0);
         assert_eq!(answer.error_code, code);

@@ -1,6 +1,7 @@
 //! A topic's `compression.type`, and batches that are slow to validate.
 
 use kafka_protocol::messages::ProduceRequest;
+use oncelog_test_support::error_codes::{INVALID_RECORD, MESSAGE_TOO_LARGE, OUT_OF_ORDER_SEQUENCE_NUMBER};
 
 use crate::broker::TestBroker;
 use crate::raw::Client;
@@ -59,11 +60,11 @@ fn a_batch_must_fit_as_it_comes_and_as_it_is_stored() {
     assert_eq!(client.create_topic_with("unpacked", 1, &small("uncompressed")), 0);
     let large = Batch::plain(0).values(&"x".repeat(2000), 1);
     for (topic, codec, code) in [
-        ("packed", Codec::None, 10),
+        ("packed", Codec::None, MESSAGE_TOO_LARGE),
         ("packed", Codec::Gzip, 0),
-        ("unpacked", Codec::None, 10),
-        ("unpacked", Codec::Gzip, 10),
-        ("unpacked", Codec::Zstd, 10),
+        ("unpacked", Codec::None, MESSAGE_TOO_LARGE),
+        ("unpacked", Codec::Gzip, MESSAGE_TOO_LARGE),
+        ("unpacked", Codec::Zstd, MESSAGE_TOO_LARGE),
     ] {
         let batch = large.clone().compressed(codec);
         assert_eq!(client.produce(topic, 0, None, &batch).code, code, "{codec:?} to {topic}");
@@ -114,10 +115,10 @@ fn a_first_batch_that_was_refused_is_not_overtaken() {
     let batch =
         |sequence, count, bytes: usize| Batch::idempotent(producer, sequence, 0).values(&"x".repeat(bytes), count);
     for (what, batch, code) in [
-        ("the first one, too large", batch(0, 4, 400), 10),
-        ("the second one", batch(4, 1, 10), 45),
+        ("the first one, too large", batch(0, 4, 400), MESSAGE_TOO_LARGE),
+        ("the second one", batch(4, 1, 10), OUT_OF_ORDER_SEQUENCE_NUMBER),
         ("half of the first one", batch(0, 2, 400), 0),
-        ("the second one, too early again", batch(4, 1, 10), 45),
+        ("the second one, too early again", batch(4, 1, 10), OUT_OF_ORDER_SEQUENCE_NUMBER),
         ("the other half", batch(2, 2, 400), 0),
         ("the second one at last", batch(4, 1, 10), 0),
     ] {
@@ -125,10 +126,10 @@ fn a_first_batch_that_was_refused_is_not_overtaken() {
     }
     let alone =
         |id, sequence, bytes: usize| Batch::idempotent(Pid { id, epoch: 0 }, sequence, 0).values(&"x".repeat(bytes), 1);
-    assert_eq!(client.produce("t", 0, None, &alone(7_001, 0, 2_000)).code, 10);
+    assert_eq!(client.produce("t", 0, None, &alone(7_001, 0, 2_000)).code, MESSAGE_TOO_LARGE);
     assert_eq!(client.produce("t", 0, None, &alone(7_001, 1, 10)).code, 0, "a single record is given up");
     assert_eq!(client.create_topic_with("keys", 1, &[("cleanup.policy", "compact")]), 0);
     let keyed = |sequence| Batch { records: vec![(Some(b"k".to_vec()), None)], ..alone(7_002, sequence, 1) };
-    assert_eq!(client.produce("keys", 0, None, &alone(7_002, 0, 10)).code, 87);
+    assert_eq!(client.produce("keys", 0, None, &alone(7_002, 0, 10)).code, INVALID_RECORD);
     assert_eq!(client.produce("keys", 0, None, &keyed(1)).code, 0, "a record without a key is given up");
 }

@@ -12,6 +12,11 @@ use kafka_protocol::messages::{
 
 use oncelog_clock::Clock;
 use oncelog_config::{Config, Environment, Flags};
+use oncelog_test_support::error_codes::{
+    INVALID_CONFIG, INVALID_PARTITIONS, INVALID_RECORD, INVALID_REPLICA_ASSIGNMENT, INVALID_REQUEST, INVALID_TIMESTAMP,
+    INVALID_TOPIC_EXCEPTION, INVALID_TXN_STATE, MESSAGE_TOO_LARGE, OPERATION_NOT_ATTEMPTED, POLICY_VIOLATION,
+    TOPIC_DELETION_DISABLED, TRANSACTIONAL_ID_NOT_FOUND, UNKNOWN_TOPIC_OR_PARTITION,
+};
 
 use crate::broker::TestBroker;
 use crate::process::child::until;
@@ -45,7 +50,8 @@ fn partitions_are_added() {
         let all = [(&*name, 4), ("none", 2), ("other", 2), ("other", 3)];
         for validate_only in [true, false] {
             let grown = client.create_partitions(version, &all, validate_only);
-            let expected = [(&*name, 0, false), ("none", 3, true), ("other", 42, true)];
+            let expected =
+                [(&*name, 0, false), ("none", UNKNOWN_TOPIC_OR_PARTITION, true), ("other", INVALID_REQUEST, true)];
             let expected = expected.map(|(name, code, told)| (name.to_owned(), code, told));
             assert_eq!(grown, expected, "M-234, version {version}");
             let held = if validate_only { vec![0, 1] } else { vec![0, 1, 2, 3] };
@@ -53,10 +59,10 @@ fn partitions_are_added() {
         }
         for count in [4, 3, 0, -1] {
             let code = client.create_partitions(version, &[(&name, count)], false)[0].1;
-            assert_eq!(code, 37, "M-234: {count}, version {version}");
+            assert_eq!(code, INVALID_PARTITIONS, "M-234: {count}, version {version}");
         }
         let code = client.create_partitions(version, &[(&name, i32::MAX)], false)[0].1;
-        assert_eq!(code, 44, "M-221, version {version}");
+        assert_eq!(code, POLICY_VIOLATION, "M-221, version {version}");
     }
     assert_eq!(partitions(&mut client, "other"), [0], "M-234: twice is not even once");
     assert!(client.create_partitions(3, &[], false).is_empty());
@@ -78,7 +84,7 @@ fn partitions_are_added_where_they_are_assigned() {
         client.call(3, &CreatePartitionsRequest::default().with_topics(vec![topic])).results[0].error_code
     };
     for bad in [&[&[1][..]][..], &[], &[&[1], &[]], &[&[1], &[7]], &[&[1], &[1, 1]]] {
-        assert_eq!(grow(bad), 39, "M-234: {bad:?}");
+        assert_eq!(grow(bad), INVALID_REPLICA_ASSIGNMENT, "M-234: {bad:?}");
     }
     assert_eq!(grow(&[&[1], &[1]]), 0, "M-234");
     assert_eq!(partitions(&mut client, "t"), [0, 1, 2]);
@@ -91,13 +97,17 @@ fn a_topic_grows_under_a_transaction() {
     let mut client = broker.connect();
     assert_eq!(client.create_topic("t", 1), 0);
     let owner = client.owner("id");
-    assert_eq!(client.add_partitions("id", owner, &[("t", 0), ("t", 1)]), [55, 3], "there is no such partition yet");
+    assert_eq!(
+        client.add_partitions("id", owner, &[("t", 0), ("t", 1)]),
+        [OPERATION_NOT_ATTEMPTED, UNKNOWN_TOPIC_OR_PARTITION],
+        "there is no such partition yet"
+    );
     assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(owner, 0, 1).values("a", 1)).code, 0);
     assert_eq!(client.create_partitions(3, &[("t", 3)], false)[0].1, 0);
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(owner, 1, 1).values("b", 1)).code, 0);
     let new = Batch::transactional(owner, 0, 1).values("c", 1);
-    assert_eq!(client.produce("t", 2, Some("id"), &new).code, 48, "T-385: it is not in the transaction");
+    assert_eq!(client.produce("t", 2, Some("id"), &new).code, INVALID_TXN_STATE, "T-385: it is not in the transaction");
     assert_eq!(client.add_partitions("id", owner, &[("t", 2)]), [0]);
     let appended = client.produce("t", 2, Some("id"), &new);
     assert_eq!((appended.code, appended.base_offset), (0, 0), "M-234: new partitions are empty");
@@ -138,7 +148,16 @@ fn settings_are_changed_resource_by_resource() {
             let said: Vec<_> = (answer.responses.iter())
                 .map(|one| ((one.resource_type, &*one.resource_name), one.error_code, one.error_message.is_some()))
                 .collect();
-            let codes = [0, 3, 17, 42, 42, 42, 42, 42];
+            let codes = [
+                0,
+                UNKNOWN_TOPIC_OR_PARTITION,
+                INVALID_TOPIC_EXCEPTION,
+                INVALID_REQUEST,
+                INVALID_REQUEST,
+                INVALID_REQUEST,
+                INVALID_REQUEST,
+                INVALID_REQUEST,
+            ];
             let expected: Vec<_> =
                 resources.iter().zip(codes).map(|(resource, code)| (*resource, code, code != 0)).collect();
             assert_eq!(said, expected, "A-312 to A-315, version {version}");
@@ -161,7 +180,11 @@ fn settings_are_changed_resource_by_resource() {
         let request = IncrementalAlterConfigsRequest::default().with_resources(resources);
         let answer = client.call(version, &request.with_validate_only(version == 0));
         let codes: Vec<_> = answer.responses.iter().map(|one| one.error_code).collect();
-        assert_eq!(codes, [0, 42, 3, 40], "A-312, A-315, version {version}");
+        assert_eq!(
+            codes,
+            [0, INVALID_REQUEST, UNKNOWN_TOPIC_OR_PARTITION, INVALID_CONFIG],
+            "A-312, A-315, version {version}"
+        );
         let value = if version == 0 { "9" } else { "7" };
         assert_eq!(client.given_to("t-v0"), [("segment.ms".to_owned(), value.to_owned())], "A-317");
     }
@@ -180,9 +203,13 @@ fn settings_are_changed_key_by_key() {
         0
     );
     assert_eq!(client.alter_keys(topic, &[("segment.ms", SET, Some("604800000"))]), 0);
-    assert_eq!(client.alter_keys(topic, &[("segment.ms", SET, Some("1")), ("no.such", SET, Some("1"))]), 40, "A-317");
+    assert_eq!(
+        client.alter_keys(topic, &[("segment.ms", SET, Some("1")), ("no.such", SET, Some("1"))]),
+        INVALID_CONFIG,
+        "A-317"
+    );
     assert_eq!(client.alter_keys(topic, &[("no.such", DELETE, None)]), 0, "A-317");
-    assert_eq!(client.alter_keys((4, "1"), &[("log.retention.ms", SET, Some("1"))]), 42, "A-342");
+    assert_eq!(client.alter_keys((4, "1"), &[("log.retention.ms", SET, Some("1"))]), INVALID_REQUEST, "A-342");
     assert_eq!(client.alter_keys((4, ""), &[("log.retention.ms", DELETE, None)]), 0, "A-316");
     let expected = [("cleanup.policy", "compact"), ("segment.ms", "604800000")];
     let expected = expected.map(|(key, value)| (key.to_owned(), value.to_owned()));
@@ -387,7 +414,7 @@ fn the_brokers_settings_hold_for_topics() {
         assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, 0);
     }
     assert!(names(&broker, "t-0", ".log").len() > 1, "an index of two entries is soon full");
-    for (version, code) in [(1, 42), (3, 73), (5, 73)] {
+    for (version, code) in [(1, INVALID_REQUEST), (3, TOPIC_DELETION_DISABLED), (5, TOPIC_DELETION_DISABLED)] {
         let request = DeleteTopicsRequest::default().with_topic_names(vec![text("t").into()]);
         assert_eq!(client.call(version, &request).responses[0].error_code, code, "version {version}");
     }
@@ -412,7 +439,9 @@ fn offsets_are_kept_for_the_configured_time() {
         client.owner("id");
         clock.advance(8 * DAY_MS);
         let ask = DescribeTransactionsRequest::default().with_transactional_ids(vec![text("id").into()]);
-        until("the id is forgotten", || client.call(0, &ask).transaction_states[0].error_code == 105);
+        until("the id is forgotten", || {
+            client.call(0, &ask).transaction_states[0].error_code == TRANSACTIONAL_ID_NOT_FOUND
+        });
         assert_eq!(client.offset_fetch("g", "t", 0, false), (0, kept), "{minutes}");
         assert_eq!(client.offset_fetch("g.redrive", "dlq.t", 0, false), (0, 5), "a redrive's position stays");
     }
@@ -429,21 +458,21 @@ fn a_change_holds_for_the_next_append() {
     let put = |client: &mut Client, batch: &Batch| client.produce("t", 0, None, batch).code;
     assert_eq!((put(&mut client, &long), put(&mut client, &short)), (0, 0));
     assert_eq!(client.set_topic("t", &[("max.message.bytes", "1000")]), 0);
-    assert_eq!((put(&mut client, &long), put(&mut client, &short)), (10, 0), "A-319");
+    assert_eq!((put(&mut client, &long), put(&mut client, &short)), (MESSAGE_TOO_LARGE, 0), "A-319");
     assert_eq!(client.set_topic("t", &[("message.timestamp.before.max.ms", "1000")]), 0);
     clock.advance(5_000);
-    assert_eq!(put(&mut client, &short), 32, "A-319");
+    assert_eq!(put(&mut client, &short), INVALID_TIMESTAMP, "A-319");
     assert_eq!(client.set_topic("t", &[("message.timestamp.type", "LogAppendTime")]), 0);
     let appended = client.produce("t", 0, None, &short);
     assert_eq!((appended.code, appended.log_append_time), (0, START_MS + 5_000), "A-319");
     assert_eq!(client.set_topic("t", &[("cleanup.policy", "compact")]), 0);
-    assert_eq!(put(&mut client, &short), 87, "A-319: a record without a key");
+    assert_eq!(put(&mut client, &short), INVALID_RECORD, "A-319: a record without a key");
     drop(client);
     broker.crash();
     let own = clock.clone();
     broker.start_again(|parts| parts.clock = own);
     let mut client = broker.connect();
-    assert_eq!((put(&mut client, &long), put(&mut client, &short)), (10, 87));
+    assert_eq!((put(&mut client, &long), put(&mut client, &short)), (MESSAGE_TOO_LARGE, INVALID_RECORD));
     assert_eq!(client.alter_keys((2, "t"), &[("cleanup.policy", DELETE, None)]), 0);
     assert_eq!(put(&mut client, &short), 0, "A-319");
 }

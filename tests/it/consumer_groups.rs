@@ -5,6 +5,10 @@ use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
 use oncelog_clock::Clock;
+use oncelog_test_support::error_codes::{
+    GROUP_AUTHORIZATION_FAILED, GROUP_ID_NOT_FOUND, GROUP_MAX_SIZE_REACHED, ILLEGAL_GENERATION,
+    TOPIC_AUTHORIZATION_FAILED, UNKNOWN_MEMBER_ID, UNSUPPORTED_ASSIGNOR, UNSUPPORTED_VERSION,
+};
 use serde_json::json;
 
 use crate::broker::TestBroker;
@@ -14,11 +18,6 @@ use crate::raw::batch::Batch;
 use crate::raw::txn::Member;
 use crate::raw::{Client, http, text};
 use crate::sign_in::SignIn;
-
-const ILLEGAL_GENERATION: i16 = 22;
-const UNKNOWN_MEMBER: i16 = 25;
-const TOPIC_DENIED: i16 = 29;
-const GROUP_DENIED: i16 = 30;
 
 fn beat(member: &str, epoch: i32) -> ConsumerGroupHeartbeatRequest {
     let request = ConsumerGroupHeartbeatRequest::default().with_group_id(text("g").into());
@@ -80,9 +79,12 @@ fn a_handover_survives_crashes_and_fences_the_old_owner() {
     }
     let producer = client.owner("x");
     assert_eq!(client.add_offsets("x", producer, "g"), 0);
-    for (id, generation, part, expected) in
-        [("a", 2, 1, ILLEGAL_GENERATION), ("b", 2, 1, ILLEGAL_GENERATION), ("c", 3, 1, UNKNOWN_MEMBER), ("a", 2, 0, 0)]
-    {
+    for (id, generation, part, expected) in [
+        ("a", 2, 1, ILLEGAL_GENERATION),
+        ("b", 2, 1, ILLEGAL_GENERATION),
+        ("c", 3, 1, UNKNOWN_MEMBER_ID),
+        ("a", 2, 0, 0),
+    ] {
         let member = Member { generation, id: id.to_owned(), instance: None };
         assert_eq!(
             client.txn_offset_commit("x", producer, "g", &member, ("t", part, 7)),
@@ -127,7 +129,7 @@ fn operators_see_members_and_lag_until_the_session_ends() {
 
     clock.advance(9_000);
     eventually("an empty group", || client.list_groups(5, &["Empty"], &[]).pop());
-    assert_eq!(client.beats(&beat("a", 2)).0, UNKNOWN_MEMBER, "G-534");
+    assert_eq!(client.beats(&beat("a", 2)).0, UNKNOWN_MEMBER_ID, "G-534");
 }
 
 #[test]
@@ -148,8 +150,8 @@ fn a_pattern_matches_only_what_the_member_may_describe() {
     (0..20).for_each(|n| assert_eq!(admin.create_topic(&format!("hidden{n}"), 1), 0));
     admin.create_topic("open", 1);
     let everything = |member| joining(member, &[]).with_subscribed_topic_regex(Some(text(".*")));
-    assert_eq!(bob.beats(&everything("b")).0, GROUP_DENIED, "S-921");
-    assert_eq!(alice.beats(&joining("a", &["open", "hidden0"])).0, TOPIC_DENIED, "S-921");
+    assert_eq!(bob.beats(&everything("b")).0, GROUP_AUTHORIZATION_FAILED, "S-921");
+    assert_eq!(alice.beats(&joining("a", &["open", "hidden0"])).0, TOPIC_AUTHORIZATION_FAILED, "S-921");
     assert_eq!(alice.beats(&everything("a")), (0, 2, Some(vec![0])), "G-542");
     admin.create_topic("later", 1);
     assert_eq!(alice.beats(&beat("a", 2)), (0, 3, Some(vec![0, 0])));
@@ -160,7 +162,7 @@ fn a_pattern_matches_only_what_the_member_may_describe() {
     assert_eq!(alice.beats(&beat("a", 3)), (0, 4, None));
     assert_eq!(
         (alice.assigned_topics(), bob.assigned_topics()),
-        ((TOPIC_DENIED, vec![]), (GROUP_DENIED, vec![])),
+        ((TOPIC_AUTHORIZATION_FAILED, vec![]), (GROUP_AUTHORIZATION_FAILED, vec![])),
         "S-919"
     );
 }
@@ -174,17 +176,17 @@ fn the_brokers_settings_limit_assignors_members_and_migration() {
     let mut client = broker.connect();
     client.create_topic("t", 1);
     let with = |member, assignor| joining(member, &["t"]).with_server_assignor(Some(text(assignor)));
-    assert_eq!(client.beats(&with("a", "uniform")).0, 112, "UNSUPPORTED_ASSIGNOR");
+    assert_eq!(client.beats(&with("a", "uniform")).0, UNSUPPORTED_ASSIGNOR);
     assert_eq!(client.beats(&with("a", "range")).0, 0);
-    assert_eq!(client.beats(&with("b", "range")).0, 81, "GROUP_MAX_SIZE_REACHED");
+    assert_eq!(client.beats(&with("b", "range")).0, GROUP_MAX_SIZE_REACHED);
     client.join("classic", "consumer", &crate::raw::groups::reads("t"));
-    assert_eq!(client.beats(&with("a", "range").with_group_id(text("classic").into())).0, 69, "GROUP_ID_NOT_FOUND");
+    assert_eq!(client.beats(&with("a", "range").with_group_id(text("classic").into())).0, GROUP_ID_NOT_FOUND);
 }
 
 #[test]
 fn the_protocol_can_be_switched_off() {
     let broker = TestBroker::with(|config| config.groups.protocols = vec!["classic".to_owned()]);
     let refused = broker.connect().call(1, &joining("a", &["t"]));
-    assert_eq!(refused.error_code, 35);
+    assert_eq!(refused.error_code, UNSUPPORTED_VERSION);
     assert!(refused.error_message.unwrap().contains("groups.protocols"));
 }

@@ -6,6 +6,8 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt, chown};
 use std::path::PathBuf;
 
+use oncelog_test_support::error_codes::KAFKA_STORAGE_ERROR;
+
 use crate::backup::{said, text, well};
 use crate::broker::TestBroker;
 use crate::cluster::{self, evict, large};
@@ -17,7 +19,6 @@ use crate::raw::data::Isolation::ReadCommitted;
 use crate::raw::http::request;
 use crate::scrub::flip_last_byte;
 
-const KAFKA_STORAGE_ERROR: i16 = 56;
 const NOBODY: u32 = 65_534;
 const FIRST_MS: i64 = 1_700_000_000_000;
 /// The offset of the batch that the tests damage, which is a segment of its own.

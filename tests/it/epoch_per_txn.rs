@@ -4,13 +4,15 @@ use kafka_protocol::messages::{
     ApiVersionsRequest, InitProducerIdRequest, InitProducerIdResponse, ProduceRequest, TxnOffsetCommitRequest,
 };
 use kafka_protocol::protocol::Decodable;
+use oncelog_test_support::error_codes::{
+    INVALID_PRODUCER_EPOCH, PRODUCER_FENCED, TRANSACTIONAL_ID_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_ID,
+    UNSUPPORTED_VERSION,
+};
 
 use crate::broker::TestBroker;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::{Isolation, produce_request};
 use crate::raw::{Client, http, text};
-
-const FENCED: i16 = 90;
 
 fn start() -> (TestBroker, Client) {
     let broker = TestBroker::with(|config| config.transactions.version = 2);
@@ -61,8 +63,8 @@ fn late_requests_leave_the_next_transaction_untouched() {
         assert_eq!(write(&mut client, first, 0, "a"), 0);
         let second = end(&mut client, first, commit).unwrap();
         assert_eq!(write(&mut client, second, 0, "b"), 0);
-        assert_eq!(end(&mut late, first, commit), Err(FENCED));
-        assert_eq!(write(&mut late, first, 1, "late"), 47);
+        assert_eq!(end(&mut late, first, commit), Err(PRODUCER_FENCED));
+        assert_eq!(write(&mut late, first, 1, "late"), INVALID_PRODUCER_EPOCH);
         assert_eq!(client.state_of("id").as_deref(), Ok("Ongoing"));
         assert_eq!(write(&mut client, second, 1, "c"), 0);
         end(&mut client, second, !commit).unwrap();
@@ -104,7 +106,7 @@ fn an_id_changes_its_protocol_across_a_restart() {
     assert_eq!(end(&mut client, newer, true), Ok(next), "T-259: a retry after the restart");
     assert_eq!(write(&mut client, next, 0, "c"), 0);
     client.owner("id");
-    assert_eq!(end(&mut client, next, false), Err(FENCED));
+    assert_eq!(end(&mut client, next, false), Err(PRODUCER_FENCED));
     assert_eq!(committed(&mut client), ["a-0", "b-0"]);
 }
 
@@ -126,7 +128,11 @@ fn a_write_to_a_granted_partition_does_not_ask_the_coordinator() {
 #[test]
 fn init_producer_id_6_is_served_without_two_phase_commit() {
     let (_broker, mut client) = start();
-    for (flags, code, rule) in [([1, 0], 53, "T-107"), ([0, 1], 35, "T-108"), ([0, 0], 0, "neither flag")] {
+    for (flags, code, rule) in [
+        ([1, 0], TRANSACTIONAL_ID_AUTHORIZATION_FAILED, "T-107"),
+        ([0, 1], UNSUPPORTED_VERSION, "T-108"),
+        ([0, 0], 0, "neither flag"),
+    ] {
         let body = [b"\x03id".as_slice(), &60_000_i32.to_be_bytes(), &[0xff; 10], &flags, &[0]].concat();
         let mut response = client.call_encoded::<InitProducerIdRequest>(6, &body);
         let response = InitProducerIdResponse::decode(&mut response, 6).unwrap();
@@ -145,7 +151,7 @@ fn an_offset_for_a_deleted_topic_does_not_reach_its_successor() {
     let old = id_of(&mut client);
     assert_eq!((client.delete_topic("t"), client.create_topic("t", 1)), (0, 0));
     let (new, mut producer) = (id_of(&mut client), client.owner("id"));
-    for (topic, offset, code) in [(new, 5_i64, 0), (old, 9, 100)] {
+    for (topic, offset, code) in [(new, 5_i64, 0), (old, 9, u8::try_from(UNKNOWN_TOPIC_ID).unwrap())] {
         let pair = [producer.id.to_be_bytes().as_slice(), &producer.epoch.to_be_bytes()].concat();
         // No generation, member or instance. Then one topic with partition 0, no leader epoch and no metadata.
         let front = [b"\x03id\x02g".as_slice(), &pair, &[0xff; 4], &[1, 0]].concat();

@@ -8,6 +8,11 @@ use kafka_protocol::messages::FindCoordinatorRequest;
 use oncelog_clock::Clock;
 use oncelog_config::DeclaredTopic;
 use oncelog_engine::SortedMap;
+use oncelog_test_support::error_codes::{
+    CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_ID_MAPPING, KAFKA_STORAGE_ERROR, NOT_COORDINATOR, NOT_ENOUGH_REPLICAS,
+    OUT_OF_ORDER_SEQUENCE_NUMBER, PRODUCER_FENCED, UNKNOWN_MEMBER_ID, UNKNOWN_TOPIC_OR_PARTITION,
+    UNSTABLE_OFFSET_COMMIT,
+};
 use serde_json::Value;
 
 use crate::broker::TestBroker;
@@ -19,14 +24,7 @@ use crate::raw::data::{Appended, produce_request};
 use crate::raw::groups::reads;
 use crate::raw::txn::{Member, end_txn_request};
 use crate::raw::{Client, text};
-use crate::recovery::{STORAGE_ERROR, admin};
-
-const NOT_COORDINATOR: i16 = 16;
-const UNKNOWN_MEMBER: i16 = 25;
-const INVALID_MAPPING: i16 = 49;
-const CONCURRENT: i16 = 51;
-const UNSTABLE_OFFSET: i16 = 88;
-const FENCED: i16 = 90;
+use crate::recovery::admin;
 
 fn broker() -> TestBroker {
     TestBroker::with(|config| config.faults.enabled = true)
@@ -204,10 +202,10 @@ fn a_producer_is_fenced_now() {
     assert_eq!(client.create_topic("t", 2), 0);
     let owner = begin(&mut client, "id", "dropped");
     assert_eq!(cause(&broker, "fence?transactional_id=id")["fenced"], true);
-    assert_eq!(client.end_txn("id", owner, true), FENCED);
+    assert_eq!(client.end_txn("id", owner, true), PRODUCER_FENCED);
     let owner = client.owner("id");
     assert_eq!(cause(&broker, "fence?transactional_id=id")["fenced"], true, "with nothing open, too");
-    assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [FENCED]);
+    assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [PRODUCER_FENCED]);
     assert_eq!(counted(&broker, "fence"), 2.0);
     check_clean(&broker, &[]);
 }
@@ -222,11 +220,15 @@ fn markers_are_held_back_until_they_are_released() {
     let fault = cause(&broker, "hold-markers?transactional_id=id");
     assert_eq!((&fault["fault"], &fault["transactional_id"]), (&"hold-markers".into(), &"id".into()));
     assert_eq!(client.end_txn_retrying("other", other, true), 0, "another id's commit is none of it");
-    assert_eq!(client.end_txn("id", owner, true), CONCURRENT, "decided, and its markers take long");
+    assert_eq!(client.end_txn("id", owner, true), CONCURRENT_TRANSACTIONS, "decided, and its markers take long");
     assert_eq!(committed(&mut client), [["other-0"], ["other-0"]], "nothing of it in either partition");
-    assert_eq!(client.offset_fetch("g", "t", 0, true).0, UNSTABLE_OFFSET);
-    assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [CONCURRENT], "the next transaction waits");
-    assert_eq!(client.end_txn("id", owner, false), CONCURRENT, "what is decided stays decided");
+    assert_eq!(client.offset_fetch("g", "t", 0, true).0, UNSTABLE_OFFSET_COMMIT);
+    assert_eq!(
+        client.add_partitions("id", owner, &[("t", 0)]),
+        [CONCURRENT_TRANSACTIONS],
+        "the next transaction waits"
+    );
+    assert_eq!(client.end_txn("id", owner, false), CONCURRENT_TRANSACTIONS, "what is decided stays decided");
     assert_eq!((active(&broker), counted(&broker, "hold_markers")), (1, 1.0));
     assert_eq!(cause(&broker, &format!("lift?number={}", fault["number"]))["total"], 1);
     client.end_txn_surely("id", owner, true);
@@ -242,7 +244,7 @@ fn failed_markers_are_retried_until_the_fault_is_lifted_or_the_broker_crashes() 
         assert_eq!(client.create_topic("t", 2), 0);
         let owner = begin(&mut client, "id", "retried");
         cause(&broker, "fail-markers");
-        assert_eq!(client.end_txn("id", owner, commits), CONCURRENT);
+        assert_eq!(client.end_txn("id", owner, commits), CONCURRENT_TRANSACTIONS);
         crate::process::child::eventually("a marker fails for the second time", || {
             let retries = series(&broker, "oncelog_transaction_marker_write_retries_total{error=\"storage_full\"}");
             (retries > 2.0).then_some(())
@@ -278,7 +280,10 @@ fn markers_are_held_back_for_a_time_and_a_crash_loses_none() {
         clock.advance(499);
         assert_eq!(committed(&mut broker.connect())[0].len(), round, "{value}");
         clock.advance(4_500);
-        assert_eq!(client.receive::<kafka_protocol::messages::EndTxnRequest>(ending).error_code, CONCURRENT);
+        assert_eq!(
+            client.receive::<kafka_protocol::messages::EndTxnRequest>(ending).error_code,
+            CONCURRENT_TRANSACTIONS
+        );
         if round == 0 {
             clock.advance(2);
         } else {
@@ -301,7 +306,7 @@ fn a_request_takes_effect_although_its_response_is_dropped() {
     cause(&broker, "lose-answer?api=EndTxn&transactional_id=other");
     cause(&broker, "lose-answer?api=endtxn&transactional_id=id&client_id=raw");
     cause(&broker, "lose-answer?api=Produce&count=2");
-    assert_eq!(client.end_txn("id", Pid { epoch: 9, ..owner }, true), FENCED, "a refusal is not lost");
+    assert_eq!(client.end_txn("id", Pid { epoch: 9, ..owner }, true), PRODUCER_FENCED, "a refusal is not lost");
     client.send(3, &end_txn_request("id", owner, true));
     assert!(client.ended().received.is_empty(), "closed without an answer");
     let mut client = broker.connect();
@@ -337,7 +342,7 @@ fn requests_are_answered_with_an_error_and_not_carried_out() {
     cause(&broker, "error?api=Produce&error=19&client_id=unlucky");
     assert_eq!(client.produce("t", 0, None, &Batch::plain(1).values("a", 1)).code, 0);
     let mut unlucky = broker.connect().named(Some("unlucky"));
-    assert_eq!(unlucky.produce("t", 1, None, &Batch::plain(1).values("b", 1)).code, 19);
+    assert_eq!(unlucky.produce("t", 1, None, &Batch::plain(1).values("b", 1)).code, NOT_ENOUGH_REPLICAS);
     assert_eq!(unlucky.produce("t", 1, None, &Batch::plain(1).values("a", 1)).code, 0);
     assert_eq!(counted(&broker, "error"), 3.0);
     // A producer's second batch must not overtake the retry of its first (KAFKA-14920).
@@ -345,7 +350,7 @@ fn requests_are_answered_with_an_error_and_not_carried_out() {
     let batch = |sequence| Batch::idempotent(producer, sequence, 1).values("a", 1);
     assert_eq!(client.create_topic("ordered", 1), 0);
     cause(&broker, "error?api=Produce&error=NOT_ENOUGH_REPLICAS");
-    for (sequence, code) in [(0, 19), (1, 45), (0, 0), (1, 0)] {
+    for (sequence, code) in [(0, NOT_ENOUGH_REPLICAS), (1, OUT_OF_ORDER_SEQUENCE_NUMBER), (0, 0), (1, 0)] {
         assert_eq!(client.produce("ordered", 0, None, &batch(sequence)).code, code, "{sequence}");
     }
     check_clean(&broker, &["kept-0", "a-0"]);
@@ -358,8 +363,8 @@ fn a_full_disk_is_pretended_for_a_time() {
     assert_eq!(client.create_topic("t", 2), 0);
     let owner = begin(&mut client, "id", "kept");
     cause(&broker, "disk-full?for_ms=1000");
-    assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, STORAGE_ERROR);
-    assert_eq!(client.create_topic("new", 1), STORAGE_ERROR);
+    assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, KAFKA_STORAGE_ERROR);
+    assert_eq!(client.create_topic("new", 1), KAFKA_STORAGE_ERROR);
     assert!(admin(&broker, "/readyz").contains("a full disk is simulated"));
     assert_eq!(client.end_txn_retrying("id", owner, true), 0, "decisions are taken and carried out");
     clock.advance(1_000);
@@ -391,11 +396,11 @@ fn a_reset_leaves_nothing_and_clients_go_on() {
     let check_empty = |client: &mut Client| {
         assert_eq!(client.metadata(None, false).topics.len(), 0);
         assert_eq!(client.list_groups(4, &[], &[]), Vec::<[String; 4]>::new());
-        assert_eq!(client.fetch("t", 0, 0, ReadUncommitted).code, 3, "an unknown topic");
+        assert_eq!(client.fetch("t", 0, 0, ReadUncommitted).code, UNKNOWN_TOPIC_OR_PARTITION, "an unknown topic");
         assert_eq!(client.offset_fetch("g", "t", 0, true), (0, -1));
     };
     check_empty(&mut client);
-    assert_eq!(client.sync("members", &member, b""), UNKNOWN_MEMBER);
+    assert_eq!(client.sync("members", &member, b""), UNKNOWN_MEMBER_ID);
 
     assert_eq!(client.create_topic("t", 2), 0);
     assert_eq!(client.add_partitions("idle", idle, &[("t", 0)]), [0], "who had nothing open goes on");
@@ -403,7 +408,7 @@ fn a_reset_leaves_nothing_and_clients_go_on() {
     assert_eq!(client.produce("t", 0, Some("idle"), &batch).code, 0);
     client.end_txn_surely("idle", idle, true);
     assert_eq!(client.read_all("t", 0, ReadCommitted), ["next-0"], "and nothing of before");
-    assert_eq!(client.end_txn("open", open, true), INVALID_MAPPING, "half a transaction is not committed");
+    assert_eq!(client.end_txn("open", open, true), INVALID_PRODUCER_ID_MAPPING, "half a transaction is not committed");
     let (code, again) = client.init_producer_as(Some("open"), 60_000, open);
     assert!(code == 0 && again.id > open.id, "no producer id is given twice: {open:?} {again:?}");
 
@@ -422,7 +427,7 @@ fn a_reset_releases_waiting_requests() {
     let mut client = broker.connect();
     let owner = begin(&mut client, "id", "held");
     cause(&broker, "hold-markers");
-    assert_eq!(client.end_txn("id", owner, true), CONCURRENT);
+    assert_eq!(client.end_txn("id", owner, true), CONCURRENT_TRANSACTIONS);
     cause(&broker, "reset");
     assert_eq!(client.end_txn("id", owner, true), 0, "it was decided, and no marker is pending");
     assert_eq!(series(&broker, "oncelog_transaction_markers_pending"), 0.0);

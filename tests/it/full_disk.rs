@@ -7,13 +7,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_test_support::error_codes::{CONCURRENT_TRANSACTIONS, KAFKA_STORAGE_ERROR};
 
 use crate::broker::TestBroker;
 use crate::process::child::eventually;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::ReadCommitted;
 use crate::raw::txn::Member;
-use crate::recovery::{STORAGE_ERROR, admin};
+use crate::recovery::admin;
 
 #[test]
 fn a_disk_that_fills_up_under_transactions_loses_nothing_c_66() {
@@ -36,9 +37,13 @@ fn a_disk_that_fills_up_under_transactions_loses_nothing_c_66() {
             let own = &mut sequences[usize::try_from(part).unwrap()];
             let batch = Batch::transactional(producer, *own, 1).values(&format!("r{round}"), 1);
             let code = client.produce("t", part, Some("id"), &batch).code;
-            assert_eq!(code, if full && part == 1 { STORAGE_ERROR } else { 0 }, "round {round}, {part}");
+            assert_eq!(code, if full && part == 1 { KAFKA_STORAGE_ERROR } else { 0 }, "round {round}, {part}");
             for _ in 0..3 * i32::from(code != 0) {
-                assert_eq!(client.produce("t", part, Some("id"), &batch).code, STORAGE_ERROR, "until there is room");
+                assert_eq!(
+                    client.produce("t", part, Some("id"), &batch).code,
+                    KAFKA_STORAGE_ERROR,
+                    "until there is room"
+                );
             }
             if code != 0 {
                 faults.clear();
@@ -49,7 +54,7 @@ fn a_disk_that_fills_up_under_transactions_loses_nothing_c_66() {
         if full {
             // If the markers do not fit either, the decision remains final and is completed once there is space.
             faults.add(Rule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
-            assert_eq!(client.end_txn("id", producer, true), 51);
+            assert_eq!(client.end_txn("id", producer, true), CONCURRENT_TRANSACTIONS);
             faults.clear();
         }
         client.end_txn_surely("id", producer, true);
@@ -78,9 +83,9 @@ fn below_the_low_mark_records_are_refused_and_all_else_goes_on_c_66() {
     broker.reconfigure(|config| config.storage.low_free_bytes = 1 << 50);
     broker.start_again(|_| {});
     let mut client = broker.connect();
-    assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(producer, 2, 2)).code, STORAGE_ERROR);
-    assert_eq!(client.produce("other", 0, None, &Batch::plain(1)).code, STORAGE_ERROR);
-    assert_eq!(client.create_topic("new", 1), STORAGE_ERROR);
+    assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(producer, 2, 2)).code, KAFKA_STORAGE_ERROR);
+    assert_eq!(client.produce("other", 0, None, &Batch::plain(1)).code, KAFKA_STORAGE_ERROR);
+    assert_eq!(client.create_topic("new", 1), KAFKA_STORAGE_ERROR);
     let ready = admin(&broker, "/readyz");
     assert!(ready.starts_with("HTTP/1.1 200") && ready.contains("storage.low_free_bytes"), "a warning: {ready}");
     assert!(admin(&broker, "/metrics").contains("oncelog_disk_space_low 1"));
@@ -151,7 +156,7 @@ fn fill_to_the_last_block(low_free_bytes: i64) {
         let code = client.produce("t", 0, None, &Batch::plain(100)).code;
         (code != 0).then_some(code)
     });
-    assert_eq!(code, STORAGE_ERROR);
+    assert_eq!(code, KAFKA_STORAGE_ERROR);
     client.end_txn_surely("id", producer, true);
     for part in 0..2 {
         let of_it = client.read_all("t", part, ReadCommitted).into_iter().filter(|value| value.starts_with("value"));

@@ -1,5 +1,10 @@
 //! Describing, listing and deleting groups.
 
+use oncelog_test_support::error_codes::{
+    GROUP_ID_NOT_FOUND, GROUP_SUBSCRIBED_TO_TOPIC, INVALID_GROUP_ID, NON_EMPTY_GROUP, UNKNOWN_TOPIC_OR_PARTITION,
+    UNSTABLE_OFFSET_COMMIT,
+};
+
 use crate::broker::TestBroker;
 use crate::raw::Client;
 use crate::raw::groups::reads;
@@ -43,7 +48,7 @@ fn groups_are_described() {
         ];
         assert_eq!(shown, expected, "G-461, G-462, version {version}");
         let codes: Vec<_> = answer.groups.iter().map(|group| group.error_code).collect();
-        let unknown = if version >= 6 { 69 } else { 0 };
+        let unknown = if version >= 6 { GROUP_ID_NOT_FOUND } else { 0 };
         assert_eq!(codes, [0, unknown, 0, 0, 0], "G-462, version {version}");
         let told: Vec<_> = answer.groups.iter().map(|group| group.error_message.is_some()).collect();
         assert_eq!(told, [false, version >= 6, false, false, false], "G-462, version {version}");
@@ -98,7 +103,8 @@ fn groups_are_deleted_and_stay_so() {
     for version in 0..=2 {
         assert_eq!(client.offset_commit("simple", &Member::default(), "t", 0, 5), 0, "version {version}");
         let deleted = client.delete_groups(version, &["busy", "simple", "never", "simple", "waits"]);
-        let expected = [("busy", 68), ("never", 69), ("simple", 0), ("waits", 68)];
+        let expected =
+            [("busy", NON_EMPTY_GROUP), ("never", GROUP_ID_NOT_FOUND), ("simple", 0), ("waits", NON_EMPTY_GROUP)];
         assert_eq!(deleted, expected.map(|(id, code)| (id.to_owned(), code)), "G-465, version {version}");
         assert_eq!(client.offset_fetch("simple", "t", 0, true), (0, -1), "G-465, version {version}");
     }
@@ -122,13 +128,13 @@ fn a_group_is_deleted_under_a_transaction() {
     assert_eq!(client.add_offsets("id", owner, "simple"), 0);
     let position = ("t", 0, 9);
     assert_eq!(client.txn_offset_commit("id", owner, "simple", &Member::default(), position), 0);
-    assert_eq!(client.offset_fetch("simple", "t", 0, true), (88, -1), "T-821");
+    assert_eq!(client.offset_fetch("simple", "t", 0, true), (UNSTABLE_OFFSET_COMMIT, -1), "T-821");
     assert_eq!(client.delete_groups(2, &["simple"]), [("simple".to_owned(), 0)], "T-825");
     assert_eq!(client.offset_fetch("simple", "t", 0, true), (0, -1), "T-824: nothing is pending");
     client.end_txn_surely("id", owner, true);
     for _ in 0..2 {
         assert_eq!(client.offset_fetch("simple", "t", 0, true), (0, -1), "T-824");
-        assert_eq!(client.delete_groups(2, &["simple"]), [("simple".to_owned(), 69)], "T-824");
+        assert_eq!(client.delete_groups(2, &["simple"]), [("simple".to_owned(), GROUP_ID_NOT_FOUND)], "T-824");
         drop(client);
         broker.crash();
         broker.start_again(|_| {});
@@ -145,20 +151,27 @@ fn offsets_are_deleted() {
     assert_eq!(client.offset_commit("busy", &busy, "t", 0, 1), 0);
     assert_eq!(client.offset_commit("busy", &busy, "u", 0, 2), 0);
     let refused = |code: i16| (code, Vec::new());
-    assert_eq!(client.offset_delete("", &[("t", &[0])]), refused(24), "G-466");
-    assert_eq!(client.offset_delete("never", &[("t", &[0])]), refused(69), "G-466");
-    assert_eq!(client.offset_delete("never", &[("none", &[0])]), refused(69), "G-466: the group is judged first");
-    assert_eq!(client.offset_delete("waits", &[("u", &[0])]), refused(68), "G-466");
+    assert_eq!(client.offset_delete("", &[("t", &[0])]), refused(INVALID_GROUP_ID), "G-466");
+    assert_eq!(client.offset_delete("never", &[("t", &[0])]), refused(GROUP_ID_NOT_FOUND), "G-466");
+    assert_eq!(
+        client.offset_delete("never", &[("none", &[0])]),
+        refused(GROUP_ID_NOT_FOUND),
+        "G-466: the group is judged first"
+    );
+    assert_eq!(client.offset_delete("waits", &[("u", &[0])]), refused(NON_EMPTY_GROUP), "G-466");
     let deleted = client.offset_delete("simple", &[("none", &[0, 1]), ("t", &[0, 9, 1, 0]), ("u", &[])]);
     let expected = vec![
-        ("none".to_owned(), vec![(0, 3), (1, 3)]),
-        ("t".to_owned(), vec![(0, 0), (9, 3), (1, 0), (0, 0)]),
+        ("none".to_owned(), vec![(0, UNKNOWN_TOPIC_OR_PARTITION), (1, UNKNOWN_TOPIC_OR_PARTITION)]),
+        ("t".to_owned(), vec![(0, 0), (9, UNKNOWN_TOPIC_OR_PARTITION), (1, 0), (0, 0)]),
         ("u".to_owned(), Vec::new()),
     ];
     assert_eq!(deleted, (0, expected), "G-466: also where there is no offset");
     assert_eq!(client.offset_fetch("simple", "t", 0, true), (0, -1));
     let deleted = client.offset_delete("busy", &[("t", &[0, 1]), ("u", &[0])]);
-    let expected = vec![("t".to_owned(), vec![(0, 86), (1, 86)]), ("u".to_owned(), vec![(0, 0)])];
+    let expected = vec![
+        ("t".to_owned(), vec![(0, GROUP_SUBSCRIBED_TO_TOPIC), (1, GROUP_SUBSCRIBED_TO_TOPIC)]),
+        ("u".to_owned(), vec![(0, 0)]),
+    ];
     assert_eq!(deleted, (0, expected), "G-466: what is read stays");
     assert_eq!(client.offset_fetch("busy", "t", 0, true), (0, 1));
     assert_eq!(client.offset_fetch("busy", "u", 0, true), (0, -1));

@@ -1,6 +1,7 @@
 //! Topics with `isolation.level=read_committed` (T-519), and the count of aborted records that other topics give out.
 
 use oncelog_config::IsolationLevel;
+use oncelog_test_support::error_codes::INVALID_CONFIG;
 use tempfile::TempDir;
 
 use crate::broker::TestBroker;
@@ -14,7 +15,6 @@ use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 use crate::raw::data::{Fetched, LATEST, fetch_request};
 
 pub(crate) const HIDING: (&str, &str) = ("isolation.level", "read_committed");
-const INVALID_CONFIG: i16 = 40;
 
 /// Writes a transaction with one batch for each value to `t-0`. Without an outcome it stays open.
 pub(crate) fn write(client: &mut Client, id: &str, values: &[&str], commits: Option<bool>) -> Pid {

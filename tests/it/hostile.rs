@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::{Buf, BufMut};
 use kafka_protocol::messages::ApiVersionsResponse;
 use kafka_protocol::protocol::Decodable;
+use oncelog_test_support::error_codes::{INVALID_TOPIC_EXCEPTION, UNSUPPORTED_VERSION};
 use oncelog_wire::Api;
 
 use crate::bad_batches::bombs;
@@ -241,7 +242,7 @@ fn api_versions_of_the_future() {
         let answer = ApiVersionsResponse::decode(&mut frame, 0).unwrap();
         assert!(!frame.has_remaining());
         let rows: Vec<_> = answer.api_keys.iter().map(|row| (row.api_key, row.min_version, row.max_version)).collect();
-        assert_eq!((answer.error_code, rows), (35, vec![(18, 0, 4)]), "version {version}");
+        assert_eq!((answer.error_code, rows), (UNSUPPORTED_VERSION, vec![(18, 0, 4)]), "version {version}");
         assert_eq!(client.api_versions().error_code, 0, "version {version}: the connection stays");
     }
 }
@@ -276,8 +277,11 @@ fn names_that_are_not_names() {
     for name in names {
         let mut client = broker.connect().named(Some(name));
         let answer = client.metadata(Some(&[name]), true);
-        assert_eq!((answer.topics[0].error_code, answer.topics[0].name.clone().unwrap().0), (17, text(name)));
-        assert_eq!(client.create_topic(name, 1), 17, "{name:?}");
+        assert_eq!(
+            (answer.topics[0].error_code, answer.topics[0].name.clone().unwrap().0),
+            (INVALID_TOPIC_EXCEPTION, text(name))
+        );
+        assert_eq!(client.create_topic(name, 1), INVALID_TOPIC_EXCEPTION, "{name:?}");
         let (code, _) = client.init_producer(Some(name), 60_000);
         assert_eq!(code, 0, "{name:?} is a transactional id like any other");
     }

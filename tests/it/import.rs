@@ -9,6 +9,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use kafka_protocol::messages::ListConfigResourcesRequest;
+use oncelog_test_support::error_codes::{INVALID_PRODUCER_EPOCH, OFFSET_OUT_OF_RANGE, PRODUCER_FENCED};
 use tempfile::TempDir;
 
 use crate::process::child::{Said, Server, eventually, free_port, run};
@@ -19,9 +20,6 @@ use crate::raw::data::Isolation;
 use crate::raw::groups::reads;
 use crate::raw::txn::Member;
 use crate::sign_in::SignIn;
-
-const INVALID_PRODUCER_EPOCH: i16 = 47;
-const PRODUCER_FENCED: i16 = 90;
 
 fn command(source: &Server, dir: &TempDir, flags: &[&str]) -> Command {
     let mut command = oncelog(dir.path());
@@ -92,7 +90,11 @@ fn records_positions_and_epochs_are_the_same_and_a_zombie_stays_fenced() {
     let bytes = |server: &Server| server.connect().fetch("t", 0, 1, Isolation::ReadUncommitted).records;
     assert_eq!(bytes(&source), bytes(&copy));
     let mut moved = copy.connect();
-    assert_eq!(moved.fetch("t", 0, 0, Isolation::ReadUncommitted).code, 1, "deleted records stay deleted");
+    assert_eq!(
+        moved.fetch("t", 0, 0, Isolation::ReadUncommitted).code,
+        OFFSET_OUT_OF_RANGE,
+        "deleted records stay deleted"
+    );
     assert_eq!((moved.offset_fetch("g", "t", 0, true), moved.given_to("t")), ((0, 6), client.given_to("t")));
     let groups = ListConfigResourcesRequest::default().with_resource_types(vec![32]);
     assert_eq!(moved.call(1, &groups).config_resources[0].resource_name.as_str(), "unused");

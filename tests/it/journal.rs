@@ -7,13 +7,14 @@ use std::path::{Path, PathBuf};
 
 use oncelog_store::Sizes;
 use oncelog_store::journal::{FILES, is_kept_file};
+use oncelog_test_support::error_codes::KAFKA_STORAGE_ERROR;
 
 use crate::process::child::{Server, eventually, run};
 use crate::process::{oncelog, serve};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::{Isolation, produce_request};
-use crate::recovery::{STORAGE_ERROR, reboot};
+use crate::recovery::reboot;
 use crate::verify::{state, verify};
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
@@ -172,7 +173,7 @@ fn without_a_journal_a_kill_explains_no_wrong_batch_and_no_lost_commit() {
     for _ in 0..2 {
         check_verify(&data, 1, "the checksum of the batch is wrong");
         server.start_again();
-        assert_eq!(server.connect().produce("t", 0, None, &Batch::plain(1)).code, STORAGE_ERROR);
+        assert_eq!(server.connect().produce("t", 0, None, &Batch::plain(1)).code, KAFKA_STORAGE_ERROR);
         server.kill();
         reboot(&data);
     }

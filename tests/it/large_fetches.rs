@@ -13,6 +13,7 @@ use oncelog_clock::Clock;
 use oncelog_config::ListenerName;
 use oncelog_runtime::reading::log_reads::{Delivery, Selector};
 use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_test_support::error_codes::{KAFKA_STORAGE_ERROR, UNSUPPORTED_COMPRESSION_TYPE};
 
 use crate::broker::TestBroker;
 use crate::process::child::eventually;
@@ -24,7 +25,6 @@ use crate::retention::{START_MS, by_hand};
 use crate::sign_in::SignIn;
 
 const FROM_FILE: Selector = Selector { delivery: Delivery::FromFile, skipped: None };
-const STORAGE_ERROR: i16 = 56;
 /// The memory charged for one partition's records when they are sent from a file.
 const CHARGE: usize = 128 << 10;
 /// This many batches exceed a connection's buffers.
@@ -138,7 +138,7 @@ fn limits_and_aborted_transactions_are_those_of_a_copied_answer() {
         assert_eq!(client.produce("z", 0, None, &batch).code, 0);
     }
     let old = client.call(9, &fetch_request("z", 0, 0, Isolation::ReadCommitted));
-    assert_eq!(Fetched::of(&old).code, 76, "F-737");
+    assert_eq!(Fetched::of(&old).code, UNSUPPORTED_COMPRESSION_TYPE, "F-737");
 }
 
 #[test]
@@ -219,7 +219,7 @@ fn damage_ends_the_records_and_is_then_answered_with_an_error() {
     let mut assert_ends_at = |batch: u8| {
         let before = fetch(&mut client, 0, ALL);
         assert_eq!((before.code, before.records.len()), (0, usize::from(batch) * size));
-        assert_eq!(fetch(&mut client, batch.into(), ALL).code, STORAGE_ERROR);
+        assert_eq!(fetch(&mut client, batch.into(), ALL).code, KAFKA_STORAGE_ERROR);
     };
     file.set_len(6 * size as u64 - 1).unwrap();
     assert_ends_at(5);
@@ -253,7 +253,7 @@ fn try_bytes_before_error(broker: &TestBroker, size: usize) -> std::io::Result<u
     let (mut client, mut bytes) = (broker.connect(), 0);
     loop {
         let next = Fetched::of(&client.try_call(12, &request(i64::try_from(bytes / size).unwrap(), ALL))?);
-        if next.code == STORAGE_ERROR {
+        if next.code == KAFKA_STORAGE_ERROR {
             return Ok(bytes);
         }
         assert!(next.code == 0 && !next.records.is_empty(), "no error after {bytes} bytes");
@@ -330,7 +330,7 @@ fn after_a_read_error_in_an_answer_records_are_read_before_they_are_promised() {
     client.send(12, &request(0, ALL));
     await_held(&broker, bytes);
     faults.add(Rule::always(Operation::Read, ".log", DiskFault::Io));
-    assert_eq!(fetch(&mut broker.connect(), 0, ALL).code, STORAGE_ERROR);
+    assert_eq!(fetch(&mut broker.connect(), 0, ALL).code, KAFKA_STORAGE_ERROR);
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::thread::{self, JoinHandle};
 
 use kafka_protocol::messages::{EndTxnResponse, ResponseHeader};
 use kafka_protocol::protocol::Decodable;
+use oncelog_test_support::error_codes::{INVALID_TXN_STATE, PRODUCER_FENCED};
 
 use crate::broker::TestBroker;
 use crate::raw::batch::{Batch, Pid};
@@ -82,10 +83,10 @@ impl Producer {
 #[test]
 fn only_version_2_refuses_a_late_end() {
     for (version, commit, late_code, own_code, visible) in [
-        (5, true, 90, 0, &["first-0"][..]),
-        (5, false, 90, 0, &["second-0"]),
-        (3, true, 0, 48, &["first-0", "second-0"]),
-        (3, false, 0, 48, &[]),
+        (5, true, PRODUCER_FENCED, 0, &["first-0"][..]),
+        (5, false, PRODUCER_FENCED, 0, &["second-0"]),
+        (3, true, 0, INVALID_TXN_STATE, &["first-0", "second-0"]),
+        (3, false, 0, INVALID_TXN_STATE, &[]),
     ] {
         let row = format!("EndTxn {version}, commit {commit}");
         let broker = TestBroker::with(|config| config.transactions.version = 2);

@@ -7,6 +7,7 @@ use kafka_protocol::messages::{
     ConsumerGroupHeartbeatRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
     DescribeGroupsRequest, OffsetFetchRequest, ShareGroupDescribeRequest, ShareGroupHeartbeatRequest,
 };
+use oncelog_test_support::error_codes::{GROUP_ID_NOT_FOUND, POLICY_VIOLATION, UNKNOWN_TOPIC_OR_PARTITION};
 
 use crate::process::child::{Server, eventually};
 use crate::process::serve_among;
@@ -14,8 +15,6 @@ use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::{Isolation, fetch_request};
 use crate::raw::txn::Member;
 use crate::raw::{Client, text};
-
-const POLICY_VIOLATION: i16 = 44;
 
 fn with_one_mib(budget: &str) -> Server {
     serve_among(&[&format!("memory.{budget}=1048576"), "groups.initial_rebalance_delay_ms=0"], &[])
@@ -276,7 +275,11 @@ fn deletions_that_take_several_turns_answer_every_entry() {
         .map(|one| (one.name.unwrap().to_string(), one.error_code))
         .collect();
     results.sort();
-    assert_eq!(results, [("a", 0), ("b", 0), ("c", 0), ("missing", 3)].map(|(name, code)| (name.to_owned(), code)));
+    assert_eq!(
+        results,
+        [("a", 0), ("b", 0), ("c", 0), ("missing", UNKNOWN_TOPIC_OR_PARTITION)]
+            .map(|(name, code)| (name.to_owned(), code))
+    );
     assert_eq!(client.create_topic("t", 1), 0);
     let groups: Vec<String> = (0..600).map(|number| long(number, 1)).collect();
     groups
@@ -286,7 +289,7 @@ fn deletions_that_take_several_turns_answer_every_entry() {
     let mut expected: Vec<_> = groups
         .iter()
         .enumerate()
-        .map(|(number, group)| (group.clone(), if number % 50 == 0 { 0 } else { 69 }))
+        .map(|(number, group)| (group.clone(), if number % 50 == 0 { 0 } else { GROUP_ID_NOT_FOUND }))
         .collect();
     expected.sort();
     assert_eq!(client.delete_groups(2, &groups.iter().map(String::as_str).collect::<Vec<_>>()), expected);

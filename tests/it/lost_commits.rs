@@ -9,6 +9,7 @@ use oncelog_runtime::broker::{self, Broker};
 use oncelog_runtime::messages::{Command, Reply};
 use oncelog_runtime::reading::log_reads::Batches;
 use oncelog_runtime::replay::{Replay, ReplayCalls, ReplayError};
+use oncelog_test_support::error_codes::{INVALID_REQUEST, INVALID_TRANSACTION_TIMEOUT, PRODUCER_FENCED};
 use serde_json::{Value, json};
 
 use crate::broker::TestBroker;
@@ -22,9 +23,6 @@ use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 use crate::raw::http::request;
 use crate::raw::txn::{Member, end_txn_request};
 
-const INVALID_REQUEST: i16 = 42;
-const INVALID_TRANSACTION_TIMEOUT: i16 = 50;
-const PRODUCER_FENCED: i16 = 90;
 pub(crate) const TIMEOUT_MS: u32 = 10_000;
 
 /// A broker with the topic `t` of two partitions, whose clock moves only by hand.

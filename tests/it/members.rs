@@ -30,6 +30,10 @@ use oncelog_runtime::audit::Author;
 use oncelog_runtime::cluster::{Contact, Description, Standing};
 use oncelog_server::{BackEnds, Dependencies, Running, StartError, start};
 use oncelog_test_support::child::{eventually, free_port, page, series};
+use oncelog_test_support::error_codes::{
+    COORDINATOR_NOT_AVAILABLE, FETCH_SESSION_ID_NOT_FOUND, INVALID_REPLICA_ASSIGNMENT, NOT_COORDINATOR,
+    NOT_LEADER_OR_FOLLOWER, SASL_AUTHENTICATION_FAILED, SHARE_SESSION_NOT_FOUND, TOPIC_AUTHORIZATION_FAILED,
+};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::Runtime;
@@ -43,11 +47,6 @@ use crate::raw::data::{LATEST, fetch_request};
 use crate::raw::http::request;
 use crate::raw::{Client, text};
 
-const NOT_LEADER: i16 = 6;
-const UNAVAILABLE: i16 = 15;
-const NOT_COORDINATOR: i16 = 16;
-const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
-const SASL_AUTHENTICATION_FAILED: i16 = 58;
 const OPERATOR: [&str; 1] = ["X-Oncelog-Operator: me"];
 /// Only a resignation ends this lease within a test, however slow the machine is.
 const LONG_LEASE_MS: i64 = 3_600_000;
@@ -172,7 +171,7 @@ fn every_broker_gives_the_leaders_metadata_with_all_members() {
         let topic = topic.with_name(text("u").into()).with_assignments(vec![assignment]);
         leader.connect().call(7, &CreateTopicsRequest::default().with_topics(vec![topic])).topics.remove(0)
     };
-    assert_eq!((assigned(&[2, 2]).error_code, assigned(&[2, 3]).replication_factor), (39, 3));
+    assert_eq!((assigned(&[2, 2]).error_code, assigned(&[2, 3]).replication_factor), (INVALID_REPLICA_ASSIGNMENT, 3));
     assert_eq!(client.api_versions(), leader.connect().api_versions());
     assert_eq!(client.call(3, &FindCoordinatorRequest::default().with_key(text("g"))).port, one);
 
@@ -198,19 +197,19 @@ fn a_follower_sends_clients_to_the_leader() {
     leader.connect().join_alone("g", None);
     assert_eq!(client.add_partitions("a", producer, &[("t", 0)]), [NOT_COORDINATOR]);
     assert_eq!(client.end_txn("a", producer, true), NOT_COORDINATOR);
-    assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, NOT_LEADER);
-    assert_eq!(client.fetch("t", 0, 0, ReadCommitted).code, NOT_LEADER);
-    assert_eq!(client.list_offsets("t", 0, LATEST, ReadCommitted).0, NOT_LEADER);
+    assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, NOT_LEADER_OR_FOLLOWER);
+    assert_eq!(client.fetch("t", 0, 0, ReadCommitted).code, NOT_LEADER_OR_FOLLOWER);
+    assert_eq!(client.list_offsets("t", 0, LATEST, ReadCommitted).0, NOT_LEADER_OR_FOLLOWER);
     let in_session = FetchRequest::default().with_session_id(7).with_session_epoch(1);
-    assert_eq!(client.call(11, &in_session).error_code, 70);
+    assert_eq!(client.call(11, &in_session).error_code, FETCH_SESSION_ID_NOT_FOUND);
     let groups = client.call(4, &ListGroupsRequest::default());
     assert_eq!((groups.error_code, groups.groups.len()), (0, 0));
 
     let topic = share_fetch_request::FetchTopic::default().with_partitions(vec![Default::default()]);
     let opening = ShareFetchRequest::default().with_group_id(Some(text("s").into())).with_topics(vec![topic]);
     let partition = &client.call(1, &opening).responses[0].partitions[0];
-    assert_eq!((partition.error_code, partition.current_leader.leader_id), (NOT_LEADER, -1));
-    assert_eq!(client.call(1, &opening.with_share_session_epoch(1)).error_code, 122);
+    assert_eq!((partition.error_code, partition.current_leader.leader_id), (NOT_LEADER_OR_FOLLOWER, -1));
+    assert_eq!(client.call(1, &opening.with_share_session_epoch(1)).error_code, SHARE_SESSION_NOT_FOUND);
 
     let requests =
         |result| metric(follower.admin, &format!("oncelog_cluster_follower_requests_total{{result=\"{result}\"}}"));
@@ -230,7 +229,7 @@ fn a_handover_keeps_transactions_and_the_successors_connections() {
     let producer = kept.owner("a");
     assert_eq!(first.add_partitions("a", producer, &[("t", 0)]), [0]);
     assert_eq!(first.produce("t", 0, Some("a"), &Batch::transactional(producer, 0, 1)).code, 0);
-    assert_eq!(misled.produce("t", 0, None, &Batch::plain(1)).code, NOT_LEADER);
+    assert_eq!(misled.produce("t", 0, None, &Batch::plain(1)).code, NOT_LEADER_OR_FOLLOWER);
 
     let accepted = request(follower.admin, "POST /v1/cluster/handover", &OPERATOR, "");
     assert_eq!((accepted.status, accepted.json()), (202, serde_json::json!({ "from": 1, "candidates": [2] })));
@@ -238,11 +237,11 @@ fn a_handover_keeps_transactions_and_the_successors_connections() {
     let membership = Arc::clone(&leader.running().broker.leadership().unwrap().membership);
     membership.begin_resigning();
     assert_eq!(first.end_txn("a", producer, true), NOT_COORDINATOR);
-    assert_eq!(first.produce("t", 0, Some("a"), &Batch::transactional(producer, 1, 1)).code, NOT_LEADER);
+    assert_eq!(first.produce("t", 0, Some("a"), &Batch::transactional(producer, 1, 1)).code, NOT_LEADER_OR_FOLLOWER);
     let found = std::thread::spawn(move || find_coordinator(&mut first));
     leader.stop();
     // A slow machine may take longer to replace the leader than that waits.
-    assert!([(0, 2), (UNAVAILABLE, -1)].contains(&found.join().unwrap()));
+    assert!([(0, 2), (COORDINATOR_NOT_AVAILABLE, -1)].contains(&found.join().unwrap()));
     let metadata = kept.metadata(None, false);
     assert_eq!((metadata.controller_id.0, metadata.brokers.len()), (2, 1));
     assert_eq!((kept.end_txn_retrying("a", producer, true), kept.read_all("t", 0, ReadCommitted).len()), (0, 1));
@@ -297,7 +296,7 @@ fn a_leader_that_has_resigned_forwards_to_its_successor() {
     assert_eq!((metadata.controller_id.0, metadata.brokers.len()), (2, 1));
     assert_eq!(request(leader.admin(), "GET /v1/transactions", &[], "").status, 503, "its own state is out of date");
     leadership.membership.leave();
-    assert_eq!(find_coordinator(&mut client), (UNAVAILABLE, -1));
+    assert_eq!(find_coordinator(&mut client), (COORDINATOR_NOT_AVAILABLE, -1));
 }
 
 #[test]
@@ -450,7 +449,7 @@ fn a_follower_asks_for_its_own_token_and_a_leader_that_may_be_deposed_shows_noth
 fn a_follower_that_cannot_reach_the_leader_says_so_and_is_not_listed() {
     let leader = leader(|config| config.cluster.advertised.port = Some(free_port()));
     let follower = start_follower(&leader, 2, leader.back_ends.connect(), |_| {});
-    assert_eq!(find_coordinator(&mut Client::connect(follower.kafka)), (UNAVAILABLE, -1));
+    assert_eq!(find_coordinator(&mut Client::connect(follower.kafka)), (COORDINATOR_NOT_AVAILABLE, -1));
     eventually("an alarm", || (metric(follower.admin, "oncelog_cluster_leader_unreachable") == 1.0).then_some(()));
     let readiness = request(follower.admin, "GET /readyz", &[], "");
     assert_eq!((readiness.status, running(&mut leader.connect())), (503, 1));

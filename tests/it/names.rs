@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use oncelog_config::Durability::{Relaxed, Strict};
 use oncelog_server::Dependencies;
+use oncelog_test_support::error_codes::{INVALID_TOPIC_EXCEPTION, KAFKA_STORAGE_ERROR};
 
 use crate::broker::TestBroker;
 use crate::process::child::{eventually, run};
@@ -18,8 +19,6 @@ use crate::raw::data::Isolation;
 use crate::recovery::page_at;
 use caseless::Caseless;
 
-const INVALID_TOPIC: i16 = 17;
-const STORAGE_ERROR: i16 = 56;
 const ENDS: [fn(&mut TestBroker); 2] = [TestBroker::stop, TestBroker::crash];
 
 fn ignoring_case(parts: &mut Dependencies) {
@@ -106,8 +105,8 @@ fn names_that_differ_in_case_are_refused_only_where_the_volume_ignores_it() {
         assert_eq!((client.create_topic(name, 1), write(&broker, name, 0)), (0, 0));
     }
     for name in ["orders", "ORDERS", "Journal"] {
-        assert_eq!(client.create_topic(name, 1), INVALID_TOPIC, "{name}");
-        assert_eq!(client.metadata(Some(&[name]), true).topics[0].error_code, INVALID_TOPIC, "{name}");
+        assert_eq!(client.create_topic(name, 1), INVALID_TOPIC_EXCEPTION, "{name}");
+        assert_eq!(client.metadata(Some(&[name]), true).topics[0].error_code, INVALID_TOPIC_EXCEPTION, "{name}");
     }
     let both = client.metadata(Some(&["new", "NEW"]), true).topics;
     assert_eq!(both.iter().filter(|topic| topic.error_code == 0).count(), 1, "{both:?}");
@@ -133,11 +132,15 @@ fn of_two_topics_with_one_directory_the_one_in_it_keeps_it() {
             fs::remove_dir_all(broker.config().data_dir.join(format!("{other}-0"))).unwrap();
         }
         broker.start_again(ignoring_case);
-        assert_eq!((write(&broker, other, 0), write(&broker, keeper, 0)), (STORAGE_ERROR, 0));
+        assert_eq!((write(&broker, other, 0), write(&broker, keeper, 0)), (KAFKA_STORAGE_ERROR, 0));
         holds(&broker, keeper, 0, 2);
-        assert_eq!([write(&broker, "orders", 1), write(&broker, "Orders", 1)], [STORAGE_ERROR, 0], "the older has it");
+        assert_eq!(
+            [write(&broker, "orders", 1), write(&broker, "Orders", 1)],
+            [KAFKA_STORAGE_ERROR, 0],
+            "the older has it"
+        );
         assert!(page_at(broker.admin(), "/readyz").contains("the volume ignores case"));
-        assert_eq!(broker.connect().create_partitions(3, &[(keeper, 3)], false)[0].1, INVALID_TOPIC);
+        assert_eq!(broker.connect().create_partitions(3, &[(keeper, 3)], false)[0].1, INVALID_TOPIC_EXCEPTION);
         assert_eq!(broker.connect().delete_topic(other), 0);
         broker.stop();
         broker.start_again(ignoring_case);

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use oncelog_clock::Clock;
 use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_test_support::error_codes::{CONCURRENT_TRANSACTIONS, PRODUCER_FENCED};
 use serde_json::Value;
 
 use crate::broker::TestBroker;
@@ -100,7 +101,7 @@ fn an_operator_aborts_and_fences() {
     let (done, said) = txn(broker.admin(), &["abort", "id"]);
     assert!(done && said.contains("aborted") && said.contains("CompleteAbort"), "{said}");
     assert_eq!(client.read_all("t", 0, Isolation::ReadCommitted), Vec::<String>::new());
-    assert_eq!(client.end_txn("id", owner, true), 90, "its producer is fenced");
+    assert_eq!(client.end_txn("id", owner, true), PRODUCER_FENCED, "its producer is fenced");
     let (done, said) = txn(broker.admin(), &["abort", "id"]);
     assert!(!done && said.contains("no transaction is open"), "{said}");
     let (done, said) = txn(broker.admin(), &["abort", "nobody"]);
@@ -115,7 +116,7 @@ fn an_operator_aborts_and_fences() {
     assert!(done && said.contains("fenced"), "{said}");
     assert_eq!(
         client.add_partitions("id", owner, &[("t", 0)]),
-        [90],
+        [PRODUCER_FENCED],
         "nothing was open, and it is fenced all the same"
     );
     assert_eq!(series(&broker, "oncelog_operator_actions_total{action=\"fence\"}"), 1.0);
@@ -291,7 +292,7 @@ fn a_fence_that_comes_behind_the_producers_own_abort_fences() {
     assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(owner, 0, 1)).code, 0);
     faults.add(Rule::always(Operation::Write, "t-0/", DiskFault::NoSpace));
-    assert_eq!(client.end_txn("id", owner, false), 51, "its marker finds no room");
+    assert_eq!(client.end_txn("id", owner, false), CONCURRENT_TRANSACTIONS, "its marker finds no room");
     let admin = broker.admin();
     let retries = || series(&broker, "oncelog_transaction_marker_write_retries_total{error=\"storage_full\"}");
     let before = retries();
@@ -300,7 +301,7 @@ fn a_fence_that_comes_behind_the_producers_own_abort_fences() {
     faults.clear();
     let (done, said) = fencing.join().unwrap();
     assert!(done && said.contains("fenced"), "{said}");
-    assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [90]);
+    assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [PRODUCER_FENCED]);
 }
 
 /// C-119: no character in an id or name can split a log line.

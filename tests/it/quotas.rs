@@ -8,6 +8,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::Encodable;
 use oncelog_clock::Clock;
+use oncelog_test_support::error_codes::UNSUPPORTED_VERSION;
 
 use crate::broker::TestBroker;
 use crate::raw::batch::Batch;
@@ -86,7 +87,7 @@ fn quotas_are_in_force_after_a_crash_and_after_a_stop() {
         (Some("a"), PRODUCE, Some(1), 0),
         (Some("b"), PRODUCE, Some(1), 0),
         (Some("b"), PRODUCE, None, 0),
-        (Some("a"), "request_percentage", Some(1), 35),
+        (Some("a"), "request_percentage", Some(1), UNSUPPORTED_VERSION),
     ] {
         assert_eq!(alter(&broker, client_id, key, rate), code, "{client_id:?} {key}");
     }

@@ -7,6 +7,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use oncelog_store::names::THIS_BOOT;
+use oncelog_test_support::error_codes::{
+    CONCURRENT_TRANSACTIONS, INVALID_TXN_STATE, KAFKA_STORAGE_ERROR, OUT_OF_ORDER_SEQUENCE_NUMBER, PRODUCER_FENCED,
+};
 
 use crate::broker::TestBroker;
 use crate::commands::told;
@@ -15,8 +18,6 @@ use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 use crate::raw::data::{EARLIEST, LATEST, produce_request};
-
-pub(crate) const STORAGE_ERROR: i16 = 56;
 
 fn log_of(broker: &TestBroker, dir: &str) -> PathBuf {
     broker.config().data_dir.join(dir).join("00000000000000000000.log")
@@ -109,7 +110,11 @@ fn a_torn_tail_is_cut_and_the_producer_goes_on_c_70_a_b_c() {
         let mut client = broker.connect();
         let again = client.produce("t", 0, None, &batch(producer, left - 1));
         assert_eq!((again.code, again.base_offset), (0, i64::from(2 * left - 2)), "P5, C-60, C-61: {what}");
-        assert_eq!(client.produce("t", 0, None, &batch(producer, left + 1)).code, 45, "C-62, a gap: {what}");
+        assert_eq!(
+            client.produce("t", 0, None, &batch(producer, left + 1)).code,
+            OUT_OF_ORDER_SEQUENCE_NUMBER,
+            "C-62, a gap: {what}"
+        );
         assert_eq!(client.produce("t", 0, None, &batch(producer, left)).base_offset, i64::from(2 * left), "{what}");
         let torn = fs::read_dir(path.parent().unwrap()).unwrap();
         let kept = torn.filter(|entry| entry.as_ref().unwrap().file_name().to_string_lossy().contains("torn")).count();
@@ -151,12 +156,12 @@ fn a_flipped_bit_in_the_middle_stops_that_partition_there_and_nothing_else_c_70_
                 assert_eq!(fetched.batches().last().unwrap().last_offset, 3);
             }
             for offset in [4, 5, 9, 10, 11] {
-                assert_eq!(client.fetch("t", 0, offset, isolation).code, STORAGE_ERROR, "offset {offset}");
+                assert_eq!(client.fetch("t", 0, offset, isolation).code, KAFKA_STORAGE_ERROR, "offset {offset}");
             }
         }
-        assert_eq!(client.produce("t", 0, None, &batch(producer, 5)).code, STORAGE_ERROR);
+        assert_eq!(client.produce("t", 0, None, &batch(producer, 5)).code, KAFKA_STORAGE_ERROR);
         assert_eq!(client.list_offsets("t", 0, EARLIEST, ReadCommitted).1, 0);
-        assert_eq!(client.list_offsets("t", 0, LATEST, ReadCommitted).0, STORAGE_ERROR, "not known");
+        assert_eq!(client.list_offsets("t", 0, LATEST, ReadCommitted).0, KAFKA_STORAGE_ERROR, "not known");
         assert_eq!(client.produce("healthy", 0, None, &Batch::plain(1)).code, 0, "the rest serves");
         let ready = admin(&broker, "/readyz");
         assert!(ready.starts_with("HTTP/1.1 503"), "{ready}");
@@ -252,7 +257,7 @@ fn an_open_transaction_is_open_after_a_restart_and_times_out_again_c_74() {
             let fetched = client.fetch("t", 0, 0, ReadCommitted);
             (fetched.last_stable == fetched.high_watermark).then_some(())
         });
-        assert_eq!(client.end_txn("late", late, true), 90, "fenced");
+        assert_eq!(client.end_txn("late", late, true), PRODUCER_FENCED, "fenced");
         assert_eq!(client.read_all("t", 0, ReadCommitted), ["kept-0"], "the index of aborted ones is whole");
     }
 }
@@ -322,13 +327,20 @@ fn a_gap_inside_a_transaction_does_not_begin_another_one_c_69() {
     let producer = client.owner("id");
     assert_eq!(client.add_partitions("id", producer, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(producer, 0, 1)).code, 0);
-    assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(producer, 5, 1)).code, 45);
-    assert_eq!(client.init_producer_as(Some("id"), 60_000, producer).0, 51, "its transaction is aborted first");
+    assert_eq!(
+        client.produce("t", 0, Some("id"), &Batch::transactional(producer, 5, 1)).code,
+        OUT_OF_ORDER_SEQUENCE_NUMBER
+    );
+    assert_eq!(
+        client.init_producer_as(Some("id"), 60_000, producer).0,
+        CONCURRENT_TRANSACTIONS,
+        "its transaction is aborted first"
+    );
     // In the classic protocol no earlier producer id and epoch is valid now (T-144), so the client continues without
     // them.
     let next = client.owner("id");
     assert!(next.epoch > producer.epoch);
-    assert_eq!(client.end_txn("id", next, true), 48, "there is nothing to commit");
+    assert_eq!(client.end_txn("id", next, true), INVALID_TXN_STATE, "there is nothing to commit");
     assert!(client.read_all("t", 0, ReadCommitted).is_empty());
 }
 

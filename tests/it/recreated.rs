@@ -3,13 +3,12 @@
 use kafka_protocol::messages::OffsetForLeaderEpochRequest;
 use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use oncelog_clock::Clock;
+use oncelog_test_support::error_codes::FENCED_LEADER_EPOCH;
 
 use crate::raw::batch::Batch;
 use crate::raw::data::{Fetched, Isolation, fetch_request};
 use crate::raw::{Client, text};
 use crate::retention::{START_MS, by_hand};
-
-const FENCED_LEADER_EPOCH: i16 = 74;
 
 fn epoch(client: &mut Client, topic: &str) -> i32 {
     client.metadata(Some(&[topic]), false).topics[0].partitions[0].leader_epoch

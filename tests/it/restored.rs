@@ -9,6 +9,10 @@ use std::path::PathBuf;
 
 use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
 use oncelog_cluster::{RestoreRequest, restore};
+use oncelog_test_support::error_codes::{
+    INVALID_PRODUCER_EPOCH, INVALID_PRODUCER_ID_MAPPING, OUT_OF_ORDER_SEQUENCE_NUMBER, PRODUCER_FENCED,
+    UNKNOWN_MEMBER_ID,
+};
 use tempfile::TempDir;
 
 use crate::backup::{refused, text, well};
@@ -21,12 +25,6 @@ use crate::raw::data::Isolation::ReadCommitted;
 use crate::raw::groups::reads;
 use crate::raw::txn::Member;
 use crate::raw::{self, Client};
-
-const UNKNOWN_MEMBER_ID: i16 = 25;
-const OUT_OF_ORDER_SEQUENCE: i16 = 45;
-const INVALID_PRODUCER_EPOCH: i16 = 47;
-const INVALID_PRODUCER_ID_MAPPING: i16 = 49;
-const PRODUCER_FENCED: i16 = 90;
 
 const FENCES: &str = "fences all transactional producers";
 const FENCES_NOBODY: &str = "nobody is fenced";
@@ -272,7 +270,7 @@ fn an_idempotent_producers_records_are_stored_or_refused() {
     let (_, new) = client.init_producer(None, 60_000);
     assert_eq!([send(&mut client, new, 0, "new"), send(&mut client, new, 1, "newer")], [0, 0]);
     assert_eq!(send(&mut client, running, 1, "running"), 0);
-    assert_eq!(send(&mut client, old, 2, "old"), OUT_OF_ORDER_SEQUENCE);
+    assert_eq!(send(&mut client, old, 2, "old"), OUT_OF_ORDER_SEQUENCE_NUMBER);
     assert_eq!(send(&mut client, Pid { epoch: 1, ..old }, 0, "old"), 0);
     assert_eq!(client.read_all("debits", 0, ReadCommitted), ["kept-0", "new-0", "newer-0", "running-0", "old-0"]);
 }

@@ -7,6 +7,9 @@ use kafka_protocol::messages::DeleteRecordsRequest;
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use oncelog_clock::Clock;
 use oncelog_runtime::owners::partition::published::Availability;
+use oncelog_test_support::error_codes::{
+    INVALID_TOPIC_EXCEPTION, OFFSET_OUT_OF_RANGE, POLICY_VIOLATION, UNKNOWN_TOPIC_OR_PARTITION,
+};
 
 use crate::broker::TestBroker;
 use crate::process::child::until;
@@ -17,7 +20,6 @@ use crate::raw::text;
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 const ALL: Isolation = Isolation::ReadUncommitted;
-const OUT_OF_RANGE: i16 = 1;
 /// The timestamp of test batches and the start time of manual clocks.
 pub(crate) const START_MS: i64 = 1_700_000_000_000;
 /// The default retention check interval.
@@ -92,8 +94,8 @@ fn old_records_go_and_an_open_transaction_holds_its_segments() {
     until("what is decided and old is gone", || earliest(&mut client, "t", 0) > 0);
     let log_start = earliest(&mut client, "t", 0);
     assert!(log_start <= first, "T-543 R: {log_start}, {first}");
-    assert_eq!(client.fetch("t", 0, log_start - 1, ALL).code, OUT_OF_RANGE);
-    assert_eq!(client.fetch("t", 0, 0, COMMITTED).code, OUT_OF_RANGE);
+    assert_eq!(client.fetch("t", 0, log_start - 1, ALL).code, OFFSET_OUT_OF_RANGE);
+    assert_eq!(client.fetch("t", 0, 0, COMMITTED).code, OFFSET_OUT_OF_RANGE);
     let fetched = client.fetch("t", 0, log_start, ALL);
     assert_eq!((fetched.code, fetched.log_start, fetched.batches()[0].base_offset), (0, log_start, log_start));
     assert_eq!(client.list_offsets("t", 0, START_MS, ALL), (0, log_start, START_MS), "T-526");
@@ -180,13 +182,17 @@ fn a_client_may_say_where_a_log_starts() {
     let mut client = broker.connect();
     assert_eq!(client.create_topic_with("t", 1, &MINUTE[..1]), 0);
     let producer = fill(&mut client, "t");
-    for (version, offset, expected) in
-        [(0, 11, (OUT_OF_RANGE, -1)), (1, -5, (OUT_OF_RANGE, -1)), (2, 4, (0, 4)), (0, 4, (0, 4)), (1, 2, (0, 4))]
-    {
+    for (version, offset, expected) in [
+        (0, 11, (OFFSET_OUT_OF_RANGE, -1)),
+        (1, -5, (OFFSET_OUT_OF_RANGE, -1)),
+        (2, 4, (0, 4)),
+        (0, 4, (0, 4)),
+        (1, 2, (0, 4)),
+    ] {
         assert_eq!(client.delete_records(version, "t", 0, offset), expected, "C-90, T-540: {offset}, v{version}");
     }
     assert_eq!(earliest(&mut client, "t", 0), 4);
-    assert_eq!(client.fetch("t", 0, 3, ALL).code, OUT_OF_RANGE);
+    assert_eq!(client.fetch("t", 0, 3, ALL).code, OFFSET_OUT_OF_RANGE);
     assert_eq!(client.delete_records(2, "t", 0, -1), (0, 10), "T-540");
     assert!(client.read_all("t", 0, ALL).is_empty());
     drop(client);
@@ -223,12 +229,12 @@ fn not_every_log_may_be_cut() {
         topic.partitions.iter().map(move |at| (name, at.partition_index, at.error_code, at.low_watermark))
     });
     let expected = [
-        ("__consumer_offsets", 0, 17, -1),
+        ("__consumer_offsets", 0, INVALID_TOPIC_EXCEPTION, -1),
         ("both", 0, 0, 1),
-        ("compacted", 0, 44, -1),
-        ("none", 0, 3, -1),
+        ("compacted", 0, POLICY_VIOLATION, -1),
+        ("none", 0, UNKNOWN_TOPIC_OR_PARTITION, -1),
         ("t", 0, 0, 1),
-        ("t", 1, 3, -1),
+        ("t", 1, UNKNOWN_TOPIC_OR_PARTITION, -1),
     ];
     assert_eq!(found.collect::<Vec<_>>(), expected, "C-90, M-246, T-540");
     let read = client.fetch("t", 0, 1, ALL);
@@ -290,7 +296,7 @@ fn read_until(broker: &TestBroker, over: &AtomicBool) -> usize {
     let (mut client, mut shown, mut offset) = (broker.connect(), 0, 0);
     while !over.load(Ordering::Acquire) {
         let fetched = client.fetch("t", 0, offset, COMMITTED);
-        if fetched.code == OUT_OF_RANGE {
+        if fetched.code == OFFSET_OUT_OF_RANGE {
             offset = earliest(&mut client, "t", 0);
             continue;
         }

@@ -2,6 +2,7 @@
 //! checks the lowest count of several tries.
 
 use kafka_protocol::messages::{AddPartitionsToTxnRequest, EndTxnRequest};
+use oncelog_test_support::error_codes::CONCURRENT_TRANSACTIONS;
 use procfs::process::Process;
 use rustix::process::{Pid as ProcessId, Signal, kill_process};
 
@@ -89,7 +90,7 @@ fn requests_that_arrive_together_share_their_turns_and_writes() {
             signal(Signal::CONT);
             for (one, sent) in ending.iter_mut().zip(ended) {
                 match one.client.receive::<EndTxnRequest>(sent).error_code {
-                    51 => one.client.end_txn_surely(&one.id, one.owner, true),
+                    CONCURRENT_TRANSACTIONS => one.client.end_txn_surely(&one.id, one.owner, true),
                     code => assert_eq!(code, 0),
                 }
             }

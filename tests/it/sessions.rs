@@ -5,14 +5,12 @@ use std::collections::BTreeMap;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
 use oncelog_test_support::dice::{Dice, one_seed};
+use oncelog_test_support::error_codes::{FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH};
 
 use crate::broker::TestBroker;
 use crate::raw::batch::{self, Batch};
 use crate::raw::data::{Isolation, OPEN_WAIT_MS};
 use crate::raw::{Client, text};
-
-const NOT_FOUND: i16 = 70;
-const WRONG_EPOCH: i16 = 71;
 
 /// Builds a Fetch request that does not wait for data.
 fn request((id, epoch): (i32, i32), wanted: &[(&str, i32, i64)], forgotten: &[(&str, i32)]) -> FetchRequest {
@@ -71,9 +69,12 @@ fn a_session_from_its_beginning_to_its_end() {
         let end = store(&mut broker.connect(), "t", 1);
         let moved = ask((id, 2), &[("t", 1, end)], &[]);
         assert_eq!(shown(&moved), [("t", 1, 0, vec![end])], "F-712 v{version}");
-        for (session, code) in
-            [((id, 2), WRONG_EPOCH), ((id, 4), WRONG_EPOCH), ((id ^ 1, 1), NOT_FOUND), ((0, 1), NOT_FOUND)]
-        {
+        for (session, code) in [
+            ((id, 2), INVALID_FETCH_SESSION_EPOCH),
+            ((id, 4), INVALID_FETCH_SESSION_EPOCH),
+            ((id ^ 1, 1), FETCH_SESSION_ID_NOT_FOUND),
+            ((0, 1), FETCH_SESSION_ID_NOT_FOUND),
+        ] {
             let refused = ask(session, &[], &[]);
             assert_eq!(
                 (refused.error_code, refused.session_id, refused.responses.len()),
@@ -85,13 +86,13 @@ fn a_session_from_its_beginning_to_its_end() {
         assert_eq!(shown(&changed), [("t", 2, 0, vec![])], "F-709 v{version}");
         let without = ask((id, 4), &[], &[("t", 1), ("t", 2)]);
         assert_eq!((without.session_id, without.responses.len()), (0, 0), "F-710 v{version}");
-        assert_eq!(ask((id, 5), &[], &[]).error_code, NOT_FOUND, "F-710 v{version}");
+        assert_eq!(ask((id, 5), &[], &[]).error_code, FETCH_SESSION_ID_NOT_FOUND, "F-710 v{version}");
         let old = ask((0, 0), &whole[..1], &[]).session_id;
         let new = ask((old, 0), &whole[..1], &[]).session_id;
         assert!(new > 0 && new != old, "F-706 v{version}");
-        assert_eq!(ask((old, 1), &[], &[]).error_code, NOT_FOUND, "F-706 v{version}");
+        assert_eq!(ask((old, 1), &[], &[]).error_code, FETCH_SESSION_ID_NOT_FOUND, "F-706 v{version}");
         assert_eq!(ask((new, -1), &whole[..1], &[]).session_id, 0, "F-704 v{version}");
-        assert_eq!(ask((new, 1), &[], &[]).error_code, NOT_FOUND, "F-704 v{version}");
+        assert_eq!(ask((new, 1), &[], &[]).error_code, FETCH_SESSION_ID_NOT_FOUND, "F-704 v{version}");
     }
     // An empty session is created, and its next request closes it.
     let empty = client.call(12, &request((0, 0), &[], &[])).session_id;
@@ -179,7 +180,7 @@ fn an_incremental_request_waits_for_records() {
     let waiting = request((id, 1), &[], &[]).with_max_wait_ms(600_000).with_min_bytes(1);
     let sent = client.send(12, &waiting);
     let second = broker.connect().call(12, &request((id, 2), &[], &[])).error_code;
-    assert!(matches!(second, 0 | WRONG_EPOCH), "F-713: one request at a time");
+    assert!(matches!(second, 0 | INVALID_FETCH_SESSION_EPOCH), "F-713: one request at a time");
     assert_eq!(store(&mut writer, "t", 1), 0);
     let answer = client.receive::<FetchRequest>(sent);
     assert_eq!(shown(&answer), [("t", 1, 0, vec![0])], "T-516");
@@ -187,7 +188,7 @@ fn an_incremental_request_waits_for_records() {
     client.send(12, &request((id, 2), &[("t", 1, 1)], &[]).with_max_wait_ms(600_000).with_min_bytes(1));
     drop(client);
     let code = broker.connect().call(12, &request((id, 3), &[], &[])).error_code;
-    assert!(matches!(code, NOT_FOUND | WRONG_EPOCH), "{code}");
+    assert!(matches!(code, FETCH_SESSION_ID_NOT_FOUND | INVALID_FETCH_SESSION_EPOCH), "{code}");
 }
 
 /// A client's view of a partition: error code, high watermark, last stable offset and log start offset.

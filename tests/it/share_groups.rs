@@ -12,6 +12,10 @@ use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, ShareFetchRequest, ShareFetchResponse, ShareGroupHeartbeatRequest,
 };
 use oncelog_clock::Clock;
+use oncelog_test_support::error_codes::{
+    GROUP_MAX_SIZE_REACHED, INVALID_CONFIG, INVALID_RECORD_STATE, KAFKA_STORAGE_ERROR, TOPIC_AUTHORIZATION_FAILED,
+    UNKNOWN_MEMBER_ID,
+};
 use serde_json::json;
 use uuid::Uuid;
 
@@ -28,9 +32,6 @@ use crate::{cluster, hidden_aborts};
 const ACCEPT: i8 = 1;
 const RELEASE: i8 = 2;
 const GROUP_RESOURCE: i8 = 32;
-const UNKNOWN_MEMBER: i16 = 25;
-const TOPIC_DENIED: i16 = 29;
-const INVALID_RECORD_STATE: i16 = 121;
 const DAY_MS: u32 = 86_400_000;
 const NO_WAIT: i32 = 0;
 /// Longer than a test client waits for a response.
@@ -153,7 +154,7 @@ fn records_that_cannot_be_read_are_neither_delivered_nor_skipped() {
         assert_eq!(worker.fetch(10), [(0..=0, 1)]);
         let sent = worker.send(&[(0..=0, ACCEPT)], 10, NO_WAIT);
         let refused = worker.response(sent).responses.remove(0).partitions.remove(0);
-        assert_eq!((refused.error_code, refused.acquired_records.len()), (56, 0));
+        assert_eq!((refused.error_code, refused.acquired_records.len()), (KAFKA_STORAGE_ERROR, 0));
         std::fs::copy(&away, &path).unwrap();
         assert_eq!(worker.fetch(1), [(1..=1, 1)]);
         broker.stop();
@@ -224,7 +225,7 @@ fn acknowledgments_and_configs_survive_restarts_and_locks_do_not() {
 
     broker.stop();
     broker.start_again(|parts| parts.clock = clock.clone());
-    assert_eq!(broker.connect().call(1, &heartbeat("a").with_member_epoch(2)).error_code, UNKNOWN_MEMBER);
+    assert_eq!(broker.connect().call(1, &heartbeat("a").with_member_epoch(2)).error_code, UNKNOWN_MEMBER_ID);
     let mut worker = Worker::join(broker.connect(), "a");
     assert_eq!(worker.fetch(10), [(1..=1, 1), (4..=4, 1)], "G-707");
     assert_eq!(worker.fetch(10), [(5..=5, 2)], "its last delivery is alone");
@@ -426,8 +427,12 @@ fn a_member_that_may_only_describe_the_topic_gets_and_acknowledges_nothing() {
     let mut alice = Worker::join(alice, "a");
     let sent = alice.send(&[], 9, LONG_WAIT);
     let partition = alice.response(sent).responses.remove(0).partitions.remove(0);
-    assert_eq!((partition.error_code, partition.records), (TOPIC_DENIED, Some(bytes::Bytes::new())), "S-932");
-    assert_eq!(alice.ack(&[(0..=0, ACCEPT)]), TOPIC_DENIED, "S-932");
+    assert_eq!(
+        (partition.error_code, partition.records),
+        (TOPIC_AUTHORIZATION_FAILED, Some(bytes::Bytes::new())),
+        "S-932"
+    );
+    assert_eq!(alice.ack(&[(0..=0, ACCEPT)]), TOPIC_AUTHORIZATION_FAILED, "S-932");
     assert_eq!(Worker::join(admin, "b").fetch(9), [(0..=0, 1)]);
 }
 
@@ -443,9 +448,9 @@ fn the_brokers_defaults_and_bounds_apply_to_a_group_without_configs() {
     }
     assert_eq!(worker.fetch(1), []);
     let second = heartbeat("b").with_subscribed_topic_names(Some(vec![text("t").into()]));
-    assert_eq!(client.call(1, &second).error_code, 81, "GROUP_MAX_SIZE_REACHED");
+    assert_eq!(client.call(1, &second).error_code, GROUP_MAX_SIZE_REACHED);
     let mut limit = |value| client.alter_keys((GROUP_RESOURCE, "g"), &[("share.delivery.count.limit", 0, Some(value))]);
-    assert_eq!([limit("9"), limit("10")], [0, 40]);
+    assert_eq!([limit("9"), limit("10")], [0, INVALID_CONFIG]);
 }
 
 /// T-519.

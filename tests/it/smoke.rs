@@ -1,5 +1,7 @@
 //! Commits one transaction and aborts another, then checks their records and offsets after a shutdown or a crash.
 
+use oncelog_test_support::error_codes::{PRODUCER_FENCED, UNSTABLE_OFFSET_COMMIT};
+
 use crate::broker::TestBroker;
 use crate::raw::batch::Batch;
 use crate::raw::data::{EARLIEST, Isolation, LATEST};
@@ -41,7 +43,11 @@ fn a_transaction_commits_and_one_aborts() {
         assert_eq!(client.txn_offset_commit("id", producer, "group", &nobody, ("in", 0, offset)), 0);
         let open = client.fetch("out", 0, 0, COMMITTED);
         assert_eq!(open.last_stable, i64::try_from(n * 4).unwrap(), "P3: nothing open is shown");
-        assert_eq!(client.offset_fetch("group", "in", 0, true).0, 88, "the offset is not stable yet");
+        assert_eq!(
+            client.offset_fetch("group", "in", 0, true).0,
+            UNSTABLE_OFFSET_COMMIT,
+            "the offset is not stable yet"
+        );
         client.end_txn_surely("id", producer, commit);
     }
     check_what_is_there(&broker);
@@ -55,6 +61,6 @@ fn a_transaction_commits_and_one_aborts() {
     let mut client = broker.connect();
     let later = client.owner("id");
     assert_eq!((later.id, later.epoch), (producer.id, producer.epoch + 1), "P1, P4");
-    assert_eq!(client.end_txn("id", producer, true), 90, "P4");
+    assert_eq!(client.end_txn("id", producer, true), PRODUCER_FENCED, "P4");
     assert!(!broker.is_broken());
 }

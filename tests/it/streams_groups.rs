@@ -5,6 +5,10 @@ mod topologies;
 use kafka_protocol::messages::CreateAclsRequest;
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use oncelog_engine::access::{Operation, PatternType, Permission, ResourceType};
+use oncelog_test_support::error_codes::{
+    GROUP_AUTHORIZATION_FAILED, GROUP_ID_NOT_FOUND, ILLEGAL_GENERATION, INCONSISTENT_GROUP_PROTOCOL, INVALID_REQUEST,
+    TOPIC_AUTHORIZATION_FAILED, UNSUPPORTED_VERSION,
+};
 use oncelog_wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, TaskIds, TaskOffset};
 use serde_json::json;
 
@@ -19,13 +23,6 @@ use crate::raw::txn::Member;
 use crate::raw::{Client, text};
 
 const GROUP_RESOURCE: i8 = 32;
-const ILLEGAL_GENERATION: i16 = 22;
-const INCONSISTENT_GROUP_PROTOCOL: i16 = 23;
-const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
-const GROUP_AUTHORIZATION_FAILED: i16 = 30;
-const UNSUPPORTED_VERSION: i16 = 35;
-const INVALID_REQUEST: i16 = 42;
-const GROUP_ID_NOT_FOUND: i16 = 69;
 
 fn thread(client: &mut Client, name: &str) -> StreamThread {
     let mut thread = StreamThread { request: join("g", name, counting("t")) };

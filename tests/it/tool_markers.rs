@@ -4,6 +4,10 @@ use kafka_protocol::messages::describe_producers_request::TopicRequest;
 use kafka_protocol::messages::{
     DescribeProducersRequest, DescribeTransactionsRequest, ListTransactionsRequest, WriteTxnMarkersRequest,
 };
+use oncelog_test_support::error_codes::{
+    INVALID_PRODUCER_EPOCH, INVALID_PRODUCER_ID_MAPPING, INVALID_REQUEST, INVALID_TXN_STATE, PRODUCER_FENCED,
+    TRANSACTION_COORDINATOR_FENCED, UNKNOWN_TOPIC_OR_PARTITION,
+};
 
 use crate::broker::TestBroker;
 use crate::raw::batch::{Batch, Pid};
@@ -51,7 +55,11 @@ fn an_open_transaction_is_aborted_in_all_its_partitions() {
     assert_eq!(client.txn_offset_commit("id", owner, "g", &Member::default(), ("t", 0, 2)), 0);
     assert_eq!(producer_at(&mut client, "t", 1, 0), Some(owner));
     assert_eq!((stable(&mut client, 0), stable(&mut client, 1)), (0, 0));
-    assert_eq!(client.write_markers(owner, false, &[("t", 1), ("none", 0), ("t", 9)]), [0, 3, 3], "T-409");
+    assert_eq!(
+        client.write_markers(owner, false, &[("t", 1), ("none", 0), ("t", 9)]),
+        [0, UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_OR_PARTITION],
+        "T-409"
+    );
     assert_eq!(producer_at(&mut client, "t", 1, 0), None);
     let check = |client: &mut Client| {
         for part in [0, 1] {
@@ -64,9 +72,9 @@ fn an_open_transaction_is_aborted_in_all_its_partitions() {
         assert_eq!(answer.transaction_states[0].transaction_state.as_str(), "CompleteAbort");
     };
     check(&mut client);
-    assert_eq!(client.end_txn("id", owner, true), 90, "C-51: its producer is told");
+    assert_eq!(client.end_txn("id", owner, true), PRODUCER_FENCED, "C-51: its producer is told");
     let zombie = client.produce("t", 0, Some("id"), &Batch::transactional(owner, 2, 1));
-    assert_eq!(zombie.code, 47, "T-404");
+    assert_eq!(zombie.code, INVALID_PRODUCER_EPOCH, "T-404");
     drop(client);
     broker.crash();
     broker.start_again(|_| {});
@@ -89,10 +97,15 @@ fn what_a_tool_may_not_do() {
     assert_eq!(client.add_partitions("id", owner, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(owner, 0, 1).values("kept", 1)).code, 0);
     for (why, producer, commit, code) in [
-        ("T-846 R: it would commit a part", owner, true, 48),
-        ("an epoch that is nobody's yet", Pid { epoch: owner.epoch + 1, ..owner }, false, 47),
-        ("a producer id that is nobody's yet", Pid { id: owner.id + 100_000, epoch: 0 }, false, 49),
-        ("negative", Pid { epoch: -1, ..owner }, false, 42),
+        ("T-846 R: it would commit a part", owner, true, INVALID_TXN_STATE),
+        ("an epoch that is nobody's yet", Pid { epoch: owner.epoch + 1, ..owner }, false, INVALID_PRODUCER_EPOCH),
+        (
+            "a producer id that is nobody's yet",
+            Pid { id: owner.id + 100_000, epoch: 0 },
+            false,
+            INVALID_PRODUCER_ID_MAPPING,
+        ),
+        ("negative", Pid { epoch: -1, ..owner }, false, INVALID_REQUEST),
     ] {
         assert_eq!(client.write_markers(producer, commit, &[("t", 0), ("t", 1)]), [code, code], "{why}");
     }
@@ -104,7 +117,7 @@ fn what_a_tool_may_not_do() {
     assert_eq!(client.read_all("t", 0, COMMITTED), ["kept-0"]);
     assert_eq!(
         client.write_markers(owner, false, &[("t", 0)]),
-        [52],
+        [TRANSACTION_COORDINATOR_FENCED],
         "T-407: the last marker's coordinator is a later one"
     );
     let last = coordinator_epoch(&mut client, "t", 0, owner);

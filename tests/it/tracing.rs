@@ -10,6 +10,7 @@ use crate::process::{serve, serve_among};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Codec};
 use collector::{Collector, Manners, Span};
+use oncelog_test_support::error_codes::PRODUCER_FENCED;
 
 const SERVER: i32 = 2;
 const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
@@ -38,7 +39,7 @@ fn two_transactions(client: &mut Client) {
     let batch = Batch::transactional(old, 0, 1).headed("traceparent", "00-not-one-01");
     assert_eq!(client.produce("out", 1, Some("taken"), &batch).code, 0);
     client.owner("taken");
-    assert_eq!(client.end_txn("taken", old, true), 90, "P4");
+    assert_eq!(client.end_txn("taken", old, true), PRODUCER_FENCED, "P4");
 }
 
 fn named<'a>(spans: &'a [Span], name: &str) -> Vec<&'a Span> {

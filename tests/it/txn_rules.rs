@@ -21,6 +21,7 @@ use oncelog_clock::Clock;
 use oncelog_config::Config;
 use oncelog_server::Dependencies;
 use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_test_support::error_codes::CONCURRENT_TRANSACTIONS;
 
 use crate::broker::TestBroker;
 use crate::raw::Client;
@@ -158,7 +159,11 @@ impl Scene {
             Standing::Deciding(commit) => {
                 assert_eq!(client.add_partitions(id, owner, &[(HELD, 0), (FREE, 0)]), [0, 0]);
                 assert_eq!(client.add_offsets(id, owner, "group"), 0);
-                assert_eq!(client.end_txn(id, owner, commit), 51, "markers that cannot be written");
+                assert_eq!(
+                    client.end_txn(id, owner, commit),
+                    CONCURRENT_TRANSACTIONS,
+                    "markers that cannot be written"
+                );
             }
             Standing::Over(commit) => {
                 assert_eq!(client.add_partitions(id, owner, &[(FREE, 0)]), [0]);

@@ -1,5 +1,6 @@
 //! Cases of docs/contributing/kafka-behavior.md in which a producer's transaction is empty, times out or is taken over.
 
+use oncelog_test_support::error_codes::{INVALID_PRODUCER_EPOCH, PRODUCER_FENCED};
 use rdkafka::producer::{BaseRecord, Producer as _};
 
 use crate::child::{Server, until};
@@ -151,7 +152,7 @@ fn c_35_an_abort_after_the_timeout() {
     time_out(&server, "id");
     until("the broker's abort", || client.state_of("id").as_deref() == Ok("CompleteAbort"));
     for version in 0..=3 {
-        let fenced = if version < 2 { 47 } else { 90 };
+        let fenced = if version < 2 { INVALID_PRODUCER_EPOCH } else { PRODUCER_FENCED };
         assert_eq!(client.end_in(version, "id", was, false), fenced, "never 48, version {version}");
     }
     let aborted = abort(&producer);

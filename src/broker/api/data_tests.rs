@@ -24,6 +24,11 @@ use oncelog_engine::txn::Addition;
 use oncelog_engine::{Outcome, Producer, TransactionalId};
 use oncelog_server::{Dependencies, Running, start};
 use oncelog_wire::Api;
+use oncelog_wire::error_codes::{
+    FENCED_LEADER_EPOCH, FETCH_SESSION_ID_NOT_FOUND, INVALID_PRODUCER_ID_MAPPING, INVALID_RECORD, INVALID_REQUEST,
+    INVALID_REQUIRED_ACKS, OFFSET_OUT_OF_RANGE, TRANSACTIONAL_ID_AUTHORIZATION_FAILED, UNKNOWN_LEADER_EPOCH,
+    UNKNOWN_TOPIC_OR_PARTITION, UNSUPPORTED_VERSION,
+};
 
 use super::service::{Handled, Incoming, Peer, Service};
 use super::{Call, Ctx, Handlers};
@@ -223,7 +228,7 @@ async fn produced_records_are_fetched_in_every_version() {
         assert_eq!(offsets(&response[1]), (0..14).map(|at| at * 2).collect::<Vec<_>>(), "v{version}");
         assert_eq!((response[0].high_watermark, response[0].last_stable_offset), (42, 42), "T-511");
         assert_eq!(response[0].aborted_transactions, None, "T-513");
-        assert_eq!((response[2].error_code, response[2].high_watermark), (3, -1), "F-733");
+        assert_eq!((response[2].error_code, response[2].high_watermark), (UNKNOWN_TOPIC_OR_PARTITION, -1), "F-733");
     }
     bench.running.stop().await.unwrap();
 }
@@ -238,13 +243,25 @@ async fn produce_refuses_as_kafka_does() {
         (
             "T-301",
             produce(-1, None, vec![("t", 0, batch(1)), ("t", 1, transactional(unknown_producer, 0))]),
-            vec![53, 53],
+            vec![TRANSACTIONAL_ID_AUTHORIZATION_FAILED, TRANSACTIONAL_ID_AUTHORIZATION_FAILED],
         ),
-        ("T-304", produce(-1, None, vec![("t", 2, batch(1)), ("u", 0, batch(1)), ("t", 0, batch(1))]), vec![3, 3, 0]),
-        ("T-308", produce(2, None, vec![("t", 0, batch(1))]), vec![21]),
-        ("T-317", produce(-1, None, vec![("t", 0, batch(1)), ("t", 1, batch(1)), ("t", 0, batch(1))]), vec![42, 0, 42]),
-        ("T-321", produce(-1, None, vec![("t", 0, Bytes::new())]), vec![87]),
-        ("T-385", produce(-1, Some("x"), vec![("t", 0, transactional(unknown_producer, 0))]), vec![49]),
+        (
+            "T-304",
+            produce(-1, None, vec![("t", 2, batch(1)), ("u", 0, batch(1)), ("t", 0, batch(1))]),
+            vec![UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_OR_PARTITION, 0],
+        ),
+        ("T-308", produce(2, None, vec![("t", 0, batch(1))]), vec![INVALID_REQUIRED_ACKS]),
+        (
+            "T-317",
+            produce(-1, None, vec![("t", 0, batch(1)), ("t", 1, batch(1)), ("t", 0, batch(1))]),
+            vec![INVALID_REQUEST, 0, INVALID_REQUEST],
+        ),
+        ("T-321", produce(-1, None, vec![("t", 0, Bytes::new())]), vec![INVALID_RECORD]),
+        (
+            "T-385",
+            produce(-1, Some("x"), vec![("t", 0, transactional(unknown_producer, 0))]),
+            vec![INVALID_PRODUCER_ID_MAPPING],
+        ),
     ] {
         assert_eq!(codes(bench.produce(9, &request).await), expected, "{rule}");
     }
@@ -328,20 +345,20 @@ async fn positions_epochs_and_sessions() {
     bench.store(0, batch(2)).await;
     let ours = bench.running.broker.identity().incarnation;
     for (rule, offset, leader_epoch, error_code) in [
-        ("T-512", 3, -1, 1),
+        ("T-512", 3, -1, OFFSET_OUT_OF_RANGE),
         ("F-732", -1, -1, 1),
         ("F-729", 0, ours, 0),
-        ("F-729", 0, ours + 1, 75),
-        ("F-729", 0, ours - 1, if ours == 0 { 0 } else { 74 }),
+        ("F-729", 0, ours + 1, UNKNOWN_LEADER_EPOCH),
+        ("F-729", 0, ours - 1, if ours == 0 { 0 } else { FENCED_LEADER_EPOCH }),
     ] {
         let mut request = fetch(&[(0, offset)]).with_max_wait_ms(600_000);
         request.topics[0].partitions[0].current_leader_epoch = leader_epoch;
         assert_eq!(bench.fetch(12, &request).await[0].error_code, error_code, "{rule}");
     }
     let session: FetchResponse = bench.send(Api::Fetch, 12, &fetch(&[(0, 0)]).with_session_epoch(1)).await;
-    assert_eq!((session.error_code, session.responses.len()), (70, 0), "F-715");
+    assert_eq!((session.error_code, session.responses.len()), (FETCH_SESSION_ID_NOT_FOUND, 0), "F-715");
     let odd = bench.fetch(12, &fetch(&[(0, 0)]).with_isolation_level(2)).await;
-    assert_eq!(odd[0].error_code, 42);
+    assert_eq!(odd[0].error_code, INVALID_REQUEST);
     let partition = OffsetForLeaderPartition::default().with_current_leader_epoch(-1);
     for (rule, requested, expected) in [("F-752", ours, (ours, 2)), ("F-752", ours + 1, (-1, -1))] {
         let topic = OffsetForLeaderTopic::default()
@@ -367,7 +384,7 @@ async fn offsets_are_listed_by_time() {
         ("T-520", 1, -1, (5, -1, 0)),
         ("T-521", 1, -2, (0, -1, 0)),
         ("T-522", 7, -3, (2, TIME + 2, 0)),
-        ("T-527", 6, -3, (-1, -1, 35)),
+        ("T-527", 6, -3, (-1, -1, UNSUPPORTED_VERSION)),
         ("T-523", 8, -4, (0, -1, 0)),
         ("T-526", 4, TIME, (0, TIME, 0)),
         ("T-526", 4, TIME + 1, (1, TIME + 1, 0)),

@@ -22,6 +22,12 @@ use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 use uuid::Uuid;
 
 use oncelog_wire::Api;
+use oncelog_wire::error_codes::{
+    BROKER_ID_NOT_REGISTERED, DELEGATION_TOKEN_REQUEST_NOT_ALLOWED, DUPLICATE_RESOURCE, ELECTION_NOT_NEEDED,
+    ILLEGAL_SASL_STATE, INVALID_REPLICA_ASSIGNMENT, INVALID_REQUEST, INVALID_UPDATE_VERSION, LOG_DIR_NOT_FOUND,
+    NO_REASSIGNMENT_IN_PROGRESS, RESOURCE_NOT_FOUND, SECURITY_DISABLED, UNACCEPTABLE_CREDENTIAL, UNKNOWN_TOPIC_ID,
+    UNKNOWN_TOPIC_OR_PARTITION, UNSUPPORTED_SASL_MECHANISM, UNSUPPORTED_VERSION,
+};
 
 use super::data_tests::Bench;
 
@@ -50,28 +56,69 @@ async fn every<Q: Encodable, A: Decodable, T: PartialEq + std::fmt::Debug>(
 async fn disabled_features_return_an_error() {
     let bench = &Bench::new().await;
     let acls = DescribeAclsRequest::default();
-    every(bench, Api::DescribeAcls, acls, |a: DescribeAclsResponse| (a.error_code, a.resources.len()), (54, 0)).await;
+    every(
+        bench,
+        Api::DescribeAcls,
+        acls,
+        |a: DescribeAclsResponse| (a.error_code, a.resources.len()),
+        (SECURITY_DISABLED, 0),
+    )
+    .await;
     let acls = CreateAclsRequest::default().with_creations(vec![AclCreation::default(); 2]);
     let codes = |a: CreateAclsResponse| a.results.iter().map(|one| one.error_code).collect::<Vec<_>>();
-    every(bench, Api::CreateAcls, acls, codes, vec![54, 54]).await;
+    every(bench, Api::CreateAcls, acls, codes, vec![SECURITY_DISABLED, SECURITY_DISABLED]).await;
     let acls = DeleteAclsRequest::default().with_filters(vec![DeleteAclsFilter::default()]);
     let codes = |a: DeleteAclsResponse| a.filter_results.iter().map(|one| one.error_code).collect::<Vec<_>>();
-    every(bench, Api::DeleteAcls, acls, codes, vec![54]).await;
+    every(bench, Api::DeleteAcls, acls, codes, vec![SECURITY_DISABLED]).await;
 
     let sasl = SaslHandshakeRequest::default().with_mechanism(text("PLAIN"));
-    every(bench, Api::SaslHandshake, sasl, |a: SaslHandshakeResponse| (a.error_code, a.mechanisms.len()), (34, 0))
-        .await;
+    every(
+        bench,
+        Api::SaslHandshake,
+        sasl,
+        |a: SaslHandshakeResponse| (a.error_code, a.mechanisms.len()),
+        (ILLEGAL_SASL_STATE, 0),
+    )
+    .await;
     let sasl = SaslAuthenticateRequest::default();
-    every(bench, Api::SaslAuthenticate, sasl, |a: SaslAuthenticateResponse| a.error_code, 34).await;
+    every(bench, Api::SaslAuthenticate, sasl, |a: SaslAuthenticateResponse| a.error_code, ILLEGAL_SASL_STATE).await;
 
     let token = CreateDelegationTokenRequest::default();
-    every(bench, Api::CreateDelegationToken, token, |a: CreateDelegationTokenResponse| a.error_code, 64).await;
+    every(
+        bench,
+        Api::CreateDelegationToken,
+        token,
+        |a: CreateDelegationTokenResponse| a.error_code,
+        DELEGATION_TOKEN_REQUEST_NOT_ALLOWED,
+    )
+    .await;
     let token = RenewDelegationTokenRequest::default();
-    every(bench, Api::RenewDelegationToken, token, |a: RenewDelegationTokenResponse| a.error_code, 64).await;
+    every(
+        bench,
+        Api::RenewDelegationToken,
+        token,
+        |a: RenewDelegationTokenResponse| a.error_code,
+        DELEGATION_TOKEN_REQUEST_NOT_ALLOWED,
+    )
+    .await;
     let token = ExpireDelegationTokenRequest::default();
-    every(bench, Api::ExpireDelegationToken, token, |a: ExpireDelegationTokenResponse| a.error_code, 64).await;
+    every(
+        bench,
+        Api::ExpireDelegationToken,
+        token,
+        |a: ExpireDelegationTokenResponse| a.error_code,
+        DELEGATION_TOKEN_REQUEST_NOT_ALLOWED,
+    )
+    .await;
     let token = DescribeDelegationTokenRequest::default();
-    every(bench, Api::DescribeDelegationToken, token, |a: DescribeDelegationTokenResponse| a.error_code, 64).await;
+    every(
+        bench,
+        Api::DescribeDelegationToken,
+        token,
+        |a: DescribeDelegationTokenResponse| a.error_code,
+        DELEGATION_TOKEN_REQUEST_NOT_ALLOWED,
+    )
+    .await;
 }
 
 /// the lists are empty, and changes that would not be enforced are refused.
@@ -84,11 +131,11 @@ async fn quotas_and_credentials() {
     for (components, expected) in [
         (vec![], 0),
         (vec![component("user", 0, Some("a")), component("client-id", 2, None)], 0),
-        (vec![component("group", 2, None)], 35),
-        (vec![component("user", 2, None), component("user", 1, None)], 42),
-        (vec![component("user", 0, None)], 42),
-        (vec![component("user", 1, Some("a"))], 42),
-        (vec![component("user", 3, None)], 42),
+        (vec![component("group", 2, None)], UNSUPPORTED_VERSION),
+        (vec![component("user", 2, None), component("user", 1, None)], INVALID_REQUEST),
+        (vec![component("user", 0, None)], INVALID_REQUEST),
+        (vec![component("user", 1, Some("a"))], INVALID_REQUEST),
+        (vec![component("user", 3, None)], INVALID_REQUEST),
     ] {
         let read = |a: DescribeClientQuotasResponse| (a.error_code, a.entries.map(|all| all.len()));
         let request = DescribeClientQuotasRequest::default().with_components(components);
@@ -108,14 +155,21 @@ async fn quotas_and_credentials() {
     ];
     let codes = |a: AlterClientQuotasResponse| a.entries.iter().map(|one| one.error_code).collect::<Vec<_>>();
     let request = AlterClientQuotasRequest::default().with_entries(entries);
-    every(bench, Api::AlterClientQuotas, request, codes, vec![0, 42, 42, 42, 42, 42]).await;
+    every(
+        bench,
+        Api::AlterClientQuotas,
+        request,
+        codes,
+        vec![0, INVALID_REQUEST, INVALID_REQUEST, INVALID_REQUEST, INVALID_REQUEST, INVALID_REQUEST],
+    )
+    .await;
 
     let codes = |a: DescribeUserScramCredentialsResponse| {
         a.results.iter().map(|one| (one.user.to_string(), one.error_code)).collect::<Vec<_>>()
     };
     let users = ["a", "b", "b"].map(|user| UserName::default().with_name(text(user))).to_vec();
     let request = DescribeUserScramCredentialsRequest::default().with_users(Some(users));
-    let expected = vec![("a".to_owned(), 91), ("b".to_owned(), 92)];
+    let expected = vec![("a".to_owned(), RESOURCE_NOT_FOUND), ("b".to_owned(), DUPLICATE_RESOURCE)];
     every(bench, Api::DescribeUserScramCredentials, request, codes, expected).await;
     let request = DescribeUserScramCredentialsRequest::default().with_users(None);
     every(bench, Api::DescribeUserScramCredentials, request, codes, vec![]).await;
@@ -126,7 +180,20 @@ async fn quotas_and_credentials() {
         .with_deletions([("a", 1), ("a", 2), ("b", 1), ("", 1), ("d", 3)].map(deletion).to_vec())
         .with_upsertions(["b", "c"].map(upsertion).to_vec());
     let codes = |a: AlterUserScramCredentialsResponse| a.results.iter().map(|one| one.error_code).collect::<Vec<_>>();
-    every(bench, Api::AlterUserScramCredentials, request, codes, vec![93, 91, 92, 54, 33]).await;
+    every(
+        bench,
+        Api::AlterUserScramCredentials,
+        request,
+        codes,
+        vec![
+            UNACCEPTABLE_CREDENTIAL,
+            RESOURCE_NOT_FOUND,
+            DUPLICATE_RESOURCE,
+            SECURITY_DISABLED,
+            UNSUPPORTED_SASL_MECHANISM,
+        ],
+    )
+    .await;
 }
 
 /// M-240 to M-245: there is one node, and everything is on it.
@@ -141,12 +208,31 @@ async fn one_node() {
     };
     let requested = Some(vec![partitions("t", vec![0, 1, 2, -1]), partitions("none", vec![0])]);
     let request = ElectLeadersRequest::default().with_topic_partitions(requested);
-    every(bench, Api::ElectLeaders, request, read, (0, vec![84, 84, 3, 3, 3])).await;
+    every(
+        bench,
+        Api::ElectLeaders,
+        request,
+        read,
+        (
+            0,
+            vec![
+                ELECTION_NOT_NEEDED,
+                ELECTION_NOT_NEEDED,
+                UNKNOWN_TOPIC_OR_PARTITION,
+                UNKNOWN_TOPIC_OR_PARTITION,
+                UNKNOWN_TOPIC_OR_PARTITION,
+            ],
+        ),
+    )
+    .await;
     let request = ElectLeadersRequest::default().with_topic_partitions(None);
     every(bench, Api::ElectLeaders, request, read, (0, vec![])).await;
     let requested = Some(vec![partitions("t", vec![0, 9])]);
     let request = ElectLeadersRequest::default().with_election_type(2).with_topic_partitions(requested);
-    assert_eq!(read(bench.send(Api::ElectLeaders, 2, &request).await), (42, vec![42, 42]));
+    assert_eq!(
+        read(bench.send(Api::ElectLeaders, 2, &request).await),
+        (INVALID_REQUEST, vec![INVALID_REQUEST, INVALID_REQUEST])
+    );
 
     let to = |index, replicas: Option<Vec<BrokerId>>| {
         ReassignablePartition::default().with_partition_index(index).with_replicas(replicas)
@@ -164,7 +250,21 @@ async fn one_node() {
     let codes = |a: AlterPartitionReassignmentsResponse| {
         a.responses[0].partitions.iter().map(|one| one.error_code).collect::<Vec<_>>()
     };
-    every(bench, Api::AlterPartitionReassignments, request, codes, vec![0, 85, 39, 39, 39, 3]).await;
+    every(
+        bench,
+        Api::AlterPartitionReassignments,
+        request,
+        codes,
+        vec![
+            0,
+            NO_REASSIGNMENT_IN_PROGRESS,
+            INVALID_REPLICA_ASSIGNMENT,
+            INVALID_REPLICA_ASSIGNMENT,
+            INVALID_REPLICA_ASSIGNMENT,
+            UNKNOWN_TOPIC_OR_PARTITION,
+        ],
+    )
+    .await;
     let request = ListPartitionReassignmentsRequest::default();
     let read = |a: ListPartitionReassignmentsResponse| (a.error_code, a.topics.len());
     every(bench, Api::ListPartitionReassignments, request, read, (0, 0)).await;
@@ -172,13 +272,20 @@ async fn one_node() {
     let topic = AlterReplicaLogDirTopic::default().with_name(name("t")).with_partitions(vec![0]);
     let dir = AlterReplicaLogDir::default().with_path(text("/no/such/directory")).with_topics(vec![topic]);
     let codes = |a: AlterReplicaLogDirsResponse| a.results[0].partitions[0].error_code;
-    every(bench, Api::AlterReplicaLogDirs, AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]), codes, 57).await;
+    every(
+        bench,
+        Api::AlterReplicaLogDirs,
+        AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]),
+        codes,
+        LOG_DIR_NOT_FOUND,
+    )
+    .await;
 
     let read = |a: UnregisterBrokerResponse| a.error_code;
     let request = UnregisterBrokerRequest::default().with_broker_id(BrokerId(77));
-    every(bench, Api::UnregisterBroker, request, read, 102).await;
+    every(bench, Api::UnregisterBroker, request, read, BROKER_ID_NOT_REGISTERED).await;
     let request = UnregisterBrokerRequest::default().with_broker_id(node);
-    every(bench, Api::UnregisterBroker, request, read, 42).await;
+    every(bench, Api::UnregisterBroker, request, read, INVALID_REQUEST).await;
 }
 
 #[tokio::test]
@@ -195,20 +302,28 @@ async fn quorum_and_features() {
         partitions.map(|one| (one.error_code, one.current_voters.len())).collect::<Vec<_>>()
     };
     every(bench, Api::DescribeQuorum, quorum("__cluster_metadata", &[0]), read, vec![(0, 1)]).await;
-    every(bench, Api::DescribeQuorum, quorum("__cluster_metadata", &[1]), read, vec![(3, 0)]).await;
-    every(bench, Api::DescribeQuorum, quorum("t", &[0, 1]), read, vec![(3, 0), (3, 0)]).await;
+    every(bench, Api::DescribeQuorum, quorum("__cluster_metadata", &[1]), read, vec![(UNKNOWN_TOPIC_OR_PARTITION, 0)])
+        .await;
+    every(
+        bench,
+        Api::DescribeQuorum,
+        quorum("t", &[0, 1]),
+        read,
+        vec![(UNKNOWN_TOPIC_OR_PARTITION, 0), (UNKNOWN_TOPIC_OR_PARTITION, 0)],
+    )
+    .await;
 
     for (feature, level, expected) in [
         ("transaction.version", 1, 0),
-        ("transaction.version", 2, 95),
-        ("metadata.version", 7, 95),
-        ("metadata.version", 0, 95),
+        ("transaction.version", 2, INVALID_UPDATE_VERSION),
+        ("metadata.version", 7, INVALID_UPDATE_VERSION),
+        ("metadata.version", 0, INVALID_UPDATE_VERSION),
         ("group.version", 1, 0),
-        ("group.version", 0, 95),
+        ("group.version", 0, INVALID_UPDATE_VERSION),
         ("share.version", 1, 0),
         ("streams.version", 1, 0),
-        ("streams.version", 0, 95),
-        ("", -1, 95),
+        ("streams.version", 0, INVALID_UPDATE_VERSION),
+        ("", -1, INVALID_UPDATE_VERSION),
     ] {
         let update = FeatureUpdateKey::default().with_feature(text(feature)).with_max_version_level(level);
         let request = UpdateFeaturesRequest::default().with_feature_updates(vec![update]);
@@ -236,7 +351,7 @@ async fn config_resources() {
         (1, vec![], 0, vec!["2 t", "4 1", "8 1"]),
         (1, vec![2, 2], 0, vec!["2 t"]),
         (1, vec![16, 32], 0, vec![]),
-        (1, vec![2, 3], 35, vec![]),
+        (1, vec![2, 3], UNSUPPORTED_VERSION, vec![]),
     ] {
         let request = ListConfigResourcesRequest::default().with_resource_types(kinds.clone());
         let response: ListConfigResourcesResponse = bench.send(Api::ListConfigResources, version, &request).await;
@@ -294,11 +409,11 @@ async fn topics_by_id() {
     for (version, topic, expected) in [
         (12, (id, None), (0, Some("t"), id)),
         (13, (id, Some("none")), (0, Some("t"), id)),
-        (12, (other, None), (100, None, other)),
-        (13, (nil, None), (42, None, nil)),
-        (12, (nil, Some("none")), (3, Some("none"), nil)),
-        (11, (id, Some("t")), (42, Some("t"), id)),
-        (10, (nil, None), (42, Some(""), nil)),
+        (12, (other, None), (UNKNOWN_TOPIC_ID, None, other)),
+        (13, (nil, None), (INVALID_REQUEST, None, nil)),
+        (12, (nil, Some("none")), (UNKNOWN_TOPIC_OR_PARTITION, Some("none"), nil)),
+        (11, (id, Some("t")), (INVALID_REQUEST, Some("t"), id)),
+        (10, (nil, None), (INVALID_REQUEST, Some(""), nil)),
     ] {
         let requested = MetadataRequestTopic::default().with_topic_id(topic.0).with_name(topic.1.map(name));
         let request =
@@ -316,10 +431,18 @@ async fn topics_by_id() {
         let response: DeleteTopicsResponse = bench.send(Api::DeleteTopics, 6, &request).await;
         response.responses.iter().map(|one| one.error_code).collect::<Vec<_>>()
     };
-    assert_eq!(delete(&[(id, Some("t"))]).await, [42], "by both");
-    assert_eq!(delete(&[(nil, None)]).await, [42], "by neither");
-    assert_eq!(delete(&[(id, None), (nil, Some("t"))]).await, [42, 42], "one topic named in two ways");
-    assert_eq!(delete(&[(id, None), (id, None)]).await, [42], "twice by id");
-    assert_eq!(delete(&[(other, None), (id, None)]).await, [100, 0], "by id");
-    assert_eq!(delete(&[(id, None), (nil, Some("t"))]).await, [100, 3], "it is gone");
+    assert_eq!(delete(&[(id, Some("t"))]).await, [INVALID_REQUEST], "by both");
+    assert_eq!(delete(&[(nil, None)]).await, [INVALID_REQUEST], "by neither");
+    assert_eq!(
+        delete(&[(id, None), (nil, Some("t"))]).await,
+        [INVALID_REQUEST, INVALID_REQUEST],
+        "one topic named in two ways"
+    );
+    assert_eq!(delete(&[(id, None), (id, None)]).await, [INVALID_REQUEST], "twice by id");
+    assert_eq!(delete(&[(other, None), (id, None)]).await, [UNKNOWN_TOPIC_ID, 0], "by id");
+    assert_eq!(
+        delete(&[(id, None), (nil, Some("t"))]).await,
+        [UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION],
+        "it is gone"
+    );
 }

@@ -10,6 +10,10 @@ use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::{
     JoinGroupRequest, JoinGroupResponse, OffsetCommitRequest, OffsetFetchRequest, SyncGroupRequest, SyncGroupResponse,
 };
+use oncelog_test_support::error_codes::{
+    FENCED_INSTANCE_ID, ILLEGAL_GENERATION, INCONSISTENT_GROUP_PROTOCOL, OFFSET_METADATA_TOO_LARGE,
+    REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ID, UNKNOWN_TOPIC_OR_PARTITION,
+};
 
 use crate::broker::TestBroker;
 use crate::process::child::until;
@@ -79,7 +83,7 @@ fn join_all(members: &mut [Joined]) -> Vec<JoinGroupResponse> {
     let sent = members[0].send_join();
     members[0].joined(sent);
     let sent: Vec<Sent> = members[1..].iter_mut().map(Joined::send_join).collect();
-    until("a rebalance", || members[0].heartbeat() == 27);
+    until("a rebalance", || members[0].heartbeat() == REBALANCE_IN_PROGRESS);
     let again = members[0].send_join();
     let mut answers = vec![members[0].joined(again)];
     answers.extend(members[1..].iter_mut().zip(sent).map(|(member, sent)| member.joined(sent)));
@@ -111,9 +115,9 @@ fn c_81_c_82_a_generation_and_what_each_gets_in_it() {
     // After a fourth member joins, no assignment is returned until all members have rejoined.
     let mut fourth = Joined::new(&broker, None, 3);
     let sent = fourth.send_join();
-    until("a rebalance", || members[0].heartbeat() == 27);
+    until("a rebalance", || members[0].heartbeat() == REBALANCE_IN_PROGRESS);
     let early = members[0].send_sync(&[]);
-    assert_eq!(members[0].synced(early).error_code, 27);
+    assert_eq!(members[0].synced(early).error_code, REBALANCE_IN_PROGRESS);
     let again: Vec<Sent> = members.iter_mut().map(Joined::send_join).collect();
     for (member, sent) in members.iter_mut().zip(again) {
         assert_eq!(member.joined(sent).generation_id, generation + 1, "one more, however many come");
@@ -166,17 +170,17 @@ fn c_75_members_go_on_after_a_restart() {
             let (client, member) = (&mut joined.client, &joined.member);
             assert_eq!(client.heartbeat(GROUP, member), 0, "{id}, kill {kill}");
             assert_eq!(client.offset_commit(GROUP, member, "t", part, round), 0, "{id}, kill {kill}");
-            for (generation, code) in [(generation - 1, 22), (generation + 1, 22)] {
+            for (generation, code) in [(generation - 1, ILLEGAL_GENERATION), (generation + 1, ILLEGAL_GENERATION)] {
                 let other = Member { generation, ..member.clone() };
                 assert_eq!(client.offset_commit(GROUP, &other, "t", part, 99), code, "{id}, kill {kill}");
                 assert_eq!(client.heartbeat(GROUP, &other), code, "{id}, kill {kill}");
             }
             let stranger = Member { id: "stranger".to_owned(), instance: None, ..member.clone() };
-            assert_eq!(client.offset_commit(GROUP, &stranger, "t", part, 99), 25, "{id}, kill {kill}");
+            assert_eq!(client.offset_commit(GROUP, &stranger, "t", part, 99), UNKNOWN_MEMBER_ID, "{id}, kill {kill}");
             assert_eq!(client.offset_fetch(GROUP, "t", part, true), (0, round), "{id}, kill {kill}");
         }
         let impostor = Member { id: ids[0].clone(), ..members[2].member.clone() };
-        assert_eq!(members[2].client.offset_commit(GROUP, &impostor, "t", 2, 99), 82, "kill {kill}");
+        assert_eq!(members[2].client.offset_commit(GROUP, &impostor, "t", 2, 99), FENCED_INSTANCE_ID, "kill {kill}");
         let synced = members[2].send_sync(&[]);
         assert_eq!(members[2].synced(synced).assignment.to_vec(), b"2", "kill {kill}");
     }
@@ -211,7 +215,11 @@ fn c_86_offsets_of_partitions_that_are_not_there() {
         let answer = client.call(version, &request);
         let codes: Vec<Vec<i16>> =
             (answer.topics.iter()).map(|topic| topic.partitions.iter().map(|part| part.error_code).collect()).collect();
-        assert_eq!(codes, [vec![3], vec![0, 3, 12, 0]], "version {version}");
+        assert_eq!(
+            codes,
+            [vec![UNKNOWN_TOPIC_OR_PARTITION], vec![0, UNKNOWN_TOPIC_OR_PARTITION, OFFSET_METADATA_TOO_LARGE, 0]],
+            "version {version}"
+        );
     }
     drop(client);
     broker.crash();
@@ -279,11 +287,15 @@ fn c_85_assignors_that_have_nothing_in_common() {
     let joined = first.receive::<JoinGroupRequest>(sent);
     assert_eq!((joined.error_code, joined.protocol_name.as_deref()), (0, Some("range")));
     let (mut other, sent) = offers(&broker, &["sticky"]);
-    assert_eq!(other.receive::<JoinGroupRequest>(sent).error_code, 23, "and nobody is disturbed");
+    assert_eq!(
+        other.receive::<JoinGroupRequest>(sent).error_code,
+        INCONSISTENT_GROUP_PROTOCOL,
+        "and nobody is disturbed"
+    );
     let member = Member { generation: joined.generation_id, id: joined.member_id.to_string(), instance: None };
     assert_eq!(first.heartbeat(GROUP, &member), 0);
     let (mut third, sent) = offers(&broker, &["roundrobin", "sticky"]);
-    until("a rebalance", || first.heartbeat(GROUP, &member) == 27);
+    until("a rebalance", || first.heartbeat(GROUP, &member) == REBALANCE_IN_PROGRESS);
     let protocols = ["range", "roundrobin"].map(|name| JoinGroupRequestProtocol::default().with_name(text(name)));
     let again = first.call(3, &Client::join_request(GROUP, &member).with_protocols(protocols.to_vec()));
     assert_eq!((again.error_code, again.protocol_name.as_deref()), (0, Some("roundrobin")), "what both know");

@@ -1,6 +1,9 @@
 //! Requests that arrive after their transaction has ended.
 
 use oncelog_clock::Clock;
+use oncelog_test_support::error_codes::{
+    CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE, NOT_ENOUGH_REPLICAS, PRODUCER_FENCED,
+};
 
 use super::invariants::check_invariants;
 use crate::process::child::until;
@@ -38,12 +41,12 @@ fn c_01_a_late_end_ends_nothing_of_another_owner() {
         write(&mut client, "id", owner, 0, "a");
         client.end_txn_surely("id", owner, commit);
         assert_eq!(late.end_txn("id", owner, commit), 0, "it comes again, and nothing is open");
-        assert_eq!(late.end_txn("id", owner, !commit), 48);
+        assert_eq!(late.end_txn("id", owner, !commit), INVALID_TXN_STATE);
         let before = client.read_all(FREE, 0, COMMITTED);
         let next = client.owner("id");
         write(&mut client, "id", next, 0, "b");
         for version in 0..=3 {
-            let fenced = if version < 2 { 47 } else { 90 };
+            let fenced = if version < 2 { INVALID_PRODUCER_EPOCH } else { PRODUCER_FENCED };
             assert_eq!(late.end_in(version, "id", owner, commit), fenced, "version {version}");
         }
         assert_eq!(client.state_of("id").as_deref(), Ok("Ongoing"));
@@ -68,8 +71,12 @@ fn c_01_a_late_end_within_one_epoch_ends_the_next_transaction_as_a_whole() {
         client.end_txn_surely(id, owner, held);
         write(&mut client, id, owner, 1, &format!("b{n}"));
         assert_eq!(late.end_txn_retrying(id, owner, held), 0, "taken for the end of what is open");
-        assert_eq!(client.produce(FREE, 0, Some(id), &Batch::transactional(owner, 2, 1)).code, 48, "it is told");
-        assert_eq!(client.end_txn(id, owner, own), if held == own { 0 } else { 48 }, "and told again");
+        assert_eq!(
+            client.produce(FREE, 0, Some(id), &Batch::transactional(owner, 2, 1)).code,
+            INVALID_TXN_STATE,
+            "it is told"
+        );
+        assert_eq!(client.end_txn(id, owner, own), if held == own { 0 } else { INVALID_TXN_STATE }, "and told again");
         shown.extend(["a", "b"].into_iter().filter(|_| held).map(|prefix| format!("{prefix}{n}-0")));
         for part in 0..2 {
             assert_eq!(client.read_all(FREE, part, COMMITTED), shown, "P2, partition {part}");
@@ -104,7 +111,8 @@ fn c_11_a_late_produce_opens_nothing() {
             Over::Committed | Over::Aborted => client.end_txn_surely(&id, owner, over == Over::Committed),
             Over::Replaced => drop(client.owner(&id)),
         }
-        let code = if matches!(over, Over::TimedOut | Over::Replaced) { 47 } else { 48 };
+        let code =
+            if matches!(over, Over::TimedOut | Over::Replaced) { INVALID_PRODUCER_EPOCH } else { INVALID_TXN_STATE };
         // The first partition has a record of the transaction, the second was only added, and the third was not added.
         let other = (part + 1) % 4;
         for (topic, part, sequence) in [(FREE, part, 1), (HELD, part, 0), (HELD, other, 0)] {
@@ -137,17 +145,21 @@ fn c_15_the_next_transaction_begins_when_the_last_one_has_ended() {
         let ending = client.send_end("id", owner, true);
         until("the decision", || other.state_of("id").as_deref() == Ok("PrepareCommit"));
         let early = Batch::transactional(owner, n + 1, 1);
-        assert_eq!(other.produce(HELD, 0, Some("id"), &early).code, 19, "transaction {n}");
+        assert_eq!(other.produce(HELD, 0, Some("id"), &early).code, NOT_ENOUGH_REPLICAS, "transaction {n}");
         if n == 0 {
-            assert_eq!(other.add_offsets("id", owner, "group"), 51);
-            assert_eq!(other.add_partitions("id", owner, &[(HELD, 0)]), [51]);
-            assert_eq!(other.end_txn("id", owner, true), 51, "it is not an empty transaction that commits");
-            assert_eq!(other.end_txn("id", owner, false), 51);
+            assert_eq!(other.add_offsets("id", owner, "group"), CONCURRENT_TRANSACTIONS);
+            assert_eq!(other.add_partitions("id", owner, &[(HELD, 0)]), [CONCURRENT_TRANSACTIONS]);
+            assert_eq!(
+                other.end_txn("id", owner, true),
+                CONCURRENT_TRANSACTIONS,
+                "it is not an empty transaction that commits"
+            );
+            assert_eq!(other.end_txn("id", owner, false), CONCURRENT_TRANSACTIONS);
         }
         scene.release();
         match client.received_end(ending) {
             0 => {}
-            51 => client.end_txn_surely("id", owner, true),
+            CONCURRENT_TRANSACTIONS => client.end_txn_surely("id", owner, true),
             code => panic!("EndTxn: {code}"),
         }
         assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, done));
@@ -168,10 +180,10 @@ fn c_16_an_end_whose_answer_was_lost_is_asked_for_again() {
         scene.connect().send_end("id", owner, commit);
         until("the outcome", || match scene.connect().end_txn("id", owner, commit) {
             0 => true,
-            51 => false,
+            CONCURRENT_TRANSACTIONS => false,
             code => panic!("EndTxn: {code}"),
         });
-        assert_eq!(client.end_txn("id", owner, !commit), 48, "the other decision");
+        assert_eq!(client.end_txn("id", owner, !commit), INVALID_TXN_STATE, "the other decision");
         expected.push((owner, commit));
         assert_eq!(markers(&mut client, FREE, 0), expected, "one marker, transaction {n}");
         assert_eq!(markers(&mut client, FREE, 1), expected, "one marker, transaction {n}");
@@ -196,7 +208,7 @@ fn c_34_an_owner_asked_for_twice() {
     let (_, early) = client.init_in(4, Some("id"), NOBODY);
     let (_, later) = client.init_in(4, Some("id"), NOBODY);
     assert_eq!((early.epoch, later.epoch), (2, 3));
-    for (version, fenced) in [(1, 47), (2, 90)] {
+    for (version, fenced) in [(1, INVALID_PRODUCER_EPOCH), (2, PRODUCER_FENCED)] {
         assert_eq!(client.add_in(version, ("id", early), &[(FREE, 0)]), fenced);
     }
     write(&mut client, "id", later, 0, "later");
@@ -223,7 +235,9 @@ fn c_53_a_commit_by_another_process() {
     let mut third = scene.connect();
     let next = third.owner("id");
     assert_eq!(next, Pid { epoch: owner.epoch + 2, ..owner }, "it was open all the time");
-    for (version, fenced) in [(0, 47), (1, 47), (2, 90), (3, 90)] {
+    for (version, fenced) in
+        [(0, INVALID_PRODUCER_EPOCH), (1, INVALID_PRODUCER_EPOCH), (2, PRODUCER_FENCED), (3, PRODUCER_FENCED)]
+    {
         assert_eq!(third.end_in(version, "id", owner, true), fenced, "version {version}");
     }
     assert_eq!(third.read_all(FREE, 0, COMMITTED), ["first-0", "prepared-0"], "nothing changed");
@@ -245,7 +259,7 @@ fn c_23_a_wall_clock_that_jumps() {
         assert_eq!(client.state_of("id").as_deref(), Ok("Ongoing"), "only time that has passed counts");
         clock.advance(2);
         until("the broker's abort", || client.state_of("id").as_deref() == Ok("CompleteAbort"));
-        assert_eq!(client.end_txn("id", owner, true), 90);
+        assert_eq!(client.end_txn("id", owner, true), PRODUCER_FENCED);
     }
     check_invariants(&mut scene, Some(&clock));
 }

@@ -1,6 +1,7 @@
 //! Producers whose state has expired, and records that a partition refuses.
 
 use oncelog_clock::Clock;
+use oncelog_test_support::error_codes::{INVALID_TIMESTAMP, OUT_OF_ORDER_SEQUENCE_NUMBER};
 
 use crate::broker::TestBroker;
 use crate::raw::batch::Batch;
@@ -30,7 +31,7 @@ fn c_63_a_producer_that_is_not_known_any_more() {
     for n in 0..7 {
         assert_eq!(send(n), (0, i64::from(n)));
     }
-    assert_eq!(send(8), (45, -1), "a gap, while it is known");
+    assert_eq!(send(8), (OUT_OF_ORDER_SEQUENCE_NUMBER, -1), "a gap, while it is known");
     clock.advance(600_001);
     assert_eq!(send(8), (0, 7), "idle too long: any sequence");
     for first in [7, 0] {
@@ -38,7 +39,7 @@ fn c_63_a_producer_that_is_not_known_any_more() {
         assert_eq!((other.delete_topic("t"), other.create_topic("t", 1)), (0, 0));
         assert_eq!(send(first), (0, 0), "the topic was made again: from {first}");
         assert_eq!(send(first + 1), (0, 1));
-        assert_eq!(send(first + 3), (45, -1));
+        assert_eq!(send(first + 3), (OUT_OF_ORDER_SEQUENCE_NUMBER, -1));
     }
 }
 
@@ -49,7 +50,11 @@ fn c_79_records_from_the_future() {
     let mut client = broker.connect();
     assert_eq!(client.create_topic("t", 1), 0);
     let dated = |timestamp| Batch { timestamp, ..Batch::plain(1) };
-    for (timestamp, code) in [(START_MS + 10 * YEAR_MS, 32), (START_MS + 3_600_001, 32), (START_MS + 3_600_000, 0)] {
+    for (timestamp, code) in [
+        (START_MS + 10 * YEAR_MS, INVALID_TIMESTAMP),
+        (START_MS + 3_600_001, INVALID_TIMESTAMP),
+        (START_MS + 3_600_000, 0),
+    ] {
         assert_eq!(client.produce("t", 0, None, &dated(timestamp)).code, code, "{}", timestamp - START_MS);
     }
     let any = [("message.timestamp.after.max.ms", "9223372036854775807")];

@@ -4,6 +4,7 @@ use bytes::Buf;
 use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use kafka_protocol::messages::{BrokerId, OffsetForLeaderEpochRequest};
 use oncelog_clock::Clock;
+use oncelog_test_support::error_codes::{FENCED_LEADER_EPOCH, OFFSET_OUT_OF_RANGE, UNKNOWN_LEADER_EPOCH};
 
 use crate::broker::TestBroker;
 use crate::raw::batch::{Batch, Codec, Pid};
@@ -98,7 +99,7 @@ fn c_77_an_offset_inside_a_batch() {
             assert_eq!(record, Some(&(offset, format!("{prefix}-{}", offset % 5))));
         }
         let codes: Vec<_> = [10, 11, -1].iter().map(|offset| client.fetch("t", 0, *offset, ALL).code).collect();
-        assert_eq!(codes, [0, 1, 1], "at the end, behind it, before the start");
+        assert_eq!(codes, [0, OFFSET_OUT_OF_RANGE, OFFSET_OUT_OF_RANGE], "at the end, behind it, before the start");
     }
 }
 
@@ -210,7 +211,15 @@ fn c_89_epochs_that_are_not_there() {
             );
             assert_eq!(end_of(&mut client, version, -1, current), (0, -1, -1), "none");
         }
-        assert_eq!(end_of(&mut client, version, last, last - 1), (74, -1, -1), "an old view of who leads");
-        assert_eq!(end_of(&mut client, version, last, last + 1), (75, -1, -1), "and one from the future");
+        assert_eq!(
+            end_of(&mut client, version, last, last - 1),
+            (FENCED_LEADER_EPOCH, -1, -1),
+            "an old view of who leads"
+        );
+        assert_eq!(
+            end_of(&mut client, version, last, last + 1),
+            (UNKNOWN_LEADER_EPOCH, -1, -1),
+            "and one from the future"
+        );
     }
 }

@@ -4,6 +4,10 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::{ListTransactionsRequest, ProduceRequest};
 use oncelog_clock::Clock;
 use oncelog_config::Config;
+use oncelog_test_support::error_codes::{
+    CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_EPOCH, INVALID_PRODUCER_ID_MAPPING, INVALID_TXN_STATE, MESSAGE_TOO_LARGE,
+    TRANSACTIONAL_ID_AUTHORIZATION_FAILED, TRANSACTIONAL_ID_NOT_FOUND, UNSTABLE_OFFSET_COMMIT,
+};
 
 use super::invariants::check_invariants;
 use crate::process::child::{eventually, until};
@@ -31,17 +35,21 @@ fn c_21_an_end_without_anything_to_end() {
     let owner = client.owner("id");
     for version in 0..=3 {
         for commit in [true, false] {
-            assert_eq!(client.end_in(version, "id", owner, commit), 48, "nothing was begun, version {version}");
+            assert_eq!(
+                client.end_in(version, "id", owner, commit),
+                INVALID_TXN_STATE,
+                "nothing was begun, version {version}"
+            );
         }
     }
     assert_eq!(client.add_partitions("id", owner, &[(FREE, 0)]), [0]);
     let mut large = Batch::transactional(owner, 0, 1);
     large.records[0].1 = Some(vec![b'x'; 2_000_000]);
-    assert_eq!(client.produce(FREE, 0, Some("id"), &large).code, 10);
+    assert_eq!(client.produce(FREE, 0, Some("id"), &large).code, MESSAGE_TOO_LARGE);
     client.end_txn_surely("id", owner, false);
     assert_eq!(
         (client.end_txn("id", owner, false), client.end_txn("id", owner, true)),
-        (0, 48),
+        (0, INVALID_TXN_STATE),
         "again, and the other"
     );
     assert_eq!(client.add_partitions("id", owner, &[(FREE, 0)]), [0]);
@@ -72,19 +80,19 @@ fn c_22_the_first_epoch_is_forgotten_and_the_second_is_not() {
     begin(&mut client, first, "lost");
     let second = eventually("the next epoch", || match client.init_for(4, Some("id"), 900_000, NOBODY) {
         (0, owner) => Some(owner),
-        (51, _) => None,
+        (CONCURRENT_TRANSACTIONS, _) => None,
         (code, _) => panic!("InitProducerId: error {code}"),
     });
     begin(&mut client, second, "kept");
     forget_the_idle(&mut client, &clock);
-    assert_eq!(client.produce(FREE, 0, Some("id"), &Batch::transactional(first, 1, 1)).code, 47);
+    assert_eq!(client.produce(FREE, 0, Some("id"), &Batch::transactional(first, 1, 1)).code, INVALID_PRODUCER_EPOCH);
     let more = Batch::transactional(second, 1, 1).values("more", 1);
     assert_eq!(client.produce(FREE, 0, Some("id"), &more).code, 0);
     client.end_txn_surely("id", second, true);
     assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "kept-0", "value-0", "more-0"]);
     // The id's producer is still known after the partition's producer state has expired.
     forget_the_idle(&mut client, &clock);
-    for (owner, code) in [(first, 47), (second, 48)] {
+    for (owner, code) in [(first, INVALID_PRODUCER_EPOCH), (second, INVALID_TXN_STATE)] {
         assert_eq!(client.produce(FREE, 0, Some("id"), &Batch::transactional(owner, 2, 1)).code, code);
     }
     check_invariants(&mut scene, Some(&clock));
@@ -99,16 +107,16 @@ fn c_36_an_id_with_an_open_transaction_is_not_forgotten() {
     assert_eq!(client.add_partitions("id", owner, &[(FREE, 0)]), [0]);
     let (_, idle) = client.init_for(4, Some("idle"), 900_000, NOBODY);
     clock.advance(120_000);
-    until("the idle one is forgotten", || client.state_of("idle") == Err(105));
+    until("the idle one is forgotten", || client.state_of("idle") == Err(TRANSACTIONAL_ID_NOT_FOUND));
     assert_eq!(client.state_of("id").as_deref(), Ok("Ongoing"));
     assert_eq!(client.produce(FREE, 0, Some("id"), &Batch::transactional(owner, 0, 1)).code, 0);
     client.end_txn_surely("id", owner, true);
     clock.advance(120_000);
-    until("and so is the other", || client.state_of("id") == Err(105));
+    until("and so is the other", || client.state_of("id") == Err(TRANSACTIONAL_ID_NOT_FOUND));
     for (id, was) in [("id", owner), ("idle", idle), ("made up", owner)] {
         for version in 0..=3 {
-            assert_eq!(client.add_in(version, (id, was), &[(FREE, 0)]), 49, "{id}");
-            assert_eq!(client.end_in(version, id, was, true), 49, "{id}");
+            assert_eq!(client.add_in(version, (id, was), &[(FREE, 0)]), INVALID_PRODUCER_ID_MAPPING, "{id}");
+            assert_eq!(client.end_in(version, id, was, true), INVALID_PRODUCER_ID_MAPPING, "{id}");
         }
         let next = client.owner(id);
         assert_eq!(client.add_partitions(id, next, &[(FREE, 0)]), [0]);
@@ -221,7 +229,7 @@ fn c_44_an_offset_of_an_open_transaction_is_not_forgotten() {
     clock.advance(8 * DAY_MS);
     until("the idle one is forgotten", || client.offset_fetch("idle", FREE, 0, true) == (0, -1));
     for (group, before) in [("new", -1), ("old", 3)] {
-        assert_eq!(client.offset_fetch(group, FREE, 0, true), (88, -1), "{group}");
+        assert_eq!(client.offset_fetch(group, FREE, 0, true), (UNSTABLE_OFFSET_COMMIT, -1), "{group}");
         assert_eq!(client.offset_fetch(group, FREE, 0, false), (0, before), "{group}");
     }
     client.end_txn_surely("id", owner, true);
@@ -255,7 +263,7 @@ fn c_44_an_offset_deleted_under_a_transaction() {
         assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, -1), "nothing is pending");
         if let Some(offset) = again {
             assert_eq!(stage(&mut client, offset), 0);
-            assert_eq!(client.offset_fetch("group", FREE, 0, true), (88, -1));
+            assert_eq!(client.offset_fetch("group", FREE, 0, true), (UNSTABLE_OFFSET_COMMIT, -1));
         }
         client.end_txn_surely("id", owner, true);
         assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, after));
@@ -295,10 +303,18 @@ fn c_50_who_writes_in_whose_name() {
             let answer = client.call(version, &to_each(id, batches));
             answer.responses[0].partition_responses.iter().map(|part| part.error_code).collect()
         };
-        assert_eq!(codes(None, &[(0, batch(mine))]), [53], "version {version}");
-        assert_eq!(codes(Some("mine"), &[(0, batch(theirs))]), [49], "version {version}");
-        assert_eq!(codes(Some("mine"), &[(0, batch(mine)), (1, batch(theirs))]), [49, 49], "version {version}");
-        assert_eq!(codes(Some("mine"), &[(0, batch(theirs)), (1, batch(mine))]), [49, 49], "version {version}");
+        assert_eq!(codes(None, &[(0, batch(mine))]), [TRANSACTIONAL_ID_AUTHORIZATION_FAILED], "version {version}");
+        assert_eq!(codes(Some("mine"), &[(0, batch(theirs))]), [INVALID_PRODUCER_ID_MAPPING], "version {version}");
+        assert_eq!(
+            codes(Some("mine"), &[(0, batch(mine)), (1, batch(theirs))]),
+            [INVALID_PRODUCER_ID_MAPPING, INVALID_PRODUCER_ID_MAPPING],
+            "version {version}"
+        );
+        assert_eq!(
+            codes(Some("mine"), &[(0, batch(theirs)), (1, batch(mine))]),
+            [INVALID_PRODUCER_ID_MAPPING, INVALID_PRODUCER_ID_MAPPING],
+            "version {version}"
+        );
     }
     for (id, owner) in [("mine", mine), ("theirs", theirs)] {
         client.end_txn_surely(id, owner, true);

@@ -4,6 +4,9 @@ use std::io::{Read, Write};
 
 use kafka_protocol::messages::{DescribeTransactionsRequest, ListTransactionsRequest, ListTransactionsResponse};
 use oncelog_clock::Clock;
+use oncelog_test_support::error_codes::{
+    CONCURRENT_TRANSACTIONS, INVALID_REQUEST, PRODUCER_FENCED, TRANSACTIONAL_ID_NOT_FOUND,
+};
 
 use super::invariants::check_invariants;
 use crate::process::child::{PATIENCE, Server, connect, eventually, now, until};
@@ -35,9 +38,9 @@ fn c_51_an_id_fenced_by_an_administrator() {
         codes.push(admin.init_for(4, Some("id"), 1, NOBODY).0);
         codes.last() == Some(&0)
     });
-    assert_eq!(codes[0], 51, "the first answer is no error");
-    assert!(codes[1..codes.len() - 1].iter().all(|code| *code == 51), "{codes:?}");
-    assert_eq!(client.end_txn("id", owner, true), 90);
+    assert_eq!(codes[0], CONCURRENT_TRANSACTIONS, "the first answer is no error");
+    assert!(codes[1..codes.len() - 1].iter().all(|code| *code == CONCURRENT_TRANSACTIONS), "{codes:?}");
+    assert_eq!(client.end_txn("id", owner, true), PRODUCER_FENCED);
     assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0"], "and readers go on");
     let again = client.owner("id");
     begin(&mut client, "id", again, "kept");
@@ -74,7 +77,7 @@ fn c_52_transactions_and_producers_as_tools_see_them() {
     begin(&mut client, "open", open, "open");
     assert_eq!(client.add_partitions("deciding", deciding, &[(HELD, 1), (FREE, 1)]), [0, 0]);
     scene.hold();
-    assert_eq!(client.end_txn("deciding", deciding, true), 51);
+    assert_eq!(client.end_txn("deciding", deciding, true), CONCURRENT_TRANSACTIONS);
     let all = [
         ("aborted", "CompleteAbort"),
         ("committed", "CompleteCommit"),
@@ -108,7 +111,10 @@ fn check_described(client: &mut Client, open: Pid) {
     let answer = client.call(0, &DescribeTransactionsRequest::default().with_transactional_ids(asked.to_vec()));
     let shown: Vec<_> =
         answer.transaction_states.iter().map(|state| (state.error_code, state.transaction_state.as_str())).collect();
-    assert_eq!(shown, [(0, "Ongoing"), (0, "PrepareCommit"), (0, "Empty"), (105, ""), (42, "")]);
+    assert_eq!(
+        shown,
+        [(0, "Ongoing"), (0, "PrepareCommit"), (0, "Empty"), (TRANSACTIONAL_ID_NOT_FOUND, ""), (INVALID_REQUEST, "")]
+    );
     let [ongoing, deciding, empty, ..] = answer.transaction_states.as_slice() else { panic!("{shown:?}") };
     assert_eq!((ongoing.producer_id.0, ongoing.producer_epoch), (open.id, open.epoch));
     assert_eq!(ongoing.transaction_timeout_ms, 60_000);
@@ -206,7 +212,7 @@ fn c_57_why_a_producer_was_fenced() {
     let second = client.owner("who");
     let bumped = |owner: Pid| Pid { epoch: owner.epoch + 1, ..owner };
     expect("init_producer_id", (first, bumped(first)));
-    assert_eq!(client.end_txn("who", first, true), 90);
+    assert_eq!(client.end_txn("who", first, true), PRODUCER_FENCED);
     expect("stale_epoch", (first, second));
     let (_, third) = client.init_for(4, Some("who"), 1, NOBODY);
     assert_eq!(client.add_partitions("who", third, &[(FREE, 0)]), [0]);

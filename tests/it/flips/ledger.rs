@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
+use oncelog_test_support::error_codes::{OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC_OR_PARTITION};
+
 use super::{Dice, below};
 use crate::raw::Client;
 use crate::raw::admin::{offset_fetch_request, offset_fetched};
@@ -13,8 +15,6 @@ use crate::raw::txn::{Member, add_partitions_request, end_txn_request};
 /// The last one is compacted.
 const PARTS: [(&str, i32); 3] = [("plain", 0), ("plain", 1), ("table", 0)];
 const IDS: [&str; 2] = ["one", "two"];
-const OFFSET_OUT_OF_RANGE: i16 = 1;
-const UNKNOWN_TOPIC: i16 = 3;
 
 /// What clients have noticed of the damage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -216,7 +216,7 @@ impl Ledger {
             let code = fetched.as_ref().map(|fetched| fetched.code);
             // These make a consumer move on, or wait for a topic that it takes to be absent.
             assert!(
-                ![Some(OFFSET_OUT_OF_RANGE), Some(UNKNOWN_TOPIC)].contains(&code),
+                ![Some(OFFSET_OUT_OF_RANGE), Some(UNKNOWN_TOPIC_OR_PARTITION)].contains(&code),
                 "{topic}-{index} at {from}: {code:?}"
             );
             let Some(fetched) = fetched.filter(|fetched| fetched.code == 0) else {

@@ -12,6 +12,7 @@ use kafka_protocol::messages::{
     MetadataResponse, ResponseHeader,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion};
+use oncelog_test_support::error_codes::{LEADER_NOT_AVAILABLE, TOPIC_AUTHORIZATION_FAILED};
 use oncelog_test_support::relay::{ANY_PORT, Connection, Relay, read_frame};
 use tempfile::TempDir;
 
@@ -22,9 +23,6 @@ use crate::raw::batch::Batch;
 use crate::raw::groups::reads;
 use crate::raw::txn::Member;
 use crate::raw::{framed, text};
-
-const LEADER_NOT_AVAILABLE: i16 = 5;
-const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 
 /// Changes a response, given the key and the version of its request.
 type Change = Box<dyn FnMut(i16, i16, Vec<u8>) -> Vec<u8> + Send>;

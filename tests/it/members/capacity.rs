@@ -8,9 +8,10 @@ use oncelog_clock::Clock;
 use oncelog_config::{Config, DeclaredAcl, IsolationLevel, Reads};
 use oncelog_server::BackEnds;
 use oncelog_test_support::child::{DEADLINE, eventually, page};
+use oncelog_test_support::error_codes::{NOT_LEADER_OR_FOLLOWER, TOPIC_AUTHORIZATION_FAILED};
 use parking_lot::Mutex;
 
-use super::{Follower, NOT_LEADER, TOPIC_AUTHORIZATION_FAILED, follower, follower_on, leader, metric, spawn_follower};
+use super::{Follower, follower, follower_on, leader, metric, spawn_follower};
 use crate::broker::TestBroker;
 use crate::cluster::await_checkpoint;
 use crate::hidden_aborts;
@@ -95,7 +96,7 @@ fn a_follower_answers_as_the_leader_through_transactions_rolls_and_deletions() {
     assert_eq!(same_answer(&leader, &follower, 10, ReadCommitted).log_start, 10);
     for (topic, offset) in [("t", 9), ("t", 17), ("none", 0)] {
         let answer = Fetched::of(&reader.call(12, &in_rack("r2", topic, offset, ReadCommitted)));
-        assert_eq!(answer.code, NOT_LEADER, "{topic} at {offset}");
+        assert_eq!(answer.code, NOT_LEADER_OR_FOLLOWER, "{topic} at {offset}");
     }
     eventually("the metric", || {
         (metric(follower.admin, "oncelog_cluster_follower_read_bytes_total") > 2e6).then_some(())
@@ -137,7 +138,7 @@ fn a_follower_that_cannot_download_the_newest_records_sends_its_consumers_back()
     assert_eq!(same_answer(&leader, &follower, 1, ReadCommitted).high_watermark, 1);
     assert_eq!(client.produce("t", 0, None, &large("a")).code, 0);
     let request = in_rack("r2", "t", 1, ReadCommitted).with_max_wait_ms(100);
-    eventually("a refusal", || (Fetched::of(&reader.call(12, &request)).code == NOT_LEADER).then_some(()));
+    eventually("a refusal", || (Fetched::of(&reader.call(12, &request)).code == NOT_LEADER_OR_FOLLOWER).then_some(()));
 }
 
 #[test]
@@ -155,7 +156,7 @@ fn a_follower_that_cannot_download_old_records_sends_their_consumers_back() {
     assert_eq!(same_answer(&leader, &follower, 29, ReadCommitted).batches().len(), 1);
     objects.set_away(true);
     let answer = Client::connect(follower.kafka).call(12, &in_rack("r2", "t", 14, ReadCommitted));
-    assert_eq!(Fetched::of(&answer).code, NOT_LEADER);
+    assert_eq!(Fetched::of(&answer).code, NOT_LEADER_OR_FOLLOWER);
 }
 
 #[test]
@@ -286,7 +287,7 @@ fn a_follower_knows_the_leader_epoch_of_topics_from_before_and_after_a_deletion(
             Fetched::of(&Client::connect(follower.kafka).call(12, &request)).code
         };
         eventually("both topics", || (code("kept", kept) == 0 && code("again", second) == 0).then_some(()));
-        assert_eq!([code("again", first), code("kept", second)], [NOT_LEADER; 2]);
+        assert_eq!([code("again", first), code("kept", second)], [NOT_LEADER_OR_FOLLOWER; 2]);
     }
 }
 

@@ -11,6 +11,7 @@ use oncelog_config::{Config, DatabaseReplication};
 use oncelog_server::BackEnds;
 use oncelog_store::disk::Disk;
 use oncelog_test_support::child::eventually;
+use oncelog_test_support::error_codes::INVALID_PRODUCER_ID_MAPPING;
 
 use super::{follower_on, metric};
 use crate::broker::TestBroker;
@@ -18,7 +19,6 @@ use crate::cluster::{await_checkpoint, begin, counts, crash, leader, long_lease,
 use crate::cluster_restore::{FORCED, HOUR_MS, assert_refused, bucket, command, dry_run};
 use crate::raw::Client;
 
-const INVALID_PRODUCER_ID_MAPPING: i16 = 49;
 const DOUBT: &str = "oncelog_cluster_doubt_timestamp_seconds";
 const POSSIBLE_LOSS: &str = "oncelog_cluster_possible_loss_timestamp_seconds";
 

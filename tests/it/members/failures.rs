@@ -18,24 +18,22 @@ use oncelog_cluster::{Checkpoint, export};
 use oncelog_config::{Config, DeclaredAcl, DeclaredUser, Secret};
 use oncelog_server::BackEnds;
 use oncelog_test_support::child::{eventually, page};
+use oncelog_test_support::error_codes::{
+    COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR, NOT_LEADER_OR_FOLLOWER, POLICY_VIOLATION,
+    SASL_AUTHENTICATION_FAILED,
+};
 use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use super::settings::await_unready;
-use super::{
-    NOT_COORDINATOR, NOT_LEADER, SASL_AUTHENTICATION_FAILED, UNAVAILABLE, find_coordinator, follower, follower_on,
-    leader, log_in, metric, secure, set_password, spawn_follower,
-};
+use super::{find_coordinator, follower, follower_on, leader, log_in, metric, secure, set_password, spawn_follower};
 use crate::broker::TestBroker;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::ReadCommitted;
 use crate::raw::http::request;
 use crate::raw::txn::Member;
 use crate::raw::{Client, text};
-
-const LOAD_IN_PROGRESS: i16 = 14;
-const POLICY_VIOLATION: i16 = 44;
 
 type Change = fn(&mut Config);
 
@@ -162,10 +160,10 @@ fn a_leader_without_its_database_tells_new_connections_to_look_elsewhere() {
     assert_eq!(leader.connect().api_versions().error_code, 0);
     assert_eq!(leader.connect().end_txn("a", producer, true), NOT_COORDINATOR);
     assert_eq!(leader.connect().heartbeat("g", &Member::default()), NOT_COORDINATOR);
-    assert_eq!(leader.connect().fetch("t", 0, 0, ReadCommitted).code, NOT_LEADER);
-    assert_eq!(leader.connect().produce("t", 0, None, &Batch::plain(1)).code, NOT_LEADER);
+    assert_eq!(leader.connect().fetch("t", 0, 0, ReadCommitted).code, NOT_LEADER_OR_FOLLOWER);
+    assert_eq!(leader.connect().produce("t", 0, None, &Batch::plain(1)).code, NOT_LEADER_OR_FOLLOWER);
     assert_eq!(lists(&mut leader.connect()), [NOT_COORDINATOR; 2]);
-    assert_eq!(find_coordinator(&mut leader.connect()), (UNAVAILABLE, -1));
+    assert_eq!(find_coordinator(&mut leader.connect()), (COORDINATOR_NOT_AVAILABLE, -1));
     assert!(leader.connect().try_call(9, &MetadataRequest::default()).is_err(), "it names itself as the leader");
     // A client behind a shared address reaches the next leader only on a new connection.
     assert!(leader.connect().ended().received.is_empty());
@@ -218,8 +216,11 @@ fn a_list_is_not_empty_while_the_leader_changes() {
     let sent = second.send(4, &ListGroupsRequest::default());
     let whole = first.call(4, &ListGroupsRequest::default());
     // A slow machine may take longer to replace the leader than a request is held.
-    assert!([(0, 1), (UNAVAILABLE, 0)].contains(&(whole.error_code, whole.groups.len())), "{whole:?}");
-    assert!([LOAD_IN_PROGRESS, UNAVAILABLE].contains(&second.receive::<ListGroupsRequest>(sent).error_code));
+    assert!([(0, 1), (COORDINATOR_NOT_AVAILABLE, 0)].contains(&(whole.error_code, whole.groups.len())), "{whole:?}");
+    assert!(
+        [COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE]
+            .contains(&second.receive::<ListGroupsRequest>(sent).error_code)
+    );
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -8,15 +8,13 @@ use kafka_protocol::messages::{
 };
 use oncelog_config::Reads;
 use oncelog_test_support::child::eventually;
+use oncelog_test_support::error_codes::{
+    BROKER_ID_NOT_REGISTERED, INVALID_REPLICA_ASSIGNMENT, INVALID_REPLICATION_FACTOR, INVALID_REQUEST,
+};
 
 use super::{Follower, follower_on, leader};
 use crate::broker::TestBroker;
 use crate::raw::{Client, text};
-
-const INVALID_REPLICATION_FACTOR: i16 = 38;
-const INVALID_REPLICA_ASSIGNMENT: i16 = 39;
-const INVALID_REQUEST: i16 = 42;
-const BROKER_ID_NOT_REGISTERED: i16 = 102;
 
 fn without_racks(leader: &TestBroker) -> [Follower; 2] {
     [2, 3].map(|node_id| follower_on(leader, node_id, leader.back_ends.connect(), |config| config.cluster.rack = None))

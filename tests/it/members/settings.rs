@@ -5,9 +5,10 @@ use oncelog_clock::Clock;
 use oncelog_config::{ClientAuth, Config, DeclaredAcl, ListenerName, Mechanism, Tls};
 use oncelog_runtime::cluster::Strictness;
 use oncelog_test_support::child::{eventually, page};
+use oncelog_test_support::error_codes::NOT_LEADER_OR_FOLLOWER;
 use tokio::runtime::Runtime;
 
-use super::{Follower, NOT_LEADER, follower_on, leader, log_in, metric, secure, set_password, spawn_follower};
+use super::{Follower, follower_on, leader, log_in, metric, secure, set_password, spawn_follower};
 use crate::broker::TestBroker;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::ReadCommitted;
@@ -123,7 +124,7 @@ fn a_follower_serves_no_records_that_the_leader_would_deny() {
         assert_eq!((client.create_topic("t", 1), client.produce("t", 0, None, &Batch::plain(1)).code), (0, 0));
         // A follower has applied the topic when it has applied a later change of the users.
         set_password(&leader, &follower.runtime, "any");
-        assert!((0..3).all(|_| read_in_rack(&mut Client::connect(follower.kafka)) == NOT_LEADER));
+        assert!((0..3).all(|_| read_in_rack(&mut Client::connect(follower.kafka)) == NOT_LEADER_OR_FOLLOWER));
         assert_eq!(metric(follower.admin, "oncelog_cluster_followed_partitions"), 0.0);
     }
 }

@@ -10,6 +10,9 @@ use oncelog_broker::telemetry;
 use oncelog_config::{Config, HostPort, ListenerName, OnSyncFailure};
 use oncelog_server::{Dependencies, start};
 use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_test_support::error_codes::{
+    CONCURRENT_TRANSACTIONS, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR,
+};
 use tempfile::TempDir;
 
 use super::child::{Server, eventually, free_port};
@@ -129,7 +132,9 @@ fn commit_again(server: &Server, producer: Pid) {
         let mut client = server.connect_again();
         match client.end_txn("id", producer, true) {
             0 => Some(()),
-            14..=16 | 51 => None,
+            COORDINATOR_LOAD_IN_PROGRESS | COORDINATOR_NOT_AVAILABLE | NOT_COORDINATOR | CONCURRENT_TRANSACTIONS => {
+                None
+            }
             code => panic!("EndTxn: error {code}"),
         }
     });

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use oncelog_test_support::error_codes::PRODUCER_FENCED;
 use serde_json::Value;
 
 use super::child::{Server, eventually};
@@ -73,7 +74,7 @@ fn every_takeover_names_both_clients_also_with_nothing_open() {
     has(&line, &["new_client_id=\"billing-2\"", &format!("new_client_address=\"{to}\"")]);
     assert_eq!(takeovers(&server), [1.0, 0.0, 0.0]);
 
-    assert_eq!(first.add_partitions("id", old, &[("t", 0)]), [90], "it is fenced");
+    assert_eq!(first.add_partitions("id", old, &[("t", 0)]), [PRODUCER_FENCED], "it is fenced");
     has(&told(&server, "reason=stale_epoch"), &["old_client_id=\"billing-1\"", "new_client_id=\"billing-2\""]);
 
     assert_eq!(second.add_partitions("id", new, &[("t", 0)]), [0]);

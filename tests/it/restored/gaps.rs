@@ -12,6 +12,7 @@ use oncelog_config::DatabaseReplication;
 use oncelog_engine::log::loss::{Certainty, GapSize};
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_test_support::child::eventually;
+use oncelog_test_support::error_codes::OFFSET_OUT_OF_RANGE;
 use serde_json::json;
 use tempfile::TempDir;
 
@@ -33,7 +34,6 @@ use crate::raw::streams::{counting, join};
 use crate::raw::txn::Member;
 use crate::retention::{earliest, names};
 
-const OFFSET_OUT_OF_RANGE: i16 = 1;
 const CHANGELOG: &str = "app-store-changelog";
 const CERTAIN: &str = "The end offsets before the restore are known";
 const ESTIMATE: &str = "Its size is an estimate";

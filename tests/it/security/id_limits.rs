@@ -3,6 +3,7 @@
 use kafka_protocol::messages::JoinGroupRequest;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use oncelog_clock::Clock;
+use oncelog_test_support::error_codes::{POLICY_VIOLATION, PRODUCER_FENCED};
 
 use crate::broker::TestBroker;
 use crate::process::child::eventually;
@@ -11,8 +12,6 @@ use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::{Isolation, produce_request};
 use crate::raw::txn::Member;
 use crate::raw::{Client, text};
-
-const POLICY_VIOLATION: i16 = 44;
 
 fn commit(client: &mut Client, group: &str) -> i16 {
     client.offset_commit(group, &Member::default(), "t", 0, 7)
@@ -91,7 +90,7 @@ fn a_directory_above_the_limits_keeps_its_offsets_deduplication_and_fencing() {
         assert_eq!((client.offset_fetch(id, "t", 0, true), commit(client, id)), ((0, 7), 0));
         client.end_txn_surely(id, owner, true);
         assert_eq!(client.owner(id).id, owner.id);
-        assert_eq!(client.add_partitions(id, owner, &[("t", 0)]), [90]);
+        assert_eq!(client.add_partitions(id, owner, &[("t", 0)]), [PRODUCER_FENCED]);
     }
     assert_eq!(client.read_all("t", 0, Isolation::ReadCommitted).len(), 6);
 }

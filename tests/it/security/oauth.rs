@@ -11,6 +11,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use kafka_protocol::messages::SaslAuthenticateRequest;
 use oncelog_auth::tls::Acceptor;
 use oncelog_config::Tls;
+use oncelog_test_support::error_codes::SASL_AUTHENTICATION_FAILED;
 use parking_lot::Mutex;
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use serde_json::{Value, json};
@@ -99,7 +100,10 @@ fn only_a_valid_token_is_accepted_and_only_for_its_lifetime() {
     for wrong in changes.map(|change| token(1, &[change])).into_iter().chain([unsigned, forged, "x".to_owned()]) {
         let mut client = server.connect();
         let answer = client.sign_in(BEARER, "", &wrong);
-        assert!(answer.error_code == 58 && answer.error_message.unwrap().contains("invalid_token"), "{wrong}");
+        assert!(
+            answer.error_code == SASL_AUTHENTICATION_FAILED && answer.error_message.unwrap().contains("invalid_token"),
+            "{wrong}"
+        );
         assert_closed(client);
     }
     eventually("the end of the token's session", || (!is_served(&mut client)).then_some(()));

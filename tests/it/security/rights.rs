@@ -3,6 +3,11 @@
 
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::{CreateTopicsRequest, FetchRequest};
+use oncelog_test_support::error_codes::{
+    CLUSTER_AUTHORIZATION_FAILED, INVALID_PRODUCER_ID_MAPPING, INVALID_TOPIC_EXCEPTION, INVALID_TXN_STATE,
+    MESSAGE_TOO_LARGE, OUT_OF_ORDER_SEQUENCE_NUMBER, REQUEST_TIMED_OUT, TOPIC_AUTHORIZATION_FAILED,
+    TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+};
 
 use crate::process::child::{Server, eventually};
 use crate::process::serve_among;
@@ -11,10 +16,6 @@ use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 use crate::raw::data::fetch_request;
 use crate::raw::{Client, http, text};
 use crate::sign_in::SignIn;
-
-const TOPIC_DENIED: i16 = 29;
-const CLUSTER_DENIED: i16 = 31;
-const ID_DENIED: i16 = 53;
 
 /// Starts a broker with the topics `own` and `hidden.topic`, and connects as the super user and as alice.
 fn start(more: &[(&str, &str)]) -> (Server, Client, Client) {
@@ -42,12 +43,16 @@ fn write_on_a_topic_gives_no_hold_on_the_transactions_of_others() {
     assert_eq!(admin.produce("own", 0, Some("foreign"), &Batch::transactional(producer, 0, 1)).code, 0);
     alice.owner("own");
     let forged = Batch::transactional(producer, 1, 1);
-    for (id, code) in [(None, ID_DENIED), (Some("foreign"), ID_DENIED), (Some("own"), 49)] {
+    for (id, code) in [
+        (None, TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
+        (Some("foreign"), TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
+        (Some("own"), INVALID_PRODUCER_ID_MAPPING),
+    ] {
         assert_eq!(alice.produce("own", 0, id, &forged).code, code, "{id:?}");
     }
-    assert_eq!(alice.init_producer(Some("foreign"), 60_000).0, ID_DENIED);
-    assert_eq!(alice.end_txn("foreign", producer, false), ID_DENIED);
-    assert_eq!(alice.write_markers(producer, false, &[("own", 0)]), [CLUSTER_DENIED]);
+    assert_eq!(alice.init_producer(Some("foreign"), 60_000).0, TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+    assert_eq!(alice.end_txn("foreign", producer, false), TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+    assert_eq!(alice.write_markers(producer, false, &[("own", 0)]), [CLUSTER_AUTHORIZATION_FAILED]);
     admin.end_txn_surely("foreign", producer, true);
     assert_eq!(admin.read_all("own", 0, ReadCommitted).len(), 1);
 }
@@ -59,13 +64,13 @@ fn an_idempotent_batch_cannot_fence_the_transactional_producer_of_another_user()
     let forged = Batch::idempotent(Pid { epoch: i16::MAX, ..producer }, 0, 1);
     for sequence in 0..2 {
         assert_eq!(admin.add_partitions("foreign", producer, &[("own", 0)]), [0]);
-        assert_eq!(alice.produce("own", 0, None, &forged).code, 48, "before the first batch");
+        assert_eq!(alice.produce("own", 0, None, &forged).code, INVALID_TXN_STATE, "before the first batch");
         let batch = Batch::transactional(producer, sequence, 1);
         for attempt in ["first", "retry"] {
             assert_eq!(admin.produce("own", 0, Some("foreign"), &batch).code, 0, "{attempt}");
         }
         admin.end_txn_surely("foreign", producer, true);
-        assert_eq!(alice.produce("own", 0, None, &forged).code, 48, "between transactions");
+        assert_eq!(alice.produce("own", 0, None, &forged).code, INVALID_TXN_STATE, "between transactions");
     }
     assert_eq!(admin.read_all("own", 0, ReadCommitted).len(), 2);
 }
@@ -76,7 +81,10 @@ fn a_transactional_batch_is_not_taken_for_a_duplicate_of_a_forged_one() {
     let producer = admin.owner("foreign");
     assert_eq!(alice.produce("own", 0, None, &Batch::idempotent(producer, 0, 1)).code, 0);
     assert_eq!(admin.add_partitions("foreign", producer, &[("own", 0)]), [0]);
-    assert_eq!(admin.produce("own", 0, Some("foreign"), &Batch::transactional(producer, 0, 1)).code, 45);
+    assert_eq!(
+        admin.produce("own", 0, Some("foreign"), &Batch::transactional(producer, 0, 1)).code,
+        OUT_OF_ORDER_SEQUENCE_NUMBER
+    );
 }
 
 #[test]
@@ -95,7 +103,11 @@ fn another_principal_can_neither_use_nor_close_a_fetch_session() {
 #[test]
 fn a_produce_that_is_too_long_is_denied_first() {
     let (_server, _, mut alice) = start(&[("ONCELOG_NET__MAX_REQUEST_BYTES", "2000000")]);
-    for (topic, id, code) in [("own", None, 10), ("hidden.topic", None, TOPIC_DENIED), ("own", Some("x"), ID_DENIED)] {
+    for (topic, id, code) in [
+        ("own", None, MESSAGE_TOO_LARGE),
+        ("hidden.topic", None, TOPIC_AUTHORIZATION_FAILED),
+        ("own", Some("x"), TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
+    ] {
         assert_eq!(alice.produce_bytes(topic, 0, id, vec![0; 2_100_000]).code, code, "{topic} {id:?}");
     }
 }
@@ -114,13 +126,13 @@ fn a_denied_request_meets_no_fault_and_a_fault_names_no_hidden_topic() {
         );
         assert_eq!(answer.status, 200);
     }
-    assert_eq!(alice.produce("hidden.topic", 0, None, &Batch::plain(1)).code, TOPIC_DENIED);
-    assert_eq!(alice.produce("own", 0, None, &Batch::plain(1)).code, 7);
-    assert_eq!(alice.init_producer(Some("foreign"), 60_000).0, ID_DENIED);
-    assert_eq!(alice.init_producer(Some("own"), 60_000).0, 7);
+    assert_eq!(alice.produce("hidden.topic", 0, None, &Batch::plain(1)).code, TOPIC_AUTHORIZATION_FAILED);
+    assert_eq!(alice.produce("own", 0, None, &Batch::plain(1)).code, REQUEST_TIMED_OUT);
+    assert_eq!(alice.init_producer(Some("foreign"), 60_000).0, TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+    assert_eq!(alice.init_producer(Some("own"), 60_000).0, REQUEST_TIMED_OUT);
     let topics = alice.metadata(None, false).topics;
     let topics: Vec<_> = topics.iter().map(|topic| (topic.name.as_ref().unwrap().as_str(), topic.error_code)).collect();
-    assert_eq!(topics, [("own", 7)]);
+    assert_eq!(topics, [("own", REQUEST_TIMED_OUT)]);
 }
 
 #[test]
@@ -131,7 +143,10 @@ fn a_collision_does_not_name_the_hidden_topic() {
         CreateTopicsRequest::default().with_topics(vec![topic.with_num_partitions(1).with_replication_factor(1)]);
     for (mut client, is_named) in [(admin, true), (alice, false)] {
         let result = client.call(7, &request).topics.remove(0);
-        assert_eq!((result.error_code, result.error_message.unwrap().contains("hidden.topic")), (17, is_named));
+        assert_eq!(
+            (result.error_code, result.error_message.unwrap().contains("hidden.topic")),
+            (INVALID_TOPIC_EXCEPTION, is_named)
+        );
     }
 }
 
@@ -142,9 +157,9 @@ fn a_repeated_denial_is_one_line_and_filtering_is_none() {
     for _ in 0..100 {
         assert_eq!(alice.metadata(None, false).topics.len(), 1);
         assert!(alice.list_groups(5, &[], &[]).is_empty());
-        assert_eq!(alice.produce("hidden.topic", 0, None, &Batch::plain(1)).code, TOPIC_DENIED);
+        assert_eq!(alice.produce("hidden.topic", 0, None, &Batch::plain(1)).code, TOPIC_AUTHORIZATION_FAILED);
     }
-    assert_eq!(alice.init_producer(Some("last\nforged"), 60_000).0, ID_DENIED);
+    assert_eq!(alice.init_producer(Some("last\nforged"), 60_000).0, TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
     let log = eventually("the last denial", || Some(server.log()).filter(|log| log.contains("forged")));
     let lines: Vec<_> = log.lines().filter(|line| line.contains("request denied")).collect();
     assert_eq!(lines.len(), 2, "{log}");

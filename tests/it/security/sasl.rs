@@ -9,6 +9,9 @@ use kafka_protocol::messages::{
 };
 use oncelog_auth::{plain, scram};
 use oncelog_engine::access::ScramMechanism::Sha256;
+use oncelog_test_support::error_codes::{
+    ILLEGAL_SASL_STATE, SASL_AUTHENTICATION_FAILED, UNSUPPORTED_SASL_MECHANISM, UNSUPPORTED_VERSION,
+};
 use oncelog_wire::Api;
 use ring::hmac;
 
@@ -63,7 +66,7 @@ fn a_wrong_password_and_an_unknown_user_get_the_same_late_answer() {
             assert_closed(client);
             answer
         });
-        assert_eq!((known.error_code, &known), (58, &unknown));
+        assert_eq!((known.error_code, &known), (SASL_AUTHENTICATION_FAILED, &unknown));
     }
     let metrics = server.metrics().unwrap();
     assert_eq!(metrics[r#"oncelog_authentications_total{mechanism="plain",result="failed"}"#], 2.0);
@@ -113,11 +116,11 @@ fn c98_a_changed_nonce_is_refused_although_the_proof_covers_it() {
         ("c=biws,r=NONCE", 0),
         ("c=biws,r=NONCE,x=extension", 0),
         ("c=biws,r=abcNONCE", 0), // librdkafka before 2.6.1
-        ("c=biws,r=abdNONCE", 58),
-        ("c=biws,r=abcabcNONCE", 58),
-        ("c=biws,r=NONCEx", 58),
-        ("c=biws,r=abc", 58),
-        ("c=eSws,r=NONCE", 58),
+        ("c=biws,r=abdNONCE", SASL_AUTHENTICATION_FAILED),
+        ("c=biws,r=abcabcNONCE", SASL_AUTHENTICATION_FAILED),
+        ("c=biws,r=NONCEx", SASL_AUTHENTICATION_FAILED),
+        ("c=biws,r=abc", SASL_AUTHENTICATION_FAILED),
+        ("c=eSws,r=NONCE", SASL_AUTHENTICATION_FAILED),
     ] {
         let (mut client, challenge) = challenged(&server, "alice");
         assert_eq!(client.sasl_authenticate(proved(&challenge, front)).error_code, code, "{front}");
@@ -136,7 +139,7 @@ fn c98_a_replayed_or_wrong_proof_is_refused() {
     for last in [recorded, old_proof, with_proof(&STANDARD.encode([0; 32])), with_proof(""), String::new()] {
         let (mut client, challenge) = challenged(&server, "alice");
         let answer = client.sasl_authenticate(last.replace("NONCE", challenge.split(',').next().unwrap()));
-        assert_eq!((answer.error_code, answer.auth_bytes.len()), (58, 0), "{last}");
+        assert_eq!((answer.error_code, answer.auth_bytes.len()), (SASL_AUTHENTICATION_FAILED, 0), "{last}");
         assert_closed(client);
     }
 }
@@ -177,7 +180,7 @@ fn c99_long_frames_and_unknown_mechanisms_are_refused() {
     for mechanism in ["PLAIN", "GSSAPI", ""] {
         let mut client = server.connect();
         let answer = client.sasl_handshake(1, mechanism);
-        assert_eq!((answer.error_code, answer.mechanisms), (33, vec![text(SCRAM)]));
+        assert_eq!((answer.error_code, answer.mechanisms), (UNSUPPORTED_SASL_MECHANISM, vec![text(SCRAM)]));
         assert_closed(client);
     }
     server.connect().send_bytes(&[0x16, 3, 1, 2, 0]);
@@ -189,7 +192,7 @@ fn a_newer_client_may_ask_for_versions_again() {
     let server = broker(&[]);
     let mut client = server.connect();
     client.send_bytes(&framed(&[0, 18, 0, 99, 0, 0, 0, 7, 0xff, 0xff]));
-    assert_eq!(client.receive_frame()[..6], [0, 0, 0, 7, 0, 35]);
+    assert_eq!(client.receive_frame()[..6], [0, 0, 0, 7, 0, u8::try_from(UNSUPPORTED_VERSION).unwrap()]);
     assert_eq!(client.call(0, &ApiVersionsRequest::default()).error_code, 0);
     assert!(is_served(&mut client.signed_in("PLAIN", "bob", "builder")));
 }
@@ -211,7 +214,7 @@ fn bytes_after_a_failure_are_not_served() {
                 client.send(2, &password("wonderland"));
             }
             client.send(9, &produce);
-            assert_eq!(client.receive::<SaslAuthenticateRequest>(wrong).error_code, 58);
+            assert_eq!(client.receive::<SaslAuthenticateRequest>(wrong).error_code, SASL_AUTHENTICATION_FAILED);
             assert_closed(client);
         }
     }
@@ -244,8 +247,8 @@ fn a_session_without_an_end_refuses_further_sasl_and_stays() {
     let server = broker(&[]);
     let mut client = server.connect();
     assert_eq!(client.sign_in(SCRAM, "bob", "builder").session_lifetime_ms, 0);
-    assert_eq!(client.sasl_handshake(1, SCRAM).error_code, 34);
-    assert_eq!(client.call(2, &password("wonderland")).error_code, 34);
+    assert_eq!(client.sasl_handshake(1, SCRAM).error_code, ILLEGAL_SASL_STATE);
+    assert_eq!(client.call(2, &password("wonderland")).error_code, ILLEGAL_SASL_STATE);
     assert!(is_served(&mut client));
 }
 
@@ -284,7 +287,7 @@ fn c97_reauthentication_cannot_change_the_user_or_be_left_unfinished() {
     {
         let mut client = alice(&server);
         let answer = client.sign_in(mechanism, user, password);
-        assert!(answer.error_code == 58 && answer.error_message.unwrap().contains(words));
+        assert!(answer.error_code == SASL_AUTHENTICATION_FAILED && answer.error_message.unwrap().contains(words));
         assert_closed(client);
     }
     let mut client = alice(&server);

@@ -16,6 +16,11 @@ use oncelog_auth::scram::salted_password;
 use oncelog_config::{Config, ListenerName, Mechanism};
 use oncelog_engine::access::ScramMechanism::{self, Sha256, Sha512};
 use oncelog_engine::access::{ANY, CLUSTER, Operation, PatternType, Permission, ResourceType};
+use oncelog_test_support::error_codes::{
+    CLUSTER_AUTHORIZATION_FAILED, DUPLICATE_RESOURCE, INVALID_REQUEST, POLICY_VIOLATION, RESOURCE_NOT_FOUND,
+    SASL_AUTHENTICATION_FAILED, SECURITY_DISABLED, TOPIC_AUTHORIZATION_FAILED, UNACCEPTABLE_CREDENTIAL,
+    UNSUPPORTED_SASL_MECHANISM,
+};
 
 use crate::broker::TestBroker;
 use crate::process::child::{eventually, run};
@@ -119,28 +124,28 @@ fn each_acl_and_filter_has_its_own_result_s_871_to_s_875() {
     let client = &mut broker.connect();
     let read = |topic| deny(Operation::Read, topic);
     let (creations, expected): (Vec<_>, Vec<i16>) = [
-        (read("a").with_resource_type(ANY), 42),
+        (read("a").with_resource_type(ANY), INVALID_REQUEST),
         (read("a"), 0),
-        (read("a").with_resource_pattern_type(2), 42),
-        (read("a").with_operation(0), 42),
-        (read("a").with_permission_type(ANY), 42),
-        (read(""), 42),
+        (read("a").with_resource_pattern_type(2), INVALID_REQUEST),
+        (read("a").with_operation(0), INVALID_REQUEST),
+        (read("a").with_permission_type(ANY), INVALID_REQUEST),
+        (read(""), INVALID_REQUEST),
         (read("b"), 0),
         (deny(Operation::Write, "a"), 0),
-        (read("c"), 44),
+        (read("c"), POLICY_VIOLATION),
         (read("a"), 0),
     ]
     .into_iter()
     .unzip();
     assert_eq!(create(client, creations), expected);
-    assert_eq!(create(client, vec![read("a"); 10_001]), [44; 10_001]);
+    assert_eq!(create(client, vec![read("a"); 10_001]), [POLICY_VIOLATION; 10_001]);
     assert_eq!(acls(client).unwrap(), ["a [3, 4]", "b [3]"]);
     let (filters, expected): (Vec<_>, Vec<(i16, usize)>) = [
-        (named(None).with_operation(0), (42, 0)),
+        (named(None).with_operation(0), (INVALID_REQUEST, 0)),
         (named(Some("a")), (0, 2)),
-        (named(None).with_pattern_type_filter(0), (42, 0)),
-        (named(None).with_resource_type_filter(99), (42, 0)),
-        (named(None).with_permission_type(0), (42, 0)),
+        (named(None).with_pattern_type_filter(0), (INVALID_REQUEST, 0)),
+        (named(None).with_resource_type_filter(99), (INVALID_REQUEST, 0)),
+        (named(None).with_permission_type(0), (INVALID_REQUEST, 0)),
         (named(None).with_operation(Operation::Write.code()), (0, 1)),
         (named(Some("c")), (0, 0)),
     ]
@@ -157,7 +162,7 @@ fn a_change_is_in_force_with_the_next_request_s_866() {
     assert_eq!(admin.create_topic("t", 1), 0);
     for _ in 0..25 {
         assert_eq!(create(&mut admin, vec![deny(Operation::Write, "t")]), [0]);
-        assert_eq!(writer.produce("t", 0, None, &Batch::plain(1)).code, 29);
+        assert_eq!(writer.produce("t", 0, None, &Batch::plain(1)).code, TOPIC_AUTHORIZATION_FAILED);
         assert_eq!(delete(&mut admin, vec![named(None)]), [(0, 1)]);
         assert_eq!(writer.produce("t", 0, None, &Batch::plain(1)).code, 0);
     }
@@ -170,10 +175,14 @@ fn reading_needs_describe_and_changing_needs_alter_on_the_cluster_s_869() {
         let client = &mut broker.connect();
         let only = deny(granted, CLUSTER).with_resource_type(ResourceType::Cluster.code());
         assert_eq!(create(client, vec![only.with_permission_type(Permission::Allow.code())]), [0]);
-        assert_eq!(create(client, vec![deny(Operation::Read, "t")]), [31]);
-        assert_eq!(delete(client, vec![named(None)]), [(31, 0)]);
-        assert_eq!(alter(client, vec![password("a", Sha256, "pw")], &[]), [31]);
-        let expected = if may_read { (Ok(vec!["kafka-cluster [8]".into()]), Ok(vec![])) } else { (Err(31), Err(31)) };
+        assert_eq!(create(client, vec![deny(Operation::Read, "t")]), [CLUSTER_AUTHORIZATION_FAILED]);
+        assert_eq!(delete(client, vec![named(None)]), [(CLUSTER_AUTHORIZATION_FAILED, 0)]);
+        assert_eq!(alter(client, vec![password("a", Sha256, "pw")], &[]), [CLUSTER_AUTHORIZATION_FAILED]);
+        let expected = if may_read {
+            (Ok(vec!["kafka-cluster [8]".into()]), Ok(vec![]))
+        } else {
+            (Err(CLUSTER_AUTHORIZATION_FAILED), Err(CLUSTER_AUTHORIZATION_FAILED))
+        };
         assert_eq!((acls(client), users(client, &[])), expected);
     }
 }
@@ -199,7 +208,20 @@ fn each_user_has_its_own_result_a_372_a_373() {
         of("f"),
         of("h"),
     ];
-    assert_eq!(alter(client, upsertions, &["f", "g"]), [93, 0, 33, 93, 93, 93, 92, 91, 44]);
+    assert_eq!(
+        alter(client, upsertions, &["f", "g"]),
+        [
+            UNACCEPTABLE_CREDENTIAL,
+            0,
+            UNSUPPORTED_SASL_MECHANISM,
+            UNACCEPTABLE_CREDENTIAL,
+            UNACCEPTABLE_CREDENTIAL,
+            UNACCEPTABLE_CREDENTIAL,
+            DUPLICATE_RESOURCE,
+            RESOURCE_NOT_FOUND,
+            POLICY_VIOLATION
+        ]
+    );
     assert_eq!(users(client, &[]).unwrap(), ["a 0 [1, 2]"]);
     assert_eq!(users(client, &["a", "b", "a"]).unwrap(), ["a 92 []", "b 91 []"]);
 }
@@ -217,9 +239,9 @@ fn a_password_works_until_it_is_replaced_or_deleted() {
     let sign_in = |password| broker.connect().sign_in("SCRAM-SHA-256", "a", password).error_code;
     let client = &mut broker.connect().signed_in("SCRAM-SHA-256", "a", "old");
     assert_eq!(alter(client, vec![password("a", Sha256, "new")], &[]), [0]);
-    assert_eq!(["old", "new"].map(sign_in), [58, 0]);
+    assert_eq!(["old", "new"].map(sign_in), [SASL_AUTHENTICATION_FAILED, 0]);
     assert_eq!(alter(client, vec![], &["a"]), [0]);
-    assert_eq!(sign_in("new"), 58);
+    assert_eq!(sign_in("new"), SASL_AUTHENTICATION_FAILED);
 }
 
 #[test]
@@ -234,10 +256,10 @@ fn a_start_without_security_neither_shows_nor_loses_what_is_stored_s_868() {
         broker.connect()
     };
     let mut client = restart(false);
-    assert_eq!((acls(&mut client), users(&mut client, &[])), (Err(54), Ok(vec![])));
-    assert_eq!(create(&mut client, vec![deny(Operation::All, "u")]), [54]);
-    assert_eq!(delete(&mut client, vec![named(None)]), [(54, 0)]);
-    assert_eq!(alter(&mut client, vec![password("b", Sha256, "pw")], &["a"]), [91, 54]);
+    assert_eq!((acls(&mut client), users(&mut client, &[])), (Err(SECURITY_DISABLED), Ok(vec![])));
+    assert_eq!(create(&mut client, vec![deny(Operation::All, "u")]), [SECURITY_DISABLED]);
+    assert_eq!(delete(&mut client, vec![named(None)]), [(SECURITY_DISABLED, 0)]);
+    assert_eq!(alter(&mut client, vec![password("b", Sha256, "pw")], &["a"]), [RESOURCE_NOT_FOUND, SECURITY_DISABLED]);
     assert_eq!(client.create_topic("t", 1), 0);
     assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, 0);
     drop(client);

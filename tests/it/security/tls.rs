@@ -5,6 +5,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use oncelog_test_support::error_codes::TOPIC_AUTHORIZATION_FAILED;
 use tempfile::TempDir;
 
 use super::sasl::{NO_TIMEOUT, await_log, is_served};
@@ -65,7 +66,7 @@ fn rules_name_the_user_and_a_client_without_a_certificate_is_anonymous() {
         )
     };
     let server = with("tls.principal_rules=RULE:^CN=(.*)$/$1/U");
-    assert_eq!(certs.connect(&server, None).unwrap().create_topic("t", 1), 29);
+    assert_eq!(certs.connect(&server, None).unwrap().create_topic("t", 1), TOPIC_AUTHORIZATION_FAILED);
     assert_eq!(certs.connect(&server, Some(&certs)).unwrap().create_topic("t", 1), 0);
     assert!(certs.connect(&server, Some(&Certs::new())).is_none());
     let server = with("tls.principal_rules=RULE:^OU=(.*)$/$1/");
@@ -83,7 +84,7 @@ fn with_sasl_a_certificate_does_not_name_the_user() {
     await_log(&server, "security.protocol must be SASL_SSL here");
     let client =
         server.connect().tls(&certs.file("ca.crt"), Some((&certs.file("client.crt"), &certs.file("client.key"))));
-    assert_eq!(client.signed_in("PLAIN", "a", "b").create_topic("t", 1), 29);
+    assert_eq!(client.signed_in("PLAIN", "a", "b").create_topic("t", 1), TOPIC_AUTHORIZATION_FAILED);
 }
 
 #[test]

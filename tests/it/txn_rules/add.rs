@@ -1,5 +1,10 @@
 //! AddPartitionsToTxn and AddOffsetsToTxn, versions 0 to 3 (T-210 to T-214, T-231, T-232).
 
+use oncelog_test_support::error_codes::{
+    CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_EPOCH, INVALID_PRODUCER_ID_MAPPING, INVALID_REQUEST, INVALID_TXN_STATE,
+    OPERATION_NOT_ATTEMPTED, PRODUCER_FENCED, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION,
+};
+
 use super::Standing::{Deciding, Empty, Ongoing, Over, Unknown};
 use super::{Claim, FREE, HELD, Scene, Standing};
 use crate::raw::Client;
@@ -10,23 +15,23 @@ type Line = (Standing, Claim, i16, i16);
 
 const LINES: &[Line] = &[
     // T-212.
-    (Unknown, Claim::Owner, 49, 49),
+    (Unknown, Claim::Owner, INVALID_PRODUCER_ID_MAPPING, INVALID_PRODUCER_ID_MAPPING),
     // This check precedes the comparisons below (T-020).
-    (Deciding(true), Claim::Owner, 51, 51),
-    (Deciding(false), Claim::Owner, 51, 51),
-    (Deciding(true), Claim::Other, 51, 51),
-    (Deciding(true), Claim::Lower, 51, 51),
-    (Deciding(false), Claim::Higher, 51, 51),
-    (Empty, Claim::Other, 49, 49),
-    (Ongoing, Claim::Other, 49, 49),
-    (Over(true), Claim::Other, 49, 49),
+    (Deciding(true), Claim::Owner, CONCURRENT_TRANSACTIONS, CONCURRENT_TRANSACTIONS),
+    (Deciding(false), Claim::Owner, CONCURRENT_TRANSACTIONS, CONCURRENT_TRANSACTIONS),
+    (Deciding(true), Claim::Other, CONCURRENT_TRANSACTIONS, CONCURRENT_TRANSACTIONS),
+    (Deciding(true), Claim::Lower, CONCURRENT_TRANSACTIONS, CONCURRENT_TRANSACTIONS),
+    (Deciding(false), Claim::Higher, CONCURRENT_TRANSACTIONS, CONCURRENT_TRANSACTIONS),
+    (Empty, Claim::Other, INVALID_PRODUCER_ID_MAPPING, INVALID_PRODUCER_ID_MAPPING),
+    (Ongoing, Claim::Other, INVALID_PRODUCER_ID_MAPPING, INVALID_PRODUCER_ID_MAPPING),
+    (Over(true), Claim::Other, INVALID_PRODUCER_ID_MAPPING, INVALID_PRODUCER_ID_MAPPING),
     // A higher epoch is refused like a lower one.
-    (Empty, Claim::Lower, 47, 90),
-    (Empty, Claim::Higher, 47, 90),
-    (Ongoing, Claim::Lower, 47, 90),
-    (Ongoing, Claim::Higher, 47, 90),
-    (Over(false), Claim::Lower, 47, 90),
-    (Over(false), Claim::Higher, 47, 90),
+    (Empty, Claim::Lower, INVALID_PRODUCER_EPOCH, PRODUCER_FENCED),
+    (Empty, Claim::Higher, INVALID_PRODUCER_EPOCH, PRODUCER_FENCED),
+    (Ongoing, Claim::Lower, INVALID_PRODUCER_EPOCH, PRODUCER_FENCED),
+    (Ongoing, Claim::Higher, INVALID_PRODUCER_EPOCH, PRODUCER_FENCED),
+    (Over(false), Claim::Lower, INVALID_PRODUCER_EPOCH, PRODUCER_FENCED),
+    (Over(false), Claim::Higher, INVALID_PRODUCER_EPOCH, PRODUCER_FENCED),
     // The current producer succeeds when no markers are pending.
     (Empty, Claim::Owner, 0, 0),
     (Ongoing, Claim::Owner, 0, 0),
@@ -74,14 +79,22 @@ fn checks_that_precede_the_coordinator() {
     let mut client = scene.connect();
     let owner = client.owner("id");
     for version in 0..=3 {
-        assert_eq!(client.add_in(version, ("", owner), &[(FREE, 0)]), 42, "row 1");
-        assert_eq!(client.add_offsets_in(version, ("", owner), "group"), 42, "row 1");
-        assert_eq!(client.add_in(version, ("id", owner), &[("none", 0)]), 3, "T-211");
-        assert_eq!(client.add_in(version, ("id", owner), &[(FREE, 99)]), 3, "T-211");
-        assert_eq!(client.add_in(version, ("id", owner), &[("__consumer_offsets", 0)]), 29, "T-211");
+        assert_eq!(client.add_in(version, ("", owner), &[(FREE, 0)]), INVALID_REQUEST, "row 1");
+        assert_eq!(client.add_offsets_in(version, ("", owner), "group"), INVALID_REQUEST, "row 1");
+        assert_eq!(client.add_in(version, ("id", owner), &[("none", 0)]), UNKNOWN_TOPIC_OR_PARTITION, "T-211");
+        assert_eq!(client.add_in(version, ("id", owner), &[(FREE, 99)]), UNKNOWN_TOPIC_OR_PARTITION, "T-211");
+        assert_eq!(
+            client.add_in(version, ("id", owner), &[("__consumer_offsets", 0)]),
+            TOPIC_AUTHORIZATION_FAILED,
+            "T-211"
+        );
     }
-    assert_eq!(client.add_partitions("id", owner, &[(FREE, 0), (FREE, 99), (HELD, 0)]), [55, 3, 55], "T-211");
+    assert_eq!(
+        client.add_partitions("id", owner, &[(FREE, 0), (FREE, 99), (HELD, 0)]),
+        [OPERATION_NOT_ATTEMPTED, UNKNOWN_TOPIC_OR_PARTITION, OPERATION_NOT_ATTEMPTED],
+        "T-211"
+    );
     assert_eq!(client.state_of("id").as_deref(), Ok("Empty"), "T-211: nothing was added");
     let batch = Batch::transactional(owner, 0, 1);
-    assert_eq!(client.produce(FREE, 0, Some("id"), &batch).code, 48, "T-211: nothing was added");
+    assert_eq!(client.produce(FREE, 0, Some("id"), &batch).code, INVALID_TXN_STATE, "T-211: nothing was added");
 }

@@ -1,5 +1,9 @@
 //! Kills between the steps of a transaction (T-718, C-16).
 
+use oncelog_test_support::error_codes::{
+    CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE, PRODUCER_FENCED,
+};
+
 use super::{FREE, HELD, Scene};
 use crate::process::child::until;
 use crate::raw::Client;
@@ -67,7 +71,11 @@ fn check_before_the_end(journal_bytes: i64) {
         assert_eq!(client.fetch(topic, 0, 0, COMMITTED).last_stable, 1, "P3");
         assert_eq!(client.produce(topic, 0, Some("id"), &Batch::transactional(owner, 1, 1).values("id", 1)).code, 0);
     }
-    assert_eq!(client.produce(FREE, 1, Some("id"), &Batch::transactional(owner, 0, 1)).code, 48, "T-373");
+    assert_eq!(
+        client.produce(FREE, 1, Some("id"), &Batch::transactional(owner, 0, 1)).code,
+        INVALID_TXN_STATE,
+        "T-373"
+    );
     assert_eq!(client.add_partitions("id", owner, &[(FREE, 1)]), [0]);
     assert_eq!(client.produce(FREE, 1, Some("id"), &Batch::transactional(owner, 0, 1)).code, 0);
     client.end_txn_surely("id", owner, true);
@@ -88,13 +96,13 @@ fn check_between_the_decision_and_the_last_marker(journal_bytes: i64) {
         let mut client = scene.connect();
         let owner = begin(&mut client, "id");
         scene.hold();
-        assert_eq!(client.end_txn("id", owner, commit), 51);
+        assert_eq!(client.end_txn("id", owner, commit), CONCURRENT_TRANSACTIONS);
         until("the other marker", || markers(&mut client, FREE) == [(owner, commit)]);
         assert_eq!(markers(&mut client, HELD), []);
         scene.crash_and_start(|_| {});
         client = scene.connect();
         check_over(&mut client, "id", owner, commit);
-        assert_eq!(client.end_txn("id", owner, !commit), 48, "the other decision is never carried out");
+        assert_eq!(client.end_txn("id", owner, !commit), INVALID_TXN_STATE, "the other decision is never carried out");
         assert_eq!(client.end_txn("id", owner, commit), 0, "C-16: asked again");
         assert_eq!(client.who("id"), owner);
     }
@@ -111,7 +119,7 @@ fn check_a_kill_while_a_marker_is_retried_again_and_again(journal_bytes: i64) {
     let mut client = scene.connect();
     let owner = begin(&mut client, "id");
     scene.hold();
-    assert_eq!(client.end_txn("id", owner, true), 51);
+    assert_eq!(client.end_txn("id", owner, true), CONCURRENT_TRANSACTIONS);
     for _ in 0..3 {
         scene.crash_and_start(|_| {});
     }
@@ -136,7 +144,7 @@ fn check_right_after_the_answer(journal_bytes: i64) {
             client = scene.connect();
             check_over(&mut client, "id", owner, commit);
             assert_eq!(client.end_txn("id", owner, commit), 0, "C-16: asked again");
-            assert_eq!(client.end_txn("id", owner, !commit), 48);
+            assert_eq!(client.end_txn("id", owner, !commit), INVALID_TXN_STATE);
         }
     }
 }
@@ -188,7 +196,7 @@ fn check_after_an_owner_was_made(journal_bytes: i64) {
     assert_eq!(client.init_in(4, Some("id"), NOBODY), (0, Pid { epoch: 2, ..first }));
     scene.crash_and_start(|_| {});
     client = scene.connect();
-    assert_eq!(client.init_in(4, Some("id"), second).0, 90, "T-117 over a restart");
+    assert_eq!(client.init_in(4, Some("id"), second).0, PRODUCER_FENCED, "T-117 over a restart");
     let (code, other) = client.init_in(4, Some("other"), NOBODY);
     assert_eq!(code, 0);
     assert!(other.id > first.id, "T-132 R: never a producer id twice");
@@ -207,14 +215,18 @@ fn check_while_an_owner_is_fenced(journal_bytes: i64) {
     let mut client = scene.connect();
     let was = begin(&mut client, "id");
     scene.hold();
-    assert_eq!(client.init_in(4, Some("id"), NOBODY).0, 51);
+    assert_eq!(client.init_in(4, Some("id"), NOBODY).0, CONCURRENT_TRANSACTIONS);
     until("it is decided", || client.state_of("id").as_deref() == Ok("PrepareAbort"));
     scene.crash_and_start(|_| {});
     client = scene.connect();
     check_over(&mut client, "id", Pid { epoch: was.epoch + 1, ..was }, false);
     for topic in TOPICS {
-        assert_eq!(client.produce(topic, 0, Some("id"), &Batch::transactional(was, 1, 1)).code, 47, "P4");
+        assert_eq!(
+            client.produce(topic, 0, Some("id"), &Batch::transactional(was, 1, 1)).code,
+            INVALID_PRODUCER_EPOCH,
+            "P4"
+        );
     }
-    assert_eq!(client.end_txn("id", was, true), 90, "P4");
+    assert_eq!(client.end_txn("id", was, true), PRODUCER_FENCED, "P4");
     assert_eq!(client.owner("id"), Pid { epoch: was.epoch + 2, ..was }, "T-140");
 }

@@ -1,5 +1,10 @@
 //! EndTxn (T-251 to T-254), including its responses while markers are pending.
 
+use oncelog_test_support::error_codes::{
+    CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_EPOCH, INVALID_PRODUCER_ID_MAPPING, INVALID_REQUEST, INVALID_TXN_STATE,
+    PRODUCER_FENCED, TRANSACTIONAL_ID_NOT_FOUND,
+};
+
 use super::Standing::{Deciding, Empty, Ongoing, Over, Unknown};
 use super::{Claim, FREE, HELD, PARTS, Scene, Standing};
 use crate::process::child::until;
@@ -16,31 +21,31 @@ type Line = (Standing, Claim, bool, i16, i16);
 
 const LINES: &[Line] = &[
     // T-253 step 3: the id must exist.
-    (Unknown, Claim::Owner, COMMIT, 49, 49),
-    (Unknown, Claim::Owner, ABORT, 49, 49),
+    (Unknown, Claim::Owner, COMMIT, INVALID_PRODUCER_ID_MAPPING, INVALID_PRODUCER_ID_MAPPING),
+    (Unknown, Claim::Owner, ABORT, INVALID_PRODUCER_ID_MAPPING, INVALID_PRODUCER_ID_MAPPING),
     // The producer id is checked first (step 4), then the epoch (step 5), then the state.
-    (Empty, Claim::Other, COMMIT, 49, 49),
-    (Ongoing, Claim::Other, COMMIT, 49, 49),
-    (Deciding(COMMIT), Claim::Other, COMMIT, 49, 49),
-    (Over(COMMIT), Claim::Other, COMMIT, 49, 49),
-    (Empty, Claim::Lower, ABORT, 47, 90),
-    (Empty, Claim::Higher, ABORT, 47, 90),
-    (Ongoing, Claim::Lower, COMMIT, 47, 90),
-    (Ongoing, Claim::Higher, COMMIT, 47, 90),
-    (Deciding(ABORT), Claim::Lower, ABORT, 47, 90),
-    (Deciding(ABORT), Claim::Higher, ABORT, 47, 90),
-    (Over(ABORT), Claim::Lower, ABORT, 47, 90),
-    (Over(ABORT), Claim::Higher, ABORT, 47, 90),
+    (Empty, Claim::Other, COMMIT, INVALID_PRODUCER_ID_MAPPING, INVALID_PRODUCER_ID_MAPPING),
+    (Ongoing, Claim::Other, COMMIT, INVALID_PRODUCER_ID_MAPPING, INVALID_PRODUCER_ID_MAPPING),
+    (Deciding(COMMIT), Claim::Other, COMMIT, INVALID_PRODUCER_ID_MAPPING, INVALID_PRODUCER_ID_MAPPING),
+    (Over(COMMIT), Claim::Other, COMMIT, INVALID_PRODUCER_ID_MAPPING, INVALID_PRODUCER_ID_MAPPING),
+    (Empty, Claim::Lower, ABORT, INVALID_PRODUCER_EPOCH, PRODUCER_FENCED),
+    (Empty, Claim::Higher, ABORT, INVALID_PRODUCER_EPOCH, PRODUCER_FENCED),
+    (Ongoing, Claim::Lower, COMMIT, INVALID_PRODUCER_EPOCH, PRODUCER_FENCED),
+    (Ongoing, Claim::Higher, COMMIT, INVALID_PRODUCER_EPOCH, PRODUCER_FENCED),
+    (Deciding(ABORT), Claim::Lower, ABORT, INVALID_PRODUCER_EPOCH, PRODUCER_FENCED),
+    (Deciding(ABORT), Claim::Higher, ABORT, INVALID_PRODUCER_EPOCH, PRODUCER_FENCED),
+    (Over(ABORT), Claim::Lower, ABORT, INVALID_PRODUCER_EPOCH, PRODUCER_FENCED),
+    (Over(ABORT), Claim::Higher, ABORT, INVALID_PRODUCER_EPOCH, PRODUCER_FENCED),
     // For the current producer, the result depends on the state (step 7).
-    (Empty, Claim::Owner, COMMIT, 48, 48),
-    (Empty, Claim::Owner, ABORT, 48, 48),
-    (Deciding(COMMIT), Claim::Owner, COMMIT, 51, 51),
-    (Deciding(COMMIT), Claim::Owner, ABORT, 51, 51),
-    (Deciding(ABORT), Claim::Owner, COMMIT, 51, 51),
-    (Deciding(ABORT), Claim::Owner, ABORT, 51, 51),
+    (Empty, Claim::Owner, COMMIT, INVALID_TXN_STATE, INVALID_TXN_STATE),
+    (Empty, Claim::Owner, ABORT, INVALID_TXN_STATE, INVALID_TXN_STATE),
+    (Deciding(COMMIT), Claim::Owner, COMMIT, CONCURRENT_TRANSACTIONS, CONCURRENT_TRANSACTIONS),
+    (Deciding(COMMIT), Claim::Owner, ABORT, CONCURRENT_TRANSACTIONS, CONCURRENT_TRANSACTIONS),
+    (Deciding(ABORT), Claim::Owner, COMMIT, CONCURRENT_TRANSACTIONS, CONCURRENT_TRANSACTIONS),
+    (Deciding(ABORT), Claim::Owner, ABORT, CONCURRENT_TRANSACTIONS, CONCURRENT_TRANSACTIONS),
     (Over(COMMIT), Claim::Owner, COMMIT, 0, 0),
-    (Over(COMMIT), Claim::Owner, ABORT, 48, 48),
-    (Over(ABORT), Claim::Owner, COMMIT, 48, 48),
+    (Over(COMMIT), Claim::Owner, ABORT, INVALID_TXN_STATE, INVALID_TXN_STATE),
+    (Over(ABORT), Claim::Owner, COMMIT, INVALID_TXN_STATE, INVALID_TXN_STATE),
     (Over(ABORT), Claim::Owner, ABORT, 0, 0),
 ];
 
@@ -52,7 +57,7 @@ fn check(scene: &Scene, client: &mut Client, (version, line): &(i16, Line)) {
     assert_eq!(code, if *version < 2 { old } else { new }, "T-253, version {version}: {line:?}");
     // A refused request changes nothing.
     let shown = match standing {
-        Unknown => Err(105),
+        Unknown => Err(TRANSACTIONAL_ID_NOT_FOUND),
         Empty => Ok("Empty"),
         Ongoing => Ok("Ongoing"),
         Deciding(COMMIT) => Ok("PrepareCommit"),
@@ -79,7 +84,7 @@ fn an_open_transaction_ends_as_asked() {
     let mut client = scene.connect();
     for version in VERSIONS {
         let nobody = Claim::Other.of(scene.bring(&mut client, "x", Unknown));
-        assert_eq!(client.end_in(version, "", nobody, COMMIT), 42, "T-253 step 1, version {version}");
+        assert_eq!(client.end_in(version, "", nobody, COMMIT), INVALID_REQUEST, "T-253 step 1, version {version}");
         for (commit, state) in [(COMMIT, "CompleteCommit"), (ABORT, "CompleteAbort")] {
             let id = scene.fresh_id();
             let owner = scene.bring(&mut client, &id, Ongoing);
@@ -106,10 +111,10 @@ fn begin(client: &mut Client, (version, _, id): &Held) {
 fn ask_while_held(client: &mut Client, (version, commit, id): &Held) {
     let owner = client.who(id);
     let mut end = |commit| client.end_in(*version, id, owner, commit);
-    assert_eq!(end(*commit), 51, "the decision stands, its marker does not: {id}");
-    assert_eq!(end(*commit), 51, "the same again: {id}");
-    assert_eq!(end(!*commit), 51, "the other one: {id}");
-    assert_eq!(end(!*commit), 51, "and again: {id}");
+    assert_eq!(end(*commit), CONCURRENT_TRANSACTIONS, "the decision stands, its marker does not: {id}");
+    assert_eq!(end(*commit), CONCURRENT_TRANSACTIONS, "the same again: {id}");
+    assert_eq!(end(!*commit), CONCURRENT_TRANSACTIONS, "the other one: {id}");
+    assert_eq!(end(!*commit), CONCURRENT_TRANSACTIONS, "and again: {id}");
 }
 
 fn ask_when_over(client: &mut Client, (version, commit, id): &Held) {
@@ -118,7 +123,11 @@ fn ask_when_over(client: &mut Client, (version, commit, id): &Held) {
     until(over, || client.state_of(id).as_deref() == Ok(over));
     let owner = client.who(id);
     let mut end = |commit| client.end_in(*version, id, owner, commit);
-    assert_eq!([end(!*commit), end(*commit), end(*commit), end(!*commit)], [48, 0, 0, 48], "{id}");
+    assert_eq!(
+        [end(!*commit), end(*commit), end(*commit), end(!*commit)],
+        [INVALID_TXN_STATE, 0, 0, INVALID_TXN_STATE],
+        "{id}"
+    );
 }
 
 /// While markers are pending, both outcomes get CONCURRENT_TRANSACTIONS. Afterwards the first outcome succeeds and the

@@ -7,6 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use oncelog_engine::coordinator::rows::Rows;
 use oncelog_store::StoreError;
 use oncelog_store::meta::CoordinatorStore;
+use oncelog_test_support::error_codes::{
+    CONCURRENT_TRANSACTIONS, INVALID_TXN_STATE, KAFKA_STORAGE_ERROR, NOT_COORDINATOR, NOT_ENOUGH_REPLICAS,
+    TRANSACTIONAL_ID_NOT_FOUND,
+};
 
 use super::{FREE, HELD, Scene};
 use crate::process::child::{connect, until};
@@ -61,20 +65,36 @@ fn a_coordinator_that_cannot_write_refuses_and_changes_nothing() {
     assert_eq!(client.produce(FREE, 0, Some("id"), &Batch::transactional(owner, 0, 1)).code, 0);
     full.store(true, Ordering::Release);
     for version in 0..=4 {
-        assert_eq!(client.init_in(version, Some("idle"), NOBODY).0, 16, "InitProducerId {version}");
-        assert_eq!(client.init_in(version, Some("new"), NOBODY).0, 16, "InitProducerId {version}, unknown");
+        assert_eq!(client.init_in(version, Some("idle"), NOBODY).0, NOT_COORDINATOR, "InitProducerId {version}");
+        assert_eq!(
+            client.init_in(version, Some("new"), NOBODY).0,
+            NOT_COORDINATOR,
+            "InitProducerId {version}, unknown"
+        );
     }
     for version in 0..=3 {
-        assert_eq!(client.add_in(version, ("id", owner), &[(FREE, 1)]), 16, "AddPartitionsToTxn {version}");
-        assert_eq!(client.add_in(version, ("idle", idle), &[(FREE, 1)]), 16, "AddPartitionsToTxn {version}, first");
-        assert_eq!(client.add_offsets_in(version, ("id", owner), "other"), 16, "AddOffsetsToTxn {version}");
+        assert_eq!(
+            client.add_in(version, ("id", owner), &[(FREE, 1)]),
+            NOT_COORDINATOR,
+            "AddPartitionsToTxn {version}"
+        );
+        assert_eq!(
+            client.add_in(version, ("idle", idle), &[(FREE, 1)]),
+            NOT_COORDINATOR,
+            "AddPartitionsToTxn {version}, first"
+        );
+        assert_eq!(
+            client.add_offsets_in(version, ("id", owner), "other"),
+            NOT_COORDINATOR,
+            "AddOffsetsToTxn {version}"
+        );
         let staged = client.stage_in(version, ("id", owner), "group", &nobody, (FREE, 0, 9));
-        assert_eq!(staged, 16, "TxnOffsetCommit {version}");
+        assert_eq!(staged, NOT_COORDINATOR, "TxnOffsetCommit {version}");
         for commit in [true, false] {
-            assert_eq!(client.end_in(version, "id", owner, commit), 16, "EndTxn {version}");
+            assert_eq!(client.end_in(version, "id", owner, commit), NOT_COORDINATOR, "EndTxn {version}");
         }
     }
-    assert_eq!(client.offset_commit("group", &nobody, FREE, 0, 5), 16, "OffsetCommit");
+    assert_eq!(client.offset_commit("group", &nobody, FREE, 0, 5), NOT_COORDINATOR, "OffsetCommit");
     check_unchanged(&mut client, owner, idle);
     full.store(false, Ordering::Release);
     check_unchanged(&mut client, owner, idle);
@@ -90,11 +110,15 @@ fn a_coordinator_that_cannot_write_refuses_and_changes_nothing() {
 fn check_unchanged(client: &mut Client, owner: Pid, idle: Pid) {
     assert_eq!((client.state_of("id").as_deref(), client.who("id")), (Ok("Ongoing"), owner));
     assert_eq!((client.state_of("idle").as_deref(), client.who("idle")), (Ok("Empty"), idle));
-    assert_eq!(client.state_of("new"), Err(105));
+    assert_eq!(client.state_of("new"), Err(TRANSACTIONAL_ID_NOT_FOUND));
     assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, -1));
     let fetched = client.fetch(FREE, 0, 0, Isolation::ReadCommitted);
     assert_eq!(fetched.last_stable, 1);
-    assert_eq!(client.produce(FREE, 1, Some("id"), &Batch::transactional(owner, 0, 1)).code, 48, "not added");
+    assert_eq!(
+        client.produce(FREE, 1, Some("id"), &Batch::transactional(owner, 0, 1)).code,
+        INVALID_TXN_STATE,
+        "not added"
+    );
     let sequence = i32::try_from(fetched.high_watermark).unwrap() - 1;
     let said = client.produce(FREE, 0, Some("id"), &Batch::transactional(owner, sequence, 1));
     assert_eq!(said.code, 0, "the permission that EndTxn closed is open again");
@@ -109,10 +133,10 @@ fn fencing_is_retried_on_a_full_disk() {
     assert_eq!(client.add_partitions("id", owner, &[(FREE, 0)]), [0]);
     assert_eq!(client.produce(FREE, 0, Some("id"), &Batch::transactional(owner, 0, 1)).code, 0);
     full.store(true, Ordering::Release);
-    assert_eq!(client.init_in(4, Some("id"), NOBODY).0, 51);
+    assert_eq!(client.init_in(4, Some("id"), NOBODY).0, CONCURRENT_TRANSACTIONS);
     assert_eq!(client.state_of("id").as_deref(), Ok("Ongoing"), "P7: not decided, so not shown");
     let late = client.produce(FREE, 0, Some("id"), &Batch::transactional(owner, 1, 1));
-    assert_eq!(late.code, 19, "sealed all the same");
+    assert_eq!(late.code, NOT_ENOUGH_REPLICAS, "sealed all the same");
     full.store(false, Ordering::Release);
     until("it is aborted", || client.state_of("id").as_deref() == Ok("CompleteAbort"));
     assert_eq!(client.read_all(FREE, 0, Isolation::ReadCommitted), ["first-0"]);
@@ -154,13 +178,13 @@ fn a_marker_that_cannot_be_written_is_tried_again() {
         tries += 1.0;
         until("another try", || scraped(&scene, RETRIES) >= tries);
     }
-    assert_eq!(waiting.received_end(sent), 51, "it has waited its bounded time");
+    assert_eq!(waiting.received_end(sent), CONCURRENT_TRANSACTIONS, "it has waited its bounded time");
     assert_eq!(client.fetch(HELD, 0, 0, Isolation::ReadCommitted).last_stable, 1, "P3");
     scene.release();
     clock.advance(1_000);
     until("it completes by itself", || client.state_of("id").as_deref() == Ok("CompleteCommit"));
     client.end_txn_surely("id", owner, true);
-    assert_eq!(client.end_txn("id", owner, false), 48);
+    assert_eq!(client.end_txn("id", owner, false), INVALID_TXN_STATE);
     assert_eq!(client.read_all(HELD, 0, Isolation::ReadCommitted), ["first-0", "value-0"]);
 }
 
@@ -175,7 +199,7 @@ fn a_batch_that_cannot_be_written_is_not_there() {
     assert_eq!(client.produce(HELD, 0, Some("id"), &batch(0)).code, 0);
     scene.hold();
     for _ in 0..3 {
-        assert_eq!(client.produce(HELD, 0, Some("id"), &batch(1)).code, 56);
+        assert_eq!(client.produce(HELD, 0, Some("id"), &batch(1)).code, KAFKA_STORAGE_ERROR);
         let shown = client.fetch(HELD, 0, 0, Isolation::ReadUncommitted);
         assert_eq!((shown.high_watermark, shown.last_stable), (2, 1));
     }

@@ -1,6 +1,10 @@
 //! The errors of a fenced producer (T-607, C-29) in every API and version of the classic protocol.
 
 use oncelog_clock::Clock;
+use oncelog_test_support::error_codes::{
+    CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_EPOCH, INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED,
+    TRANSACTIONAL_ID_NOT_FOUND,
+};
 
 use super::{FREE, HELD, Scene};
 use crate::process::child::until;
@@ -32,8 +36,22 @@ struct Codes {
     init_old: i16,
 }
 
-const FENCED: Codes = Codes { produce: 47, add: 90, add_old: 47, stage: 47, init: 90, init_old: 47 };
-const FORGOTTEN: Codes = Codes { produce: 49, add: 49, add_old: 49, stage: 49, init: 0, init_old: 0 };
+const FENCED: Codes = Codes {
+    produce: INVALID_PRODUCER_EPOCH,
+    add: PRODUCER_FENCED,
+    add_old: INVALID_PRODUCER_EPOCH,
+    stage: INVALID_PRODUCER_EPOCH,
+    init: PRODUCER_FENCED,
+    init_old: INVALID_PRODUCER_EPOCH,
+};
+const FORGOTTEN: Codes = Codes {
+    produce: INVALID_PRODUCER_ID_MAPPING,
+    add: INVALID_PRODUCER_ID_MAPPING,
+    add_old: INVALID_PRODUCER_ID_MAPPING,
+    stage: INVALID_PRODUCER_ID_MAPPING,
+    init: 0,
+    init_old: 0,
+};
 
 /// Sends every request with the old producer id and epoch, and checks the error codes.
 fn check(client: &mut Client, id: &str, was: Pid, why: Why, codes: &Codes) {
@@ -122,7 +140,7 @@ fn when_its_id_was_forgotten() {
     clock.advance(60_000);
     until("it is forgotten", || {
         clock.advance(60_000);
-        client.state_of("id") == Err(105)
+        client.state_of("id") == Err(TRANSACTIONAL_ID_NOT_FOUND)
     });
     check(&mut client, "id", was, Why::Expired, &FORGOTTEN);
     let (code, new) = client.init_in(4, Some("id"), was);
@@ -145,18 +163,18 @@ fn while_its_abort_is_carried_out() {
     assert_eq!(client.who("id"), now, "T-603: shown at once");
     with_time(&clock, || {
         for version in 0..=3 {
-            let fenced = if version < 2 { 47 } else { 90 };
-            assert_eq!(client.add_in(version, ("id", was), &[(FREE, 1)]), 51, "row b");
-            assert_eq!(client.add_offsets_in(version, ("id", was), "group"), 51, "row b");
+            let fenced = if version < 2 { INVALID_PRODUCER_EPOCH } else { PRODUCER_FENCED };
+            assert_eq!(client.add_in(version, ("id", was), &[(FREE, 1)]), CONCURRENT_TRANSACTIONS, "row b");
+            assert_eq!(client.add_offsets_in(version, ("id", was), "group"), CONCURRENT_TRANSACTIONS, "row b");
             let staged = client.stage_in(version, ("id", was), "group", &Member::default(), (FREE, 0, 1));
-            assert_eq!(staged, 47, "row c");
+            assert_eq!(staged, INVALID_PRODUCER_EPOCH, "row c");
             for commit in [true, false] {
                 assert_eq!(client.end_in(version, "id", was, commit), fenced, "row d");
             }
         }
         for version in 3..=4 {
-            assert_eq!(client.init_in(version, Some("id"), was).0, 51, "row h");
-            assert_eq!(client.init_in(version, Some("id"), NOBODY).0, 51, "row i");
+            assert_eq!(client.init_in(version, Some("id"), was).0, CONCURRENT_TRANSACTIONS, "row h");
+            assert_eq!(client.init_in(version, Some("id"), NOBODY).0, CONCURRENT_TRANSACTIONS, "row i");
         }
         scene.release();
         until("it is over", || client.state_of("id").as_deref() == Ok("CompleteAbort"));

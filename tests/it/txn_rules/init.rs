@@ -30,6 +30,9 @@ enum Gets {
 
 use Gets::Fenced;
 use Named::{Nothing, Stranger};
+use oncelog_test_support::error_codes::{
+    CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_EPOCH, INVALID_REQUEST, INVALID_TRANSACTION_TIMEOUT, PRODUCER_FENCED,
+};
 
 const fn new(epoch: i16) -> Call {
     Call(Nothing, Gets::Epoch(epoch))
@@ -73,7 +76,7 @@ fn check_idle(scene: &Scene, client: &mut Client, (version, (rule, calls)): &(i1
                 assert_eq!(*first.get_or_insert(given.id), given.id, "{rule}, version {version}, call {n}");
             }
             Fenced => {
-                let fenced = if *version < 4 { 47 } else { 90 };
+                let fenced = if *version < 4 { INVALID_PRODUCER_EPOCH } else { PRODUCER_FENCED };
                 assert_eq!(code, fenced, "{rule}, version {version}, call {n}");
             }
         }
@@ -99,9 +102,13 @@ fn checks_that_precede_the_state_check() {
             assert_eq!((code, given.epoch), (0, 0), "T-105");
             assert!(ids.insert(given.id), "T-105, T-149: never one twice");
         }
-        assert_eq!(client.init_in(version, Some(""), NOBODY).0, 42, "T-106");
+        assert_eq!(client.init_in(version, Some(""), NOBODY).0, INVALID_REQUEST, "T-106");
         for timeout_ms in [i32::MIN, -1, 0, 900_001, i32::MAX] {
-            assert_eq!(client.init_for(version, Some("id"), timeout_ms, NOBODY).0, 50, "T-109: {timeout_ms}");
+            assert_eq!(
+                client.init_for(version, Some("id"), timeout_ms, NOBODY).0,
+                INVALID_TRANSACTION_TIMEOUT,
+                "T-109: {timeout_ms}"
+            );
         }
         let id = scene.fresh_id();
         for (timeout_ms, epoch) in [(1, 0), (900_000, 1)] {
@@ -114,7 +121,7 @@ fn checks_that_precede_the_state_check() {
         for id in [None, Some("id")] {
             for (producer_id, epoch) in [(-1, 0), (0, -1), (5, -1), (-5, -5), (-2, 3)] {
                 let pair = Pid { id: producer_id, epoch };
-                assert_eq!(client.init_in(version, id, pair).0, 42, "T-104: {pair:?}");
+                assert_eq!(client.init_in(version, id, pair).0, INVALID_REQUEST, "T-104: {pair:?}");
             }
         }
         let (code, given) = client.init_in(version, None, Pid { id: 3, epoch: 4 });
@@ -125,13 +132,13 @@ fn checks_that_precede_the_state_check() {
 /// Each row has the producer id and epoch sent during an open transaction, the first response, the resulting state, and
 /// the result for the producer of the next epoch (T-130, T-140, T-145).
 const OPEN: &[(Option<Claim>, i16, &str)] = &[
-    (None, 51, "CompleteAbort"),
+    (None, CONCURRENT_TRANSACTIONS, "CompleteAbort"),
     // T-144.
-    (Some(Claim::Owner), 51, "CompleteAbort"),
+    (Some(Claim::Owner), CONCURRENT_TRANSACTIONS, "CompleteAbort"),
     // T-145, X-82: a zombie has no effect, even with the right producer id.
-    (Some(Claim::Lower), 90, "Ongoing"),
-    (Some(Claim::Higher), 90, "Ongoing"),
-    (Some(Claim::Other), 90, "Ongoing"),
+    (Some(Claim::Lower), PRODUCER_FENCED, "Ongoing"),
+    (Some(Claim::Higher), PRODUCER_FENCED, "Ongoing"),
+    (Some(Claim::Other), PRODUCER_FENCED, "Ongoing"),
 ];
 
 fn check_open(scene: &Scene, client: &mut Client, (version, line): &(i16, (Option<Claim>, i16, &str))) {
@@ -142,7 +149,7 @@ fn check_open(scene: &Scene, client: &mut Client, (version, line): &(i16, (Optio
     let id = scene.fresh_id();
     let owner = scene.bring(client, &id, Ongoing);
     let pair = claim.map_or(NOBODY, |claim| claim.of(owner));
-    let code = if code == 90 && *version < 4 { 47 } else { code };
+    let code = if code == PRODUCER_FENCED && *version < 4 { INVALID_PRODUCER_EPOCH } else { code };
     assert_eq!(client.init_in(*version, Some(&id), pair).0, code, "version {version}: {line:?}");
     until(state, || client.state_of(&id).as_deref() == Ok(state));
     if state == "Ongoing" {
@@ -151,7 +158,7 @@ fn check_open(scene: &Scene, client: &mut Client, (version, line): &(i16, (Optio
     }
     // T-144: the old producer id and epoch are now refused, because the classic protocol does not remember them.
     if claim.is_some() {
-        let fenced = if *version < 4 { 47 } else { 90 };
+        let fenced = if *version < 4 { INVALID_PRODUCER_EPOCH } else { PRODUCER_FENCED };
         assert_eq!(client.init_in(*version, Some(&id), pair).0, fenced, "version {version}: {line:?}");
     }
     let (code, next) = client.init_in(*version, Some(&id), NOBODY);
@@ -179,7 +186,11 @@ fn of_an_id_whose_decision_is_carried_out() {
         let id = scene.fresh_id();
         let owner = scene.bring(client, &id, Deciding(*commit));
         let pair = claim.map_or(NOBODY, |claim| claim.of(owner));
-        assert_eq!(client.init_in(*version, Some(&id), pair).0, 51, "{commit} {version} {claim:?}");
+        assert_eq!(
+            client.init_in(*version, Some(&id), pair).0,
+            CONCURRENT_TRANSACTIONS,
+            "{commit} {version} {claim:?}"
+        );
     });
 }
 
@@ -198,6 +209,6 @@ fn epochs_as_they_are_seen() {
     }
     let owner = client.owner("c");
     assert_eq!(client.add_partitions("c", owner, &[(FREE, 0)]), [0]);
-    assert_eq!(client.init_in(4, Some("c"), NOBODY).0, 51, "at once");
+    assert_eq!(client.init_in(4, Some("c"), NOBODY).0, CONCURRENT_TRANSACTIONS, "at once");
     assert_eq!(client.owner("c"), Pid { epoch: 2, ..owner }, "begin, another instance comes");
 }

@@ -1,5 +1,10 @@
 //! Produce within transactions, versions 3 to 9 (T-301, T-306, T-316, T-358, T-373, T-377, T-385).
 
+use oncelog_test_support::error_codes::{
+    CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_EPOCH, INVALID_PRODUCER_ID_MAPPING, INVALID_RECORD, INVALID_TXN_STATE,
+    KAFKA_STORAGE_ERROR, NOT_ENOUGH_REPLICAS, OUT_OF_ORDER_SEQUENCE_NUMBER, TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+};
+
 use super::Standing::{Deciding, Empty, Ongoing, Over, Unknown};
 use super::{Claim, FREE, HELD, Scene, Standing};
 use crate::process::child::until;
@@ -13,26 +18,26 @@ type Line = (Standing, Claim, i32, i16);
 /// The cases of T-385 and T-373 in which the partition has no state for the producer.
 const LINES: &[Line] = &[
     (Ongoing, Claim::Owner, 0, 0),
-    (Ongoing, Claim::Owner, 1, 48),
-    (Empty, Claim::Owner, 0, 48),
-    (Over(true), Claim::Owner, 0, 48),
-    (Over(false), Claim::Owner, 0, 48),
-    (Deciding(true), Claim::Owner, 0, 19),
-    (Deciding(false), Claim::Owner, 0, 19),
-    (Deciding(true), Claim::Owner, 1, 19),
-    (Ongoing, Claim::Lower, 0, 47),
-    (Ongoing, Claim::Higher, 0, 47),
-    (Empty, Claim::Lower, 0, 47),
-    (Empty, Claim::Higher, 0, 47),
-    (Over(true), Claim::Lower, 0, 47),
-    (Over(true), Claim::Higher, 0, 47),
-    (Deciding(true), Claim::Lower, 0, 47),
-    (Deciding(true), Claim::Higher, 0, 47),
-    (Ongoing, Claim::Other, 0, 49),
-    (Empty, Claim::Other, 0, 49),
-    (Over(true), Claim::Other, 0, 49),
-    (Deciding(true), Claim::Other, 0, 49),
-    (Unknown, Claim::Owner, 0, 49),
+    (Ongoing, Claim::Owner, 1, INVALID_TXN_STATE),
+    (Empty, Claim::Owner, 0, INVALID_TXN_STATE),
+    (Over(true), Claim::Owner, 0, INVALID_TXN_STATE),
+    (Over(false), Claim::Owner, 0, INVALID_TXN_STATE),
+    (Deciding(true), Claim::Owner, 0, NOT_ENOUGH_REPLICAS),
+    (Deciding(false), Claim::Owner, 0, NOT_ENOUGH_REPLICAS),
+    (Deciding(true), Claim::Owner, 1, NOT_ENOUGH_REPLICAS),
+    (Ongoing, Claim::Lower, 0, INVALID_PRODUCER_EPOCH),
+    (Ongoing, Claim::Higher, 0, INVALID_PRODUCER_EPOCH),
+    (Empty, Claim::Lower, 0, INVALID_PRODUCER_EPOCH),
+    (Empty, Claim::Higher, 0, INVALID_PRODUCER_EPOCH),
+    (Over(true), Claim::Lower, 0, INVALID_PRODUCER_EPOCH),
+    (Over(true), Claim::Higher, 0, INVALID_PRODUCER_EPOCH),
+    (Deciding(true), Claim::Lower, 0, INVALID_PRODUCER_EPOCH),
+    (Deciding(true), Claim::Higher, 0, INVALID_PRODUCER_EPOCH),
+    (Ongoing, Claim::Other, 0, INVALID_PRODUCER_ID_MAPPING),
+    (Empty, Claim::Other, 0, INVALID_PRODUCER_ID_MAPPING),
+    (Over(true), Claim::Other, 0, INVALID_PRODUCER_ID_MAPPING),
+    (Deciding(true), Claim::Other, 0, INVALID_PRODUCER_ID_MAPPING),
+    (Unknown, Claim::Owner, 0, INVALID_PRODUCER_ID_MAPPING),
 ];
 
 fn check(scene: &Scene, client: &mut Client, (version, line): &(i16, Line)) {
@@ -67,12 +72,12 @@ fn what_comes_after_the_decision_is_not_in_it() {
     scene.hold();
     scene.check_all(&lines, |_, client, (commit, id)| {
         let owner = client.who(id);
-        assert_eq!(client.end_txn(id, owner, *commit), 51);
+        assert_eq!(client.end_txn(id, owner, *commit), CONCURRENT_TRANSACTIONS);
         for version in 3..=9 {
             for topic in [HELD, FREE] {
                 let late = Batch::transactional(owner, 1, 1).values("late", 1);
                 let said = client.produce_in(version, (topic, 0), Some(id), &late);
-                assert_eq!(said.code, 19, "X-98 R, T-373: {id}, {topic}, version {version}");
+                assert_eq!(said.code, NOT_ENOUGH_REPLICAS, "X-98 R, T-373: {id}, {topic}, version {version}");
             }
         }
     });
@@ -105,7 +110,7 @@ fn a_producer_is_fenced_while_its_abort_is_in_progress() {
         assert_eq!(client.produce(part.0, part.1, Some("id"), &Batch::transactional(owner, 0, 1)).code, 0);
     }
     scene.hold();
-    assert_eq!(client.init_in(4, Some("id"), NOBODY).0, 51);
+    assert_eq!(client.init_in(4, Some("id"), NOBODY).0, CONCURRENT_TRANSACTIONS);
     until("it is decided", || client.state_of("id").as_deref() == Ok("PrepareAbort"));
     // A partition that is sealed but has no marker yet returns a retriable error.
     let mut end = |part| client.list_offsets(FREE, part, LATEST, Isolation::ReadUncommitted).1;
@@ -113,12 +118,16 @@ fn a_producer_is_fenced_while_its_abort_is_in_progress() {
     for version in 3..=9 {
         for (at, sequence) in [((FREE, 0), 1), ((FREE, 1), 0), ((FREE, 2), 0)] {
             let said = client.produce_in(version, at, Some("id"), &Batch::transactional(owner, sequence, 1));
-            assert_eq!(said.code, 47, "T-385, version {version}: {at:?}");
+            assert_eq!(said.code, INVALID_PRODUCER_EPOCH, "T-385, version {version}: {at:?}");
         }
         // This partition is sealed and has no marker yet, so the client gets the final error only on a retry. A batch
         // that shares a turn with a marker that hits a full disk also gets a retriable error.
         let said = client.produce_in(version, (HELD, 0), Some("id"), &Batch::transactional(owner, 1, 1));
-        assert!(matches!(said.code, 19 | 47 | 56), "T-608, version {version}: {}", said.code);
+        assert!(
+            matches!(said.code, NOT_ENOUGH_REPLICAS | INVALID_PRODUCER_EPOCH | KAFKA_STORAGE_ERROR),
+            "T-608, version {version}: {}",
+            said.code
+        );
     }
 }
 
@@ -139,13 +148,18 @@ fn forged_batches() {
         assert_eq!(good.code, 0, "version {version}");
         sequence += 1;
         let lines: [(&str, Option<&str>, Batch, i16); 7] = [
-            ("T-301: no transactional id", None, batch(0, sequence), 53),
-            ("T-316 R, X-87: another's id, owned by the caller", Some("other"), batch(0, sequence), 49),
-            ("T-373: an id nobody knows", Some("unknown"), batch(0, sequence), 49),
-            ("X-7: an epoch to come", Some("id"), batch(1, sequence), 47),
-            ("X-7: and at its beginning", Some("id"), batch(1, 0), 47),
-            ("T-354: a gap", Some("id"), batch(0, sequence + 1), 45),
-            ("T-358, C-49: not transactional", Some("id"), Batch::idempotent(owner, sequence, 1), 48),
+            ("T-301: no transactional id", None, batch(0, sequence), TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
+            (
+                "T-316 R, X-87: another's id, owned by the caller",
+                Some("other"),
+                batch(0, sequence),
+                INVALID_PRODUCER_ID_MAPPING,
+            ),
+            ("T-373: an id nobody knows", Some("unknown"), batch(0, sequence), INVALID_PRODUCER_ID_MAPPING),
+            ("X-7: an epoch to come", Some("id"), batch(1, sequence), INVALID_PRODUCER_EPOCH),
+            ("X-7: and at its beginning", Some("id"), batch(1, 0), INVALID_PRODUCER_EPOCH),
+            ("T-354: a gap", Some("id"), batch(0, sequence + 1), OUT_OF_ORDER_SEQUENCE_NUMBER),
+            ("T-358, C-49: not transactional", Some("id"), Batch::idempotent(owner, sequence, 1), INVALID_TXN_STATE),
         ];
         for (rule, id, batch, code) in lines {
             assert_eq!(client.produce_in(version, (FREE, 0), id, &batch).code, code, "{rule}, version {version}");
@@ -154,7 +168,10 @@ fn forged_batches() {
         marker[22] |= 0x20;
         seal(&mut marker);
         let answer = client.call(version, &produce_request(FREE, 0, Some("id"), marker));
-        assert_eq!(answer.responses[0].partition_responses[0].error_code, 87, "T-334, C-48, version {version}");
+        assert_eq!(
+            answer.responses[0].partition_responses[0].error_code, INVALID_RECORD,
+            "T-334, C-48, version {version}"
+        );
         // T-357, T-314: a plain batch is accepted during a transaction, and its request's transactional id is ignored.
         let plain = client.produce_in(version, (FREE, 0), Some("unknown"), &Batch::plain(1));
         assert_eq!(plain.code, 0, "T-314, T-357, version {version}");
@@ -176,10 +193,10 @@ fn a_late_copy_leaves_no_trace() {
     let first = produce(&mut client, 0);
     assert_eq!((first.code, produce(&mut client, 0)), (0, first), "T-352");
     client.end_txn_surely("id", owner, true);
-    assert_eq!(produce(&mut client, 0).code, 48, "T-377");
+    assert_eq!(produce(&mut client, 0).code, INVALID_TXN_STATE, "T-377");
     assert_eq!(client.add_partitions("id", owner, &[(FREE, 0)]), [0]);
     assert_eq!(produce(&mut client, 0), first, "X-95 R");
-    assert_eq!(produce(&mut client, 7).code, 45, "T-354");
+    assert_eq!(produce(&mut client, 7).code, OUT_OF_ORDER_SEQUENCE_NUMBER, "T-354");
     assert_eq!(produce(&mut client, 1).code, 0, "X-95 R: the owner's next batch");
     client.end_txn_surely("id", owner, true);
     let shown = client.read_all(FREE, 0, Isolation::ReadCommitted);

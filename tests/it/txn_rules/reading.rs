@@ -1,5 +1,7 @@
 //! The offset bounds and aborted transactions that a `read_committed` fetch returns (T-501 to T-531).
 
+use oncelog_test_support::error_codes::OFFSET_OUT_OF_RANGE;
+
 use super::{FREE, ONE_SEGMENT, Scene};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
@@ -71,7 +73,7 @@ fn check_bounds(front: i64) {
     }
     for (offset, isolation) in [(front + 2, COMMITTED), (front + 2, ALL), (-1, COMMITTED)] {
         let fetched = client.fetch(TOPIC, 0, offset, isolation);
-        assert_eq!(bounds(&fetched), (1, -1, -1, -1), "T-511, T-512: {offset}");
+        assert_eq!(bounds(&fetched), (OFFSET_OUT_OF_RANGE, -1, -1, -1), "T-511, T-512: {offset}");
     }
     check_list_offsets(&mut client, front + 1, front);
     writer.end(&mut client, false);

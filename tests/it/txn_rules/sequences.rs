@@ -16,6 +16,7 @@ enum Gets {
 }
 
 use Gets::{Code, Repeat, Stored};
+use oncelog_test_support::error_codes::{INVALID_PRODUCER_EPOCH, INVALID_RECORD, OUT_OF_ORDER_SEQUENCE_NUMBER};
 
 /// The epoch, first sequence, record count and expected result.
 type Sent = (i16, i32, usize, Gets);
@@ -26,22 +27,59 @@ const LINES: &[(&str, &[Sent])] = &[
     ("T-354: nothing known, any sequence", &[(0, 0, 1, Stored)]),
     ("T-354: nothing known, any sequence", &[(0, 77, 3, Stored), (0, 80, 1, Stored)]),
     ("T-354: nothing known, the last sequence", &[(0, END, 1, Stored), (0, 0, 1, Stored)]),
-    ("T-354: nothing known, any epoch", &[(9, 5, 1, Stored), (8, 6, 1, Code(47)), (9, 6, 1, Stored)]),
+    (
+        "T-354: nothing known, any epoch",
+        &[(9, 5, 1, Stored), (8, 6, 1, Code(INVALID_PRODUCER_EPOCH)), (9, 6, 1, Stored)],
+    ),
     ("T-354: equal epoch, next", &[(0, 0, 3, Stored), (0, 3, 2, Stored), (0, 5, 1, Stored)]),
-    ("T-354: equal epoch, gap", &[(0, 0, 3, Stored), (0, 4, 1, Code(45)), (0, 3, 1, Stored)]),
-    ("T-354: equal epoch, back", &[(0, 10, 3, Stored), (0, 9, 1, Code(45)), (0, 0, 1, Code(45)), (0, 13, 1, Stored)]),
+    ("T-354: equal epoch, gap", &[(0, 0, 3, Stored), (0, 4, 1, Code(OUT_OF_ORDER_SEQUENCE_NUMBER)), (0, 3, 1, Stored)]),
+    (
+        "T-354: equal epoch, back",
+        &[
+            (0, 10, 3, Stored),
+            (0, 9, 1, Code(OUT_OF_ORDER_SEQUENCE_NUMBER)),
+            (0, 0, 1, Code(OUT_OF_ORDER_SEQUENCE_NUMBER)),
+            (0, 13, 1, Stored),
+        ],
+    ),
     ("T-354: greater epoch, 0", &[(0, 0, 3, Stored), (1, 0, 1, Stored), (1, 1, 1, Stored)]),
-    ("T-354: greater epoch, not 0", &[(0, 0, 3, Stored), (1, 3, 1, Code(45)), (1, 1, 1, Code(45))]),
-    ("T-359: refused, and nothing changed", &[(0, 0, 3, Stored), (1, 3, 1, Code(45)), (0, 3, 1, Stored)]),
-    ("T-354: epochs may be left out", &[(0, 0, 1, Stored), (5, 0, 1, Stored), (4, 0, 1, Code(47))]),
-    ("T-353: lower epoch", &[(1, 0, 1, Stored), (0, 0, 1, Code(47)), (0, 1, 1, Code(47)), (1, 1, 1, Stored)]),
+    (
+        "T-354: greater epoch, not 0",
+        &[
+            (0, 0, 3, Stored),
+            (1, 3, 1, Code(OUT_OF_ORDER_SEQUENCE_NUMBER)),
+            (1, 1, 1, Code(OUT_OF_ORDER_SEQUENCE_NUMBER)),
+        ],
+    ),
+    (
+        "T-359: refused, and nothing changed",
+        &[(0, 0, 3, Stored), (1, 3, 1, Code(OUT_OF_ORDER_SEQUENCE_NUMBER)), (0, 3, 1, Stored)],
+    ),
+    ("T-354: epochs may be left out", &[(0, 0, 1, Stored), (5, 0, 1, Stored), (4, 0, 1, Code(INVALID_PRODUCER_EPOCH))]),
+    (
+        "T-353: lower epoch",
+        &[
+            (1, 0, 1, Stored),
+            (0, 0, 1, Code(INVALID_PRODUCER_EPOCH)),
+            (0, 1, 1, Code(INVALID_PRODUCER_EPOCH)),
+            (1, 1, 1, Stored),
+        ],
+    ),
     ("T-351: the wrap, at a batch's end", &[(0, END - 1, 2, Stored), (0, 0, 1, Stored)]),
     ("T-351: the wrap, within a batch", &[(0, END - 1, 4, Stored), (0, 2, 1, Stored)]),
     (
         "T-351: the wrap is of 2^31",
-        &[(0, END - 1, 1, Stored), (0, 0, 1, Code(45)), (0, END, 1, Stored), (0, 0, 1, Stored)],
+        &[
+            (0, END - 1, 1, Stored),
+            (0, 0, 1, Code(OUT_OF_ORDER_SEQUENCE_NUMBER)),
+            (0, END, 1, Stored),
+            (0, 0, 1, Stored),
+        ],
     ),
-    ("T-351, X-20: no negative sequence", &[(0, END, 1, Stored), (0, 1, 1, Code(45)), (0, i32::MIN, 1, Code(87))]),
+    (
+        "T-351, X-20: no negative sequence",
+        &[(0, END, 1, Stored), (0, 1, 1, Code(OUT_OF_ORDER_SEQUENCE_NUMBER)), (0, i32::MIN, 1, Code(INVALID_RECORD))],
+    ),
     ("T-352: a wrapped batch again", &[(0, END - 1, 4, Stored), (0, END - 1, 4, Repeat(0)), (0, 2, 1, Stored)]),
     (
         "T-352: five back",
@@ -58,29 +96,35 @@ const LINES: &[(&str, &[Sent])] = &[
             (0, 3, 3, Repeat(2)),
             (0, 6, 1, Repeat(3)),
             // T-355: the sixth most recent batch is no longer recognized as a duplicate.
-            (0, 0, 2, Code(45)),
+            (0, 0, 2, Code(OUT_OF_ORDER_SEQUENCE_NUMBER)),
             (0, 10, 1, Stored),
-            (0, 2, 1, Code(45)),
+            (0, 2, 1, Code(OUT_OF_ORDER_SEQUENCE_NUMBER)),
         ],
     ),
     (
         "T-355: partial overlaps",
         &[
             (0, 0, 3, Stored),
-            (0, 0, 2, Code(45)),
-            (0, 0, 4, Code(45)),
-            (0, 1, 2, Code(45)),
-            (0, 2, 2, Code(45)),
+            (0, 0, 2, Code(OUT_OF_ORDER_SEQUENCE_NUMBER)),
+            (0, 0, 4, Code(OUT_OF_ORDER_SEQUENCE_NUMBER)),
+            (0, 1, 2, Code(OUT_OF_ORDER_SEQUENCE_NUMBER)),
+            (0, 2, 2, Code(OUT_OF_ORDER_SEQUENCE_NUMBER)),
             (0, 0, 3, Repeat(0)),
             (0, 3, 1, Stored),
-            (0, 0, 4, Code(45)),
+            (0, 0, 4, Code(OUT_OF_ORDER_SEQUENCE_NUMBER)),
         ],
     ),
     (
         "T-356: a new epoch forgets the batches",
-        &[(0, 0, 1, Stored), (1, 0, 1, Stored), (0, 0, 1, Code(47)), (1, 0, 1, Repeat(1)), (1, 1, 1, Stored)],
+        &[
+            (0, 0, 1, Stored),
+            (1, 0, 1, Stored),
+            (0, 0, 1, Code(INVALID_PRODUCER_EPOCH)),
+            (1, 0, 1, Repeat(1)),
+            (1, 1, 1, Stored),
+        ],
     ),
-    ("T-335: a producer has sequences", &[(0, -1, 1, Code(87))]),
+    ("T-335: a producer has sequences", &[(0, -1, 1, Code(INVALID_RECORD))]),
 ];
 
 fn send(client: &mut Client, rule: &str, producer: i64, sent: &[Sent]) {
@@ -152,13 +196,21 @@ fn duplicates_are_known_over_a_restart() {
         for (n, places) in (0..next).zip(&known) {
             let said = [send(&mut client, plain(n)), send(&mut client, transactional(n))];
             if n + 5 < next {
-                assert_eq!(said.map(|said| said.code), [45, 45], "T-355: {n} of {next}, kill {kill}");
+                assert_eq!(
+                    said.map(|said| said.code),
+                    [OUT_OF_ORDER_SEQUENCE_NUMBER, OUT_OF_ORDER_SEQUENCE_NUMBER],
+                    "T-355: {n} of {next}, kill {kill}"
+                );
             } else {
                 assert_eq!(&said, places, "X-86: {n} of {next}, kill {kill}");
             }
         }
         let gap = [send(&mut client, plain(next + 1)), send(&mut client, transactional(next + 1))];
-        assert_eq!(gap.map(|said| said.code), [45, 45], "T-354 over a restart");
+        assert_eq!(
+            gap.map(|said| said.code),
+            [OUT_OF_ORDER_SEQUENCE_NUMBER, OUT_OF_ORDER_SEQUENCE_NUMBER],
+            "T-354 over a restart"
+        );
         known.push([send(&mut client, plain(next)), send(&mut client, transactional(next))]);
         assert_eq!(known.last().unwrap().map(|said| said.code), [0, 0], "kill {kill}");
     }

@@ -11,28 +11,28 @@ type Line = (Standing, Claim, &'static str, i16);
 
 const LINES: &[Line] = &[
     // T-242, T-243: the coordinator's error codes are the same in every version.
-    (Unknown, Claim::Owner, "group", 49),
-    (Empty, Claim::Other, "group", 49),
-    (Empty, Claim::Lower, "group", 47),
-    (Empty, Claim::Higher, "group", 47),
-    (Empty, Claim::Owner, "group", 48),
-    (Ongoing, Claim::Other, "group", 49),
-    (Ongoing, Claim::Lower, "group", 47),
-    (Ongoing, Claim::Higher, "group", 47),
-    (Ongoing, Claim::Owner, "another", 48),
+    (Unknown, Claim::Owner, "group", INVALID_PRODUCER_ID_MAPPING),
+    (Empty, Claim::Other, "group", INVALID_PRODUCER_ID_MAPPING),
+    (Empty, Claim::Lower, "group", INVALID_PRODUCER_EPOCH),
+    (Empty, Claim::Higher, "group", INVALID_PRODUCER_EPOCH),
+    (Empty, Claim::Owner, "group", INVALID_TXN_STATE),
+    (Ongoing, Claim::Other, "group", INVALID_PRODUCER_ID_MAPPING),
+    (Ongoing, Claim::Lower, "group", INVALID_PRODUCER_EPOCH),
+    (Ongoing, Claim::Higher, "group", INVALID_PRODUCER_EPOCH),
+    (Ongoing, Claim::Owner, "another", INVALID_TXN_STATE),
     (Ongoing, Claim::Owner, "group", 0),
-    (Over(true), Claim::Owner, "group", 48),
-    (Over(false), Claim::Owner, "group", 48),
-    (Over(true), Claim::Lower, "group", 47),
+    (Over(true), Claim::Owner, "group", INVALID_TXN_STATE),
+    (Over(false), Claim::Owner, "group", INVALID_TXN_STATE),
+    (Over(true), Claim::Lower, "group", INVALID_PRODUCER_EPOCH),
     // The producer id and epoch are checked before the state (T-222).
-    (Deciding(true), Claim::Owner, "group", 51),
-    (Deciding(false), Claim::Owner, "group", 51),
-    (Deciding(true), Claim::Other, "group", 49),
-    (Deciding(true), Claim::Lower, "group", 47),
-    (Deciding(false), Claim::Higher, "group", 47),
+    (Deciding(true), Claim::Owner, "group", CONCURRENT_TRANSACTIONS),
+    (Deciding(false), Claim::Owner, "group", CONCURRENT_TRANSACTIONS),
+    (Deciding(true), Claim::Other, "group", INVALID_PRODUCER_ID_MAPPING),
+    (Deciding(true), Claim::Lower, "group", INVALID_PRODUCER_EPOCH),
+    (Deciding(false), Claim::Higher, "group", INVALID_PRODUCER_EPOCH),
     // T-241: this error takes precedence.
-    (Ongoing, Claim::Owner, "", 24),
-    (Unknown, Claim::Owner, "", 24),
+    (Ongoing, Claim::Owner, "", INVALID_GROUP_ID),
+    (Unknown, Claim::Owner, "", INVALID_GROUP_ID),
 ];
 
 fn check(scene: &Scene, client: &mut Client, (version, line): &(i16, Line)) {
@@ -61,7 +61,7 @@ fn unknown_partitions() {
     for version in 0..=3 {
         for at in [("none", 0, 1), (FREE, 99, 1)] {
             let said = client.stage_in(version, ("id", nobody), "group", &Member::default(), at);
-            assert_eq!(said, 3, "version {version}: {at:?}");
+            assert_eq!(said, UNKNOWN_TOPIC_OR_PARTITION, "version {version}: {at:?}");
         }
     }
 }
@@ -104,39 +104,44 @@ enum Says {
 
 use Group::{Absent, Completing, Preparing, Simple, Stable, Static};
 use Says::{FencedInstance, Generation, Itself, Later, Nothing, Stranger, StrangerOutside, UnknownInstance};
+use oncelog_test_support::error_codes::{
+    CONCURRENT_TRANSACTIONS, FENCED_INSTANCE_ID, ILLEGAL_GENERATION, INVALID_GROUP_ID, INVALID_PRODUCER_EPOCH,
+    INVALID_PRODUCER_ID_MAPPING, INVALID_TXN_STATE, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ID,
+    UNKNOWN_TOPIC_OR_PARTITION, UNSTABLE_OFFSET_COMMIT,
+};
 
 /// T-244 in version 3.
 const FENCING: &[(Group, Says, i16)] = &[
     (Absent, Nothing, 0),
     (Absent, StrangerOutside, 0),
-    (Absent, Generation(0), 22),
-    (Absent, Generation(5), 22),
+    (Absent, Generation(0), ILLEGAL_GENERATION),
+    (Absent, Generation(5), ILLEGAL_GENERATION),
     (Simple, Nothing, 0),
     (Simple, StrangerOutside, 0),
     (Simple, UnknownInstance, 0),
-    (Simple, Generation(0), 25),
-    (Simple, Stranger, 25),
+    (Simple, Generation(0), UNKNOWN_MEMBER_ID),
+    (Simple, Stranger, UNKNOWN_MEMBER_ID),
     (Stable, Itself, 0),
     (Stable, Nothing, 0),
-    (Stable, Later(1), 22),
-    (Stable, Later(-1), 22),
-    (Stable, Stranger, 25),
-    (Stable, StrangerOutside, 25),
-    (Stable, Generation(1), 25),
-    (Stable, UnknownInstance, 25),
+    (Stable, Later(1), ILLEGAL_GENERATION),
+    (Stable, Later(-1), ILLEGAL_GENERATION),
+    (Stable, Stranger, UNKNOWN_MEMBER_ID),
+    (Stable, StrangerOutside, UNKNOWN_MEMBER_ID),
+    (Stable, Generation(1), UNKNOWN_MEMBER_ID),
+    (Stable, UnknownInstance, UNKNOWN_MEMBER_ID),
     (Static, Itself, 0),
     (Static, Nothing, 0),
-    (Static, FencedInstance, 82),
-    (Static, UnknownInstance, 25),
-    (Static, Later(1), 22),
+    (Static, FencedInstance, FENCED_INSTANCE_ID),
+    (Static, UnknownInstance, UNKNOWN_MEMBER_ID),
+    (Static, Later(1), ILLEGAL_GENERATION),
     (Completing, Itself, 0),
     (Completing, Nothing, 0),
-    (Completing, Later(1), 22),
-    (Completing, Stranger, 25),
+    (Completing, Later(1), ILLEGAL_GENERATION),
+    (Completing, Stranger, UNKNOWN_MEMBER_ID),
     (Preparing, Itself, 0),
     (Preparing, Nothing, 0),
-    (Preparing, Later(1), 22),
-    (Preparing, Stranger, 25),
+    (Preparing, Later(1), ILLEGAL_GENERATION),
+    (Preparing, Stranger, UNKNOWN_MEMBER_ID),
 ];
 
 /// Creates the group, and the connection of any member that is waiting to join.
@@ -159,7 +164,7 @@ fn make(scene: &Scene, client: &mut Client, id: &str, group: Group) -> (Member, 
     let mut other = scene.connect();
     let _: crate::raw::Sent = other.send(3, &Client::join_request(id, &Member::default()));
     // The member learns of the rebalance from its heartbeat.
-    until("a rebalance", || client.heartbeat(id, &member) == 27);
+    until("a rebalance", || client.heartbeat(id, &member) == REBALANCE_IN_PROGRESS);
     (member, Some(other))
 }
 
@@ -187,7 +192,7 @@ fn check_fencing(scene: &Scene, client: &mut Client, line: &(Group, Says, i16)) 
     let who = (id.as_str(), owner);
     assert_eq!(client.stage_in(3, who, &group_id, &said(&member, says), (FREE, 0, 7)), code, "T-244: {line:?}");
     let pending = client.offset_fetch(&group_id, FREE, 0, true).0;
-    assert_eq!(pending, if code == 0 { 88 } else { 0 }, "X-93, T-821: {line:?}");
+    assert_eq!(pending, if code == 0 { UNSTABLE_OFFSET_COMMIT } else { 0 }, "X-93, T-821: {line:?}");
     for version in 0..=2 {
         let code = client.stage_in(version, who, &group_id, &Member::default(), (FREE, 0, 8));
         assert_eq!(code, 0, "T-244: old versions name nobody: {line:?}");
@@ -215,7 +220,7 @@ fn offsets_move_with_a_commit_alone() {
         assert_eq!(client.add_offsets("id", owner, group), 0);
         assert_eq!(client.txn_offset_commit("id", owner, group, &nobody, (FREE, 0, 77)), 0);
         assert_eq!(client.txn_offset_commit("id", owner, group, &nobody, (FREE, 0, stage)), 0);
-        assert_eq!(client.offset_fetch(group, FREE, 0, true), (88, -1), "C-43");
+        assert_eq!(client.offset_fetch(group, FREE, 0, true), (UNSTABLE_OFFSET_COMMIT, -1), "C-43");
         assert_eq!(client.offset_fetch(group, FREE, 0, false), (0, before), "C-43: the old one, unstable or not");
         client.end_txn_surely("id", owner, commit);
         for stable in [true, false] {
@@ -253,8 +258,8 @@ fn decided_offsets_wait_for_the_markers() {
     assert_eq!(client.add_offsets("id", owner, "group"), 0);
     assert_eq!(client.txn_offset_commit("id", owner, "group", &nobody, (FREE, 0, 8)), 0);
     scene.hold();
-    assert_eq!(client.end_txn("id", owner, true), 51);
-    assert_eq!(client.offset_fetch("group", FREE, 0, true), (88, -1));
+    assert_eq!(client.end_txn("id", owner, true), CONCURRENT_TRANSACTIONS);
+    assert_eq!(client.offset_fetch("group", FREE, 0, true), (UNSTABLE_OFFSET_COMMIT, -1));
     assert_eq!(client.offset_fetch("group", FREE, 0, false), (0, -1));
     scene.release();
     until("the offset shows", || client.offset_fetch("group", FREE, 0, true) == (0, 8));

@@ -1,6 +1,7 @@
 //! Transactions that outlive their timeout (T-601 to T-606), in virtual time.
 
 use oncelog_clock::Clock;
+use oncelog_test_support::error_codes::{INVALID_PRODUCER_EPOCH, PRODUCER_FENCED, UNSTABLE_OFFSET_COMMIT};
 
 use super::{FREE, Scene};
 use crate::process::child::until;
@@ -26,7 +27,7 @@ fn begin(client: &mut Client, id: &str) -> Pid {
 fn check_open(client: &mut Client, id: &str, when: &str) {
     assert_eq!(client.state_of(id).as_deref(), Ok("Ongoing"), "{when}");
     assert_eq!(client.list_offsets(FREE, 0, LATEST, COMMITTED).1, 1, "P3, {when}");
-    assert_eq!(client.offset_fetch("group", FREE, 0, true).0, 88, "{when}");
+    assert_eq!(client.offset_fetch("group", FREE, 0, true).0, UNSTABLE_OFFSET_COMMIT, "{when}");
 }
 
 fn check_aborted(client: &mut Client, id: &str, was: Pid) {
@@ -38,8 +39,12 @@ fn check_aborted(client: &mut Client, id: &str, was: Pid) {
     let markers: Vec<_> = fetched.batches().iter().filter(|batch| batch.marker.is_some()).map(|b| b.producer).collect();
     assert_eq!(markers, [Pid { epoch: was.epoch + 1, ..was }], "T-404: the marker fences");
     assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, -1), "C-14, C-43");
-    assert_eq!(client.end_txn(id, was, true), 90, "T-607d");
-    assert_eq!(client.produce(FREE, 0, Some(id), &Batch::transactional(was, 1, 1)).code, 47, "T-607a");
+    assert_eq!(client.end_txn(id, was, true), PRODUCER_FENCED, "T-607d");
+    assert_eq!(
+        client.produce(FREE, 0, Some(id), &Batch::transactional(was, 1, 1)).code,
+        INVALID_PRODUCER_EPOCH,
+        "T-607a"
+    );
 }
 
 #[test]

@@ -9,3 +9,4 @@ pub mod relay;
 pub mod servers;
 
 pub use oncelog_engine::dice;
+pub use oncelog_wire::error_codes;

@@ -1,4 +1,5 @@
 use oncelog_engine::catalog::GrowTopic;
+use oncelog_wire::error_codes::INVALID_PARTITIONS;
 
 use super::{spec, topic_result};
 use bytes::BytesMut;
@@ -22,8 +23,9 @@ fn the_request_is_converted() {
 /// C-113.
 #[test]
 fn the_response_encodes_in_every_version() {
-    let refused =
-        topic_result("u".to_owned()).with_error_code(37).with_error_message(Some(StrBytes::from_static_str("no")));
+    let refused = topic_result("u".to_owned())
+        .with_error_code(INVALID_PARTITIONS)
+        .with_error_message(Some(StrBytes::from_static_str("no")));
     let response = CreatePartitionsResponse::default().with_results(vec![topic_result("t".to_owned()), refused]);
     for version in 0..=3 {
         let mut bytes = BytesMut::new();
@@ -32,6 +34,6 @@ fn the_response_encodes_in_every_version() {
         let results: Vec<_> = (decoded.results.iter())
             .map(|result| (result.name.as_str(), result.error_code, result.error_message.as_deref()))
             .collect();
-        assert_eq!(results, [("t", 0, None), ("u", 37, Some("no"))], "version {version}");
+        assert_eq!(results, [("t", 0, None), ("u", INVALID_PARTITIONS, Some("no"))], "version {version}");
     }
 }

@@ -1,6 +1,7 @@
 use oncelog_engine::catalog::{BrokerLevels, Case, CreateTopic, Creator, Defaults, Replication};
 use oncelog_engine::{TopicId, TopicName};
 use oncelog_runtime::messages::CreatedTopic;
+use oncelog_wire::error_codes::TOPIC_ALREADY_EXISTS;
 
 use super::{failure, spec, success};
 use bytes::BytesMut;
@@ -51,7 +52,10 @@ fn the_response_encodes_in_every_version() {
     };
     let created = CreatedTopic { name: TopicName::from("orders"), id: TopicId([7; 16]), partitions: 6 };
     let given = [("cleanup.policy".to_owned(), Some("compact".to_owned()))];
-    let topics = vec![success(created, &given, &defaults), failure("x".to_owned(), 36, "There is one.".to_owned())];
+    let topics = vec![
+        success(created, &given, &defaults),
+        failure("x".to_owned(), TOPIC_ALREADY_EXISTS, "There is one.".to_owned()),
+    ];
     let response = CreateTopicsResponse::default().with_topics(topics);
     for version in 2..=7 {
         let mut bytes = BytesMut::new();
@@ -59,7 +63,10 @@ fn the_response_encodes_in_every_version() {
         let decoded = CreateTopicsResponse::decode(&mut bytes.freeze(), version).unwrap();
         let [results, refused] = decoded.topics.as_slice() else { panic!("two topics") };
         assert_eq!((results.error_code, &results.error_message), (0, &None), "version {version}");
-        assert_eq!((refused.error_code, refused.num_partitions, refused.replication_factor), (36, -1, -1));
+        assert_eq!(
+            (refused.error_code, refused.num_partitions, refused.replication_factor),
+            (TOPIC_ALREADY_EXISTS, -1, -1)
+        );
         assert_eq!(refused.topic_id.as_bytes(), &[0; 16]);
         assert_eq!(results.topic_id.as_bytes(), if version >= 7 { &[7; 16] } else { &[0; 16] }, "version {version}");
         if version < 5 {

@@ -1,6 +1,7 @@
 use oncelog_engine::catalog::{Catalog, Topic, TopicSettings};
 use oncelog_engine::{PartitionId, TopicId, TopicName};
 use oncelog_runtime::messages::TopicKey;
+use oncelog_wire::error_codes::UNKNOWN_TOPIC_OR_PARTITION;
 
 use super::{DeleteTarget, error_result, split_invalid, topic_result};
 use bytes::BytesMut;
@@ -60,7 +61,7 @@ fn the_response_encodes_in_every_version() {
         response.encode(&mut bytes, version).unwrap();
         let decoded = DeleteTopicsResponse::decode(&mut bytes.freeze(), version).unwrap();
         assert_eq!(decoded.responses[0].name, orders, "version {version}");
-        assert_eq!((decoded.responses[0].error_code, decoded.responses[1].error_code), (0, 3));
+        assert_eq!((decoded.responses[0].error_code, decoded.responses[1].error_code), (0, UNKNOWN_TOPIC_OR_PARTITION));
         assert_eq!(decoded.responses[1].error_message.is_some(), version >= 5, "version {version}");
     }
 }

@@ -9,6 +9,7 @@ use kafka_protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, EndTxnResponse, InitProducerIdRequest,
     ProducerId, TxnOffsetCommitRequest, WriteTxnMarkersRequest,
 };
+use oncelog_wire::error_codes::CONCURRENT_TRANSACTIONS;
 
 use super::batch::Pid;
 use super::{Client, text};
@@ -30,8 +31,6 @@ impl Default for Member {
 
 /// How long transactions may stay open when a test does not care, in milliseconds.
 const TIMEOUT_MS: i32 = 60_000;
-
-const CONCURRENT_TRANSACTIONS: i16 = 51;
 
 /// Builds an InitProducerId v4 request. `now` is the current producer id and epoch.
 pub fn init_producer_request(id: Option<&str>, timeout_ms: i32, now: Pid) -> InitProducerIdRequest {
