@@ -2,7 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "the tests play the operator, who has files and processes")]
 
-mod doubts;
+mod incomplete_source;
 
 use std::fs;
 use std::path::Path;

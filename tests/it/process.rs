@@ -1,10 +1,10 @@
 //! Startup, kill, shutdown and restart of the broker as a separate process.
 
-mod away;
 mod bad_starts;
 pub(crate) mod copies;
 mod idle;
-mod replaced;
+mod missing_data_dir;
+mod replaced_program;
 mod restarts;
 mod run;
 mod stop;

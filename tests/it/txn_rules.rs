@@ -4,14 +4,14 @@ mod add;
 mod back_to_back;
 mod crash;
 mod end;
-mod exhausted;
+mod epoch_exhaustion;
 mod failures;
 mod fenced;
 mod init;
+mod offset_commit;
 mod produce;
 mod reading;
 mod sequences;
-mod stage;
 mod timeouts;
 
 use std::sync::Arc;

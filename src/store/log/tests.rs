@@ -1,14 +1,14 @@
 //! Tests that compare a log on a simulated disk with a plain list of the appended batches.
 
-mod again;
 mod append;
+mod bytes_read;
 mod compact;
-mod counting;
 mod crash;
 mod damage;
 mod dump;
 mod flips;
 mod indexes;
+mod interrupted_recovery;
 mod killed;
 mod lifecycle;
 mod read;

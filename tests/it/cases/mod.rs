@@ -3,8 +3,8 @@
 
 mod groups;
 mod invariants;
-mod late;
+mod late_requests;
 mod producers;
 mod reading;
-mod stuck;
+mod stuck_transactions;
 mod tools;

@@ -7,7 +7,7 @@ mod limits;
 mod port;
 mod records;
 mod schemas;
-mod whole;
+mod transactions;
 
 use serde_json::Value;
 
