@@ -58,6 +58,7 @@ const LOCAL: &[(&str, &[&str])] = &[
             "console::export::an_export_that_meets_damage",
             "console::records::records_are_shown_up_to_a_damaged_batch",
             "share_groups::records_that_cannot_be_read",
+            "txn_rules::epoch_exhaustion::",
         ],
     ),
     (

@@ -1,43 +1,39 @@
 //! Epoch exhaustion (T-127 to T-129, T-147).
 
+use oncelog_clock::Clock;
+use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
+use oncelog_store::meta::{CoordinatorStore, Meta};
 use oncelog_test_support::error_codes::{
     CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_EPOCH, INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED,
 };
 
 use super::{FREE, Scene};
+use crate::broker::TestBroker;
 use crate::raw::batch::{Batch, NOBODY, Pid};
 
 /// The highest epoch that is ever handed out.
 const LAST: i16 = 32_766;
 
-/// Bumps an id to just below this epoch. It uses many connections so that the requests share group commits.
-fn raise(scene: &Scene, id: &str, epoch: i16) -> Pid {
-    const CONNECTIONS: i16 = 12;
-    std::thread::scope(|scope| {
-        for _ in 0..CONNECTIONS {
-            scope.spawn(|| {
-                let mut client = scene.connect();
-                while client.owner(id).epoch < epoch - 2 * CONNECTIONS {}
-            });
-        }
-    });
-    let mut client = scene.connect();
-    loop {
-        let owner = client.owner(id);
-        assert!(owner.epoch < epoch, "raised too far");
-        if owner.epoch == epoch - 1 {
-            return owner;
-        }
+/// Restarts the broker with this epoch stored for every transactional id. Counting up to it would take minutes.
+fn restart_with_epoch(broker: &mut TestBroker, epoch: i16) {
+    broker.stop();
+    let (mut meta, ..) = Meta::open(&broker.disk(), &broker.config().data_dir, "", Clock::system().wall_ms()).unwrap();
+    let mut rows = Rows::default();
+    for (id, mut txn) in meta.load().unwrap().txns {
+        txn.producer.epoch = epoch;
+        rows.put(RowKey::Txn(id), Some(RowValue::Txn(txn)));
     }
+    meta.commit(&rows).unwrap();
+    Box::new(meta).close().unwrap();
+    broker.start_again(|_| {});
 }
 
 #[test]
 fn the_last_epoch_is_followed_by_a_new_producer_id() {
-    let scene = Scene::new();
-    let (idle, open) = std::thread::scope(|scope| {
-        let open = scope.spawn(|| raise(&scene, "open", LAST));
-        (raise(&scene, "idle", LAST), open.join().unwrap())
-    });
+    let mut scene = Scene::new();
+    let idle = scene.connect().owner("idle");
+    let open = scene.connect().owner("open");
+    restart_with_epoch(&mut scene.broker, LAST - 1);
     let mut client = scene.connect();
     let mut init = |pair| client.init_in(4, Some("idle"), pair);
     let at = |epoch| Pid { epoch, ..idle };
