@@ -113,8 +113,8 @@ README_TEST = readme_command("cargo test")
 # In the usual folder, its program would replace the one that the suites are running.
 README_RUN = f"CARGO_TARGET_DIR=target/first-run {readme_command('cargo run')} -- config"
 LIBRDKAFKA_TESTS = f"cargo test {WITH_LIBRDKAFKA} --test librdkafka"
-# These tests repeat kills, damage or transactions many times, and take as long as all others together.
-NOT_LONG = "--skip process:: --skip flip --skip hostile:: --skip back_to_back:: --skip epoch_exhaustion::"
+# These tests repeat kills or damage many times.
+NOT_LONG = "--skip process:: --skip flip --skip hostile::"
 SHORT_TESTS = f"{THREADS} cargo test {ALL} --no-fail-fast --lib --bins --test it -- {NOT_LONG}"
 # Only the brokers within a test's own process can be put into cluster mode.
 TESTS_IN_CLUSTER = f"{THREADS} ONCELOG_TEST_CLUSTER=1 cargo test {ALL} --test it -- {NOT_LONG} --skip cluster::"
