@@ -47,7 +47,7 @@ impl Drop for Killed {
 }
 
 pub(crate) fn start(dir: TempDir) -> Server {
-    Server::on(dir, Path::new(PROGRAM), &[], &[])
+    Server::on(dir, Path::new(PROGRAM), &["storage.reserve_bytes=0"], &[])
 }
 
 /// Takes the id over, and leaves a transaction open with two records in `t-0`.

@@ -27,10 +27,12 @@ pub(crate) fn oncelog(dir: &Path) -> Command {
 
 /// Starts a broker process on a new temporary directory.
 pub(crate) fn serve(settings: &[&str]) -> Server {
-    Server::of(Path::new(PROGRAM), settings)
+    serve_among(settings, &[])
 }
 
 /// Like `serve`, with environment variables.
 pub(crate) fn serve_among(settings: &[&str], variables: &[(&str, &str)]) -> Server {
-    Server::among(Path::new(PROGRAM), settings, variables)
+    // Otherwise each broker computes and flushes 64 MiB, and its shutdown waits for that. A later setting wins.
+    let settings = [&["storage.reserve_bytes=1048576"], settings].concat();
+    Server::among(Path::new(PROGRAM), &settings, variables)
 }

@@ -52,6 +52,7 @@ impl Bench {
         config.data_dir = dir.path().to_path_buf();
         config.listeners.open(ListenerName::External).bind = HostPort::new("127.0.0.1", 0);
         config.admin.bind = HostPort::new("127.0.0.1", 0);
+        config.storage.reserve_bytes = 0;
         let parts = Dependencies::real(&config);
         let running = start(config.clone(), parts).await.unwrap();
         let topic = CreateTopic { partitions: Some(2), ..CreateTopic::by_defaults("t") };

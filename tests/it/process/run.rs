@@ -16,6 +16,7 @@ use super::{PROGRAM, oncelog, serve};
 fn command(dir: &TempDir, words: &[&str]) -> Command {
     let mut command = oncelog(dir.path());
     command.arg("run").args(words).env("TMPDIR", dir.path()).env("PROGRAM", PROGRAM);
+    command.env("ONCELOG_STORAGE__RESERVE_BYTES", "0");
     command
 }
 

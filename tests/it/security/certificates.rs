@@ -31,7 +31,8 @@ fn files(script: &str) -> TempDir {
 }
 
 fn settings(more: &str) -> Vec<&str> {
-    let usual = "listeners.external.protocol=SSL tls.cert_file=server.crt tls.key_file=server.key";
+    let usual =
+        "listeners.external.protocol=SSL tls.cert_file=server.crt tls.key_file=server.key storage.reserve_bytes=0";
     usual.split(' ').chain(more.split_whitespace()).collect()
 }
 
