@@ -261,7 +261,7 @@ STEPS = [
     fresh("soak-queues", 1, f"{ON_RELEASE} queues"),
     fresh("soak-databases", 0.75, f"{ON_RELEASE} databases"),
     Step("processors", SOAK, CORES, BOTH_PROCESSORS),
-    Step("soak-growth", SOAK, 1, f"{ON_RELEASE} growth", RELEASED),
+    Step("soak-growth", SOAK, 1, f"{SUITE} growth"),
     Step("soak-import", SOAK, 1, f"{ON_RELEASE} import", RELEASED),
     Step("soak-streams-groups", SOAK, 1, f"{ON_RELEASE} streams-groups", RELEASED),
     Step("soak-clients", SOAK, 1, f"{ON_RELEASE} clients all", RELEASED),

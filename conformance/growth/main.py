@@ -1,6 +1,7 @@
-"""Plays the rounds in stages, and compares the broker's memory after them."""
+"""Plays the rounds in stages, and compares the broker's heap after them."""
 
 import argparse
+import re
 import sys
 from contextlib import closing
 from pathlib import Path
@@ -9,18 +10,20 @@ from checks import CheckFailed, until
 from client import Client
 from kio.schema.list_groups.v4 import ListGroupsRequest
 from kio.schema.list_transactions.v0 import ListTransactionsRequest
-from launch import Broker
+from launch import ENVIRONMENT, Broker
 from rounds import EXPIRATION_MS, LASTING_TOPIC, Round, create_topic
 
 STAGES = 12
-# The allocator's slack varies, so the lowest reading of this many stages counts.
+# Buffers come and go, so the lowest reading of this many stages counts.
 WINDOW = 3
-# Long names make a leak of nothing but names stand out from that slack.
+# Long names make a leak of nothing but names stand out from those buffers.
 NAME_LENGTH = 240
-# With the default rounds, one leaked name in each round adds more than 4 MiB.
-MAX_GROWTH_KIB = 3 << 10
+# With the default rounds, one leaked name in each round adds about 3 MiB. SQLite's cache may add half as much.
+MAX_GROWTH_KIB = 2 << 10
+# Freed blocks in a thread's cache would count as used.
+NO_THREAD_CACHES = {**ENVIRONMENT, "GLIBC_TUNABLES": "glibc.malloc.tcache_count=0"}
 SETTINGS = [
-    # With this limit, the caches are full sooner, and the allocator returns free memory at once.
+    # With this limit, the caches are full sooner.
     f"memory.limit_bytes={256 << 20}",
     f"transactions.id_expiration_ms={EXPIRATION_MS}",
     f"producers.id_expiration_ms={EXPIRATION_MS}",
@@ -36,10 +39,17 @@ SETTINGS = [
 ]
 
 
-def memory_kib(broker: Broker) -> int:
-    """Reads /proc instead of the metrics, because a scrape makes the broker clean up and could hide a leak."""
-    words = Path(f"/proc/{broker.pid}/smaps_rollup").read_text().split()
-    return sum(int(words[words.index(name) + 1]) for name in ("Anonymous:", "Swap:"))
+def heap_kib(broker: Broker, switch: Path) -> int:
+    """Returns what is allocated. It does not ask the broker, because a scrape makes that clean up and hide a leak."""
+
+    def totals() -> list[str]:
+        return re.findall(r"in use bytes += +(\d+)\nmax mmap regions", broker.output())
+
+    earlier = len(totals())
+    switch.write_text("heap")
+    until("the allocator has printed its statistics", lambda: len(totals()) > earlier)
+    switch.unlink()
+    return int(totals()[-1]) >> 10
 
 
 def play_stage(broker: Broker, numbers: range) -> None:
@@ -53,9 +63,9 @@ def play_stage(broker: Broker, numbers: range) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser()
-    parser.add_argument("--broker", required=True)
+    parser.add_argument("--faulty", required=True)
     parser.add_argument("--work", type=Path, required=True)
-    parser.add_argument("--rounds", type=int, default=36_000)
+    parser.add_argument("--rounds", type=int, default=24_000)
     parser.add_argument("--set", action="append", default=[])
     args = parser.parse_args()
     if args.rounds < STAGES:
@@ -63,20 +73,22 @@ def main() -> None:
 
     stage_rounds = args.rounds // STAGES
     readings = []
-    with Broker([args.broker], args.work / "data", args.work / "broker.log", SETTINGS + args.set) as broker:
+    switch = args.work / "switch"
+    program = [args.faulty, switch]
+    with Broker(program, args.work / "data", args.work / "broker.log", SETTINGS + args.set, NO_THREAD_CACHES) as broker:
         with closing(Client(broker.port, "growth")) as client:
             create_topic(client, LASTING_TOPIC)
         for stage in range(STAGES):
             numbers = range(stage * stage_rounds, (stage + 1) * stage_rounds)
             play_stage(broker, numbers)
-            readings.append(memory_kib(broker))
+            readings.append(heap_kib(broker, switch))
             print(f"{numbers.stop:>7} rounds: {readings[-1]} KiB", flush=True)
 
     half = STAGES // 2
     growth = min(readings[-WINDOW:]) - min(readings[half - WINDOW : half])
-    print(f"in the second half, memory grew by {growth} KiB; the limit is {MAX_GROWTH_KIB} KiB")
+    print(f"in the second half, the heap grew by {growth} KiB; the limit is {MAX_GROWTH_KIB} KiB")
     if growth > MAX_GROWTH_KIB:
-        raise CheckFailed("the broker's memory has no plateau")
+        raise CheckFailed("the broker's heap has no plateau")
 
 
 if __name__ == "__main__":

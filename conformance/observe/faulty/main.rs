@@ -1,7 +1,7 @@
-//! A test-only broker whose disk fails on demand, for the observe, runbooks and stops suites.
+//! A test-only broker whose disk fails on demand, for the growth, observe, runbooks and stops suites.
 //!
 //! While the file SWITCH exists, writes fail with a full disk for all paths that contain its text. If the text starts
-//! with `sync `, their next fsync fails instead.
+//! with `sync `, their next fsync fails instead. The text `heap` fails nothing, and has the allocator print its statistics.
 //!
 //! usage: faulty SWITCH [--data-dir DIR] [--set KEY=VALUE]...
 
@@ -20,6 +20,13 @@ use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
 const LOOK: Duration = Duration::from_millis(50);
 
 type Failure = Box<dyn std::error::Error>;
+
+// Unlike the shipped program, this one has glibc's allocator, which counts the bytes in use.
+#[cfg(target_env = "gnu")]
+#[expect(unsafe_code, reason = "the function is in C, takes no arguments, and locks what it reads")]
+unsafe extern "C" {
+    safe fn malloc_stats();
+}
 
 fn main() -> Result<(), Failure> {
     oncelog_server::register_signals()?;
@@ -59,7 +66,10 @@ fn follow(switch: &Path, faults: &DiskFaults) {
         let wanted = std::fs::read_to_string(switch).ok().filter(|path| !path.is_empty());
         if wanted != failing {
             faults.clear();
-            if let Some(text) = &wanted {
+            if wanted.as_deref() == Some("heap") {
+                #[cfg(target_env = "gnu")]
+                malloc_stats();
+            } else if let Some(text) = &wanted {
                 faults.add(match text.strip_prefix("sync ") {
                     Some(path) => Rule::once(Operation::Sync, path, DiskFault::Io),
                     None => Rule::always(Operation::Write, text, DiskFault::NoSpace),
