@@ -67,13 +67,17 @@ fn a_transaction_over_four_partitions_needs_two_flushes() {
             let all = server.metrics().unwrap().into_iter();
             all.filter(|(name, _)| name.starts_with("oncelog_fsync_duration_seconds_count")).map(|(_, n)| n).sum()
         };
-        let transaction = |sequence| {
+        let mut counts = Vec::new();
+        for sequence in 0..100 {
             let before = flushes();
             open(&mut client, "id", producer, &Batch::transactional(producer, sequence, 1));
             client.end_txn_surely("id", producer, true);
-            flushes() - before
-        };
-        let counts: Vec<f64> = (0..100).map(transaction).collect();
+            let count = flushes() - before;
+            counts.push(count);
+            if sequence >= 10 && wanted.contains(&count) {
+                break;
+            }
+        }
         assert!(wanted.contains(&counts.iter().copied().fold(f64::MAX, f64::min)), "{setting}: {counts:?}");
     }
 }

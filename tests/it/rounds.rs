@@ -60,13 +60,16 @@ fn lowest(counts: impl Iterator<Item = (f64, u64)>) -> (f64, u64) {
 fn a_transaction_alone_stays_within_its_budget() {
     let (server, process) = broker();
     let mut producer = Producer::new(&server, 0);
+    let mut commit = |sequence| {
+        producer.write(sequence);
+        producer.client.end_txn_surely(&producer.id, producer.owner, true);
+    };
     // The first commits create the slots of `meta.db` that later ones overwrite.
-    let (turns, writes) = lowest((0..10 * TRIES).map(|sequence| {
-        counted(&server, &process, || {
-            producer.write(sequence);
-            producer.client.end_txn_surely(&producer.id, producer.owner, true);
-        })
-    }));
+    for sequence in 0..8 * TRIES {
+        commit(sequence);
+    }
+    let (turns, writes) =
+        lowest((8 * TRIES..10 * TRIES).map(|sequence| counted(&server, &process, || commit(sequence))));
     assert!(turns <= 3.0 && writes <= 13, "{turns} turns, {writes} writes");
 }
 
