@@ -6,6 +6,7 @@ use std::io::{Read, Write};
 use std::net::SocketAddr;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use bytes::{Buf, BufMut};
 use kafka_protocol::messages::ApiVersionsResponse;
@@ -172,6 +173,8 @@ fn mannered(broker: &TestBroker, stop: &AtomicBool) -> u32 {
     while !stop.load(Ordering::Acquire) {
         assert_eq!(client.metadata(Some(&["witness"]), true).topics[0].error_code, 0);
         answers += 1;
+        // Without a pause, this client would keep a core busy for the whole test.
+        std::thread::sleep(Duration::from_millis(2));
     }
     answers
 }
