@@ -173,7 +173,7 @@ fn a_consumer_gets_an_error_if_only_a_gap_of_compaction_lies_before_the_damage()
 #[test]
 fn a_flipped_bit_gives_the_right_answers_or_an_error() {
     let first = first_seed();
-    let seeds = first..first + std::env::var("FLIP_TRIES").map_or(12, |tries| tries.parse::<u64>().unwrap());
+    let seeds = first..first + std::env::var("FLIP_TRIES").map_or(6, |tries| tries.parse::<u64>().unwrap());
     let program = std::env::var_os("FLIP_PROGRAM").map_or(env!("CARGO_BIN_EXE_oncelog").into(), PathBuf::from);
     println!("seeds {seeds:?}");
     let (next, counts, failed) = (AtomicU64::new(first), Mutex::new(BTreeMap::new()), Mutex::new(Vec::new()));

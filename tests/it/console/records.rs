@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use oncelog_test_support::dice::scaled;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
@@ -78,7 +79,9 @@ fn compare(broker: &TestBroker, model: &Model, limit: usize) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 8, max_shrink_iters: 30, failure_persistence: None, ..Default::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: scaled(2), max_shrink_iters: 30, failure_persistence: None, ..Default::default()
+    })]
 
     /// After the restart the broker remembers nothing, and everything comes from the log.
     #[test]

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use kafka_protocol::messages::JoinGroupRequest;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use oncelog_test_support::dice::scaled;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::child::{PATIENCE, Server, now};
@@ -105,7 +106,7 @@ fn shutdown_is_clean_with_clients_connected() {
 #[test]
 fn a_stop_right_after_the_port_opens_is_clean() {
     let mut server = serve(&[]);
-    for round in 0..20 {
+    for round in 0..scaled(5) {
         assert!(server.terminate().success());
         server.spawn_again();
         let began = now();

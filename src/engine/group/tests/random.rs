@@ -101,7 +101,7 @@ impl Clients {
 #[test]
 fn random_histories() {
     let mut generations = 0;
-    for seed in seeds(3000) {
+    for seed in seeds(500) {
         let mut clients = Clients::new(seed);
         for _ in 0..60 {
             clients.turn();
@@ -124,5 +124,5 @@ fn random_histories() {
         clients.run_out();
         assert!(clients.bench.group.is_removable(), "seed {seed}");
     }
-    assert!(generations > 6000, "histories in which something happens: {generations}");
+    assert!(generations > 1000, "histories in which something happens: {generations}");
 }

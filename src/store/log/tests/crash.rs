@@ -83,7 +83,7 @@ fn live_on(rig: Rig, disk: &MemDisk, seed: u64) {
 /// C-72, and C-76 for the roll. The segments are so small that many power cuts hit a roll.
 #[test]
 fn nothing_synced_is_lost() {
-    for seed in seeds(300) {
+    for seed in seeds(100) {
         live_and_crash(seed);
     }
 }

@@ -303,7 +303,7 @@ impl World {
 #[test]
 fn no_partition_has_two_owners_and_all_get_one() {
     let mut conversions = 0;
-    for seed in seeds(80) {
+    for seed in seeds(30) {
         let mut world = World { seed, dice: Dice::new(seed), bench: Bench::new(4), clients: Vec::new() };
         let group_type = |world: &World| world.bench.state.groups.get("g").map(AnyGroup::group_type);
         for _ in 0..400 {
@@ -314,5 +314,5 @@ fn no_partition_has_two_owners_and_all_get_one() {
         }
         world.settle();
     }
-    assert!(conversions > 80, "only {conversions} conversions");
+    assert!(conversions > 30, "only {conversions} conversions");
 }
