@@ -3,6 +3,8 @@
 //! The names of the searches contain `known_bug`. They test the simulator, so a landing leaves them out.
 
 mod cluster;
+#[path = "../short/repeats.rs"]
+mod repeats;
 mod replays;
 mod restores;
 mod scheduler;
@@ -25,6 +27,10 @@ const SEEN_WITHIN: u64 = 1_000;
 const SWEEP_EVERY: usize = 17;
 /// The test tries one write point in this many, unless `SIM_POINTS_EVERY` is set.
 const POINTS_EVERY: usize = 7;
+/// The test plays one kept seed in this many.
+const KEPT_EVERY: usize = 1;
+/// How many seeds are played twice.
+const REPEATED_SEEDS: u32 = 12;
 
 fn threads() -> usize {
     available_parallelism().map_or(1, usize::from)
