@@ -2,6 +2,7 @@
 
 use std::io::pipe;
 use std::net::{SocketAddr, TcpListener};
+use std::process::Stdio;
 use std::thread;
 
 use oncelog_test_support::error_codes::INVALID_REPLICATION_FACTOR;
@@ -9,7 +10,8 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::broker::TestBroker;
-use crate::process::child::{Said, free_port, run};
+use crate::demo::with_enough_seconds;
+use crate::process::child::{Said, free_port, now, output_of, run};
 use crate::process::oncelog;
 use crate::raw::Client;
 use crate::raw::batch::Batch;
@@ -287,14 +289,22 @@ fn a_reader_that_has_gone_is_no_error() {
         &["topic", &ours],
         &["txn", "--admin", &broker.admin().to_string()],
         &["doctor", &ours],
-        &["demo", "--seconds", "2", &ours],
     ] {
-        let (reader, writer) = pipe().unwrap();
-        drop(reader);
-        let dir = TempDir::new().unwrap();
-        let said = oncelog(dir.path()).args(line).stdout(writer).output().unwrap();
-        assert_eq!((said.status.code(), String::from_utf8(said.stderr).unwrap().as_str()), (Some(0), ""), "{line:?}");
+        let said = without_reader(line);
+        assert_eq!((said.code, said.stderr.as_str()), (Some(0), ""), "{line:?}");
     }
+    let said = with_enough_seconds(2, |seconds| without_reader(&["demo", "--seconds", seconds, &ours]));
+    assert_eq!((said.code, said.stderr.as_str()), (Some(0), ""));
+}
+
+fn without_reader(line: &[&str]) -> Said {
+    let (reader, writer) = pipe().unwrap();
+    drop(reader);
+    let dir = TempDir::new().unwrap();
+    let began = now();
+    let output = output_of(oncelog(dir.path()).args(line).stdout(writer).stderr(Stdio::piped()).spawn().unwrap());
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    Said { code: output.status.code(), stdout: String::new(), stderr, took: began.elapsed() }
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
-use crate::process::child::{Server, connect, eventually, free_port, run};
+use crate::process::child::{Said, Server, connect, eventually, free_port, run};
 use crate::process::{oncelog, serve};
 
 /// The minimum effects that the load must have.
@@ -80,6 +80,15 @@ fn all_move(server: &Server, mut still: Vec<&str>) {
     }
 }
 
+/// Calls `demo` with a value for `--seconds`, and doubles that while a busy machine gets no transaction committed in it.
+pub(crate) fn with_enough_seconds(mut seconds: u32, demo: impl Fn(&str) -> Said) -> Said {
+    eventually("a demo that commits a transaction", || {
+        let said = demo(&seconds.to_string());
+        seconds *= 2;
+        (!said.stderr.contains("no transaction was committed")).then_some(said)
+    })
+}
+
 #[test]
 fn everything_moves_and_goes_on_after_a_kill_of_the_broker() {
     let mut server = serve(&[]);
@@ -101,7 +110,9 @@ fn the_demo_ends_on_time_and_reports_an_unreachable_broker() {
     let dir = TempDir::new().unwrap();
     let server = serve(&[]);
     let at = server.address().to_string();
-    let said = run(oncelog(dir.path()).args(["demo", "--seconds", "3", "--bootstrap", &at]));
+    let said = with_enough_seconds(3, |seconds| {
+        run(oncelog(dir.path()).args(["demo", "--seconds", seconds, "--bootstrap", &at]))
+    });
     assert_eq!((said.code, said.stderr.as_str()), (Some(0), ""), "{said:?}");
     assert!(said.took >= Duration::from_secs(3), "{said:?}");
     assert_eq!(server.metrics().unwrap()["oncelog_transaction_open_age_seconds_max"], 0.0, "it leaves nothing open");

@@ -7,6 +7,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::demo::with_enough_seconds;
 use crate::process::child::{Said, Server, eventually, free_port, run};
 use crate::process::{oncelog, serve};
 use crate::raw::batch::Batch;
@@ -22,8 +23,8 @@ fn verify(dir: &Path, server: &Server) -> std::process::Command {
     command
 }
 
-fn for_a_second(dir: &Path, server: &Server) -> Said {
-    run(verify(dir, server).args(["--seconds", "1"]))
+fn briefly(dir: &Path, server: &Server) -> Said {
+    with_enough_seconds(1, |seconds| run(verify(dir, server).args(["--seconds", seconds])))
 }
 
 /// Returns all series in the state file, by name.
@@ -96,7 +97,7 @@ fn all_that_was_answered_outlives_kills_of_the_broker_and_of_itself() {
 #[test]
 fn each_kind_of_anomaly_is_reported() {
     let (mut server, dir) = (serve(&[]), TempDir::new().unwrap());
-    let run = |server: &Server| for_a_second(dir.path(), server);
+    let run = |server: &Server| briefly(dir.path(), server);
     says(&run(&server), 0, &["none lost, none twice, none torn"]);
 
     let before = answered(dir.path());
