@@ -18,7 +18,7 @@ pub(crate) const HIDING: (&str, &str) = ("isolation.level", "read_committed");
 
 /// Writes a transaction with one batch for each value to `t-0`. Without an outcome it stays open.
 pub(crate) fn write(client: &mut Client, id: &str, values: &[&str], commits: Option<bool>) -> Pid {
-    let owner = client.owner(id);
+    let owner = client.patient_owner(id);
     assert_eq!(client.add_partitions(id, owner, &[("t", 0)]), [0]);
     for (sequence, value) in (0..).zip(values) {
         let mut batch = Batch::transactional(owner, sequence, 1);
@@ -138,7 +138,7 @@ fn one_fetch_has_one_budget_for_all_its_partitions() {
     let broker = TestBroker::start();
     let mut client = broker.connect();
     assert_eq!(client.create_topic_with("t", 3, &[HIDING, ("retention.ms", "-1")]), 0);
-    let owner = client.owner("a");
+    let owner = client.patient_owner("a");
     assert_eq!(client.add_partitions("a", owner, &[("t", 0), ("t", 1), ("t", 2)]), [0; 3]);
     for (part, sequence) in (0..3).flat_map(|part| (0..12).map(move |sequence| (part, sequence))) {
         let mut batch = Batch::transactional(owner, sequence, 1);

@@ -52,7 +52,7 @@ pub(crate) fn start(dir: TempDir) -> Server {
 
 /// Takes the id over, and leaves a transaction open with two records in `t-0`.
 fn begin(client: &mut Client, id: &str, value: &str) -> Pid {
-    let owner = client.owner(id);
+    let owner = client.patient_owner(id);
     assert_eq!(client.add_partitions(id, owner, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some(id), &Batch::transactional(owner, 0, 2).values(value, 2)).code, 0);
     owner
@@ -103,7 +103,10 @@ fn records_positions_and_epochs_are_the_same_and_a_zombie_stays_fenced() {
     assert_eq!(moved.add_partitions("id", zombie, &[("t", 0)]), [PRODUCER_FENCED]);
     assert_eq!(moved.produce("t", 0, Some("id"), &Batch::transactional(zombie, 2, 1)).code, INVALID_PRODUCER_EPOCH);
     assert_eq!(write(&mut moved, "d", true), Pid { epoch: last.epoch + 1, ..last });
-    assert!(moved.owner("new").id > client.owner("new").id + 1_000_000, "no id of the source is given out again");
+    assert!(
+        moved.patient_owner("new").id > client.patient_owner("new").id + 1_000_000,
+        "no id of the source is given out again"
+    );
     write(&mut client, "d", true);
     copy.kill();
     copy.start_again();

@@ -70,7 +70,7 @@ fn broker(release: &'static str) -> Server {
     let server = Server::on(directory(), &program(), &listed(&[release], "broker")[0], &[]);
     let mut client = server.connect();
     assert_eq!(client.create_topic("t", 1), 0);
-    let producer = client.owner("open");
+    let producer = client.patient_owner("open");
     assert_eq!(client.add_partitions("open", producer, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some("open"), &Batch::transactional(producer, 0, 1)).code, 0);
     assert_eq!(client.offset_commit("g", &Member::default(), "t", 0, 0), 0);

@@ -55,7 +55,7 @@ fn with_topic(partitions: i32) -> (TestBroker, Client) {
 
 /// Opens a transaction with this many records in `t-0`.
 pub(crate) fn open(client: &mut Client, id: &str, records: usize) -> Pid {
-    let owner = client.owner(id);
+    let owner = client.patient_owner(id);
     assert_eq!(client.add_partitions(id, owner, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some(id), &Batch::transactional(owner, 0, records)).code, 0);
     owner

@@ -20,7 +20,7 @@ type Model = BTreeMap<(i64, i64), Value>;
 
 fn write(client: &mut Client, steps: &[Step]) -> Model {
     let ids = ["a", "b", "c", "d"];
-    let (owners, mut unended) = (ids.map(|id| client.owner(id)), ids.map(|_| Vec::new()));
+    let (owners, mut unended) = (ids.map(|id| client.patient_owner(id)), ids.map(|_| Vec::new()));
     let (mut model, mut sequences) = (Model::new(), BTreeMap::new());
     for (n, &(who, part, count, end)) in steps.iter().enumerate() {
         let (id, mut batch) = (ids.get(who).copied(), Batch::plain(count.into()));

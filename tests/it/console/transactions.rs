@@ -115,9 +115,7 @@ fn consume_groups_records_by_their_markers_without_a_history() {
 #[test]
 fn a_transaction_that_is_too_large_to_keep_is_fetched_again() {
     let (broker, mut client) = with_topic(1);
-    // On a busy machine the batches take longer than the usual timeout.
-    let (code, owner) = client.init_producer(Some("large"), 900_000);
-    assert_eq!(code, 0);
+    let owner = client.patient_owner("large");
     assert_eq!(client.add_partitions("large", owner, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some("large"), &Batch::transactional(owner, 0, 1)).code, 0);
     let padded = Batch::transactional(owner, 0, 1).values(&"x".repeat(1_000_000), 1).compressed(Codec::None);

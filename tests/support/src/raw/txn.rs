@@ -106,7 +106,16 @@ impl Client {
 
     /// Sends InitProducerId and, like a real client, retries while the previous transaction is ending.
     pub fn owner(&mut self, id: &str) -> Pid {
-        eventually("the end of the previous transaction", || match self.init_producer(Some(id), TIMEOUT_MS) {
+        self.owner_with_timeout(id, TIMEOUT_MS)
+    }
+
+    /// Like `owner`, with the longest timeout that a broker allows by default. It is for transactions that stay open during slow work.
+    pub fn patient_owner(&mut self, id: &str) -> Pid {
+        self.owner_with_timeout(id, 900_000)
+    }
+
+    fn owner_with_timeout(&mut self, id: &str, timeout_ms: i32) -> Pid {
+        eventually("the end of the previous transaction", || match self.init_producer(Some(id), timeout_ms) {
             (0, producer) => Some(producer),
             (CONCURRENT_TRANSACTIONS, _) => None,
             (code, _) => panic!("InitProducerId of {id}: error {code}"),
