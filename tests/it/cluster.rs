@@ -62,8 +62,13 @@ const LOCAL: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "only a single node has a reserve, opens its port early, and can keep its epoch in a restart",
-        &["full_disk::the_disk_reserve", "listeners::the_port_opens_before", "recreated_topics::a_restart_keeps"],
+        "only a single node has a reserve and relaxed durability, opens its port early, and can keep its epoch in a restart",
+        &[
+            "full_disk::the_disk_reserve",
+            "limits::the_producers_of_an_idle",
+            "listeners::the_port_opens_before",
+            "recreated_topics::a_restart_keeps",
+        ],
     ),
     (
         "only a single node refuses other node ids and more than one replica",

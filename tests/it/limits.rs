@@ -7,8 +7,10 @@ use kafka_protocol::messages::{
     ConsumerGroupHeartbeatRequest, CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
     DescribeGroupsRequest, OffsetFetchRequest, ShareGroupDescribeRequest, ShareGroupHeartbeatRequest,
 };
+use oncelog_clock::Clock;
 use oncelog_test_support::error_codes::{GROUP_ID_NOT_FOUND, POLICY_VIOLATION, UNKNOWN_TOPIC_OR_PARTITION};
 
+use crate::broker::TestBroker;
 use crate::process::child::{Server, eventually};
 use crate::process::serve_among;
 use crate::raw::batch::{Batch, Pid};
@@ -97,9 +99,16 @@ fn the_producers_of_all_partitions_share_a_limit() {
 
 #[test]
 fn the_producers_of_an_idle_partition_expire_and_make_room() {
-    let server =
-        serve_among(&["memory.state_bytes=1048576", "producers.id_expiration_ms=8000", "durability=relaxed"], &[]);
-    let mut client = server.connect();
+    let clock = Clock::manual(Batch::plain(1).timestamp);
+    let broker = TestBroker::on(
+        |config| {
+            config.memory.state_bytes = 1 << 20;
+            config.producers.id_expiration_ms = 8_000;
+            config.durability = oncelog_config::Durability::Relaxed;
+        },
+        |parts| parts.clock = clock.clone(),
+    );
+    let mut client = broker.connect();
     assert_eq!((client.create_topic("idle", 1), client.create_topic("live", 1)), (0, 0));
     let mut write = |topic, id, sequence| {
         client.produce(topic, 0, None, &Batch::idempotent(Pid { id, epoch: 0 }, sequence, 1)).code
@@ -108,6 +117,7 @@ fn the_producers_of_an_idle_partition_expire_and_make_room() {
     assert!((1..5_000).any(|id| write("idle", id, 0) == POLICY_VIOLATION));
     let mut sequence = 0;
     eventually("room for a second producer", || {
+        clock.advance(100);
         sequence += 1;
         assert_eq!(write("live", 0, sequence), 0);
         (write("live", 9_999, 0) == 0).then_some(())
