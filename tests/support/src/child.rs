@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read, Write};
-use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
+use std::net::{Shutdown, SocketAddr, TcpStream, ToSocketAddrs};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, getuid, kill_process};
 use tempfile::TempDir;
+use tokio::net::TcpSocket;
 
 use crate::raw::Client;
 
@@ -94,7 +95,10 @@ pub fn free_port() -> u16 {
         let block = &BLOCKS[usize::from(number / BLOCK_PORTS) % MAX_BLOCKS];
         let (first, _) = block.get_or_init(|| eventually("a free block of ports", lock_ports));
         let port = first + number % BLOCK_PORTS;
-        TcpListener::bind(("127.0.0.1", port)).is_ok().then_some(port)
+        // It must not listen. A process that another thread is starting would keep a copy, and with it the port.
+        let probe = TcpSocket::new_v4().unwrap();
+        probe.set_reuseaddr(true).unwrap();
+        probe.bind(SocketAddr::from(([127, 0, 0, 1], port))).is_ok().then_some(port)
     })
 }
 
