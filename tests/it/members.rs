@@ -128,7 +128,9 @@ fn spawn_follower(
     change(&mut own);
     let dependencies =
         Dependencies { clock, back_ends: Some(back_ends), on_broken: Box::new(|_| {}), ..Dependencies::real(&own) };
-    let started = runtime.spawn(start(own, dependencies));
+    let started = runtime.spawn(async move {
+        start(own, dependencies).await.inspect_err(|error| eprintln!("node {node_id} does not start: {error}"))
+    });
     Follower { kafka, admin, console, started, runtime, _dir: dir }
 }
 
