@@ -11,7 +11,6 @@ use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::{
     JoinGroupRequest, ListGroupsRequest, ListTransactionsRequest, MetadataRequest, SyncGroupRequest,
 };
-use oncelog_clock::Clock;
 use oncelog_cluster::backend::{Listed, Objects, Unavailable};
 use oncelog_cluster::memory::MemObjects;
 use oncelog_cluster::{Checkpoint, export};
@@ -27,7 +26,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use super::settings::await_unready;
-use super::{find_coordinator, follower, follower_on, leader, log_in, metric, secure, set_password, spawn_follower};
+use super::{find_coordinator, follower, follower_on, leader, log_in, metric, secure, set_password, start_follower};
 use crate::broker::TestBroker;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::ReadCommitted;
@@ -59,7 +58,7 @@ fn a_follower_that_could_not_store_its_declarations_is_not_ready_and_leads_only_
     ];
     for (change, limit, denials) in rows {
         let mut leader = leader(full);
-        let follower = spawn_follower(&leader, 2, (leader.back_ends.connect(), Clock::system()), change);
+        let follower = start_follower(&leader, 2, leader.back_ends.connect(), change);
         await_unready(&follower, limit);
         leader.stop();
         let running = follower.runtime.block_on(follower.started).unwrap().unwrap();
