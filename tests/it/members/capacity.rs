@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 
 use super::{Follower, follower, follower_on, leader, metric, spawn_follower};
 use crate::broker::TestBroker;
-use crate::cluster::await_checkpoint;
+use crate::cluster_restore::checkpoint;
 use crate::hidden_aborts;
 use crate::operators::txn;
 use crate::raw::batch::Batch;
@@ -126,9 +126,15 @@ fn a_follower_drops_the_counters_of_a_deleted_topic() {
     eventually("the counters are dropped", || (!has_counters()).then_some(()));
 }
 
+/// After later checkpoints the journal would no longer reach back to the fork, and no follower could join with it.
+fn for_a_forked_bucket(config: &mut oncelog_config::Config) {
+    config.cluster.database_bytes_per_second = 0;
+    config.cluster.checkpoint_interval_ms = 3_600_000;
+}
+
 #[test]
 fn a_follower_that_cannot_download_the_newest_records_sends_its_consumers_back() {
-    let leader = leader(|config| config.cluster.database_bytes_per_second = 0);
+    let leader = leader(for_a_forked_bucket);
     // This bucket gets no later object.
     let back_ends = BackEnds { objects: Arc::new(leader.back_ends.objects.fork()), ..leader.back_ends.connect() };
     let follower = follower_on(&leader, 2, back_ends, |_| {});
@@ -144,12 +150,14 @@ fn a_follower_that_cannot_download_the_newest_records_sends_its_consumers_back()
 #[test]
 fn a_follower_that_cannot_download_old_records_sends_their_consumers_back() {
     // With this cache the log gets a recovery point, so that opening it reads only its end.
-    let leader =
-        leader(|config| (config.cluster.database_bytes_per_second, config.cluster.cache_bytes) = (0, Some(32 << 20)));
+    let leader = leader(|config| {
+        for_a_forked_bucket(config);
+        config.cluster.cache_bytes = Some(32 << 20);
+    });
     let mut client = leader.connect();
     assert_eq!(client.create_topic("t", 1), 0);
     (0..30).for_each(|_| assert_eq!(client.produce("t", 0, None, &large("a")).code, 0));
-    await_checkpoint(&leader);
+    checkpoint(&leader);
     let objects = Arc::new(leader.back_ends.objects.fork());
     let back_ends = BackEnds { objects: Arc::clone(&objects) as _, ..leader.back_ends.connect() };
     let follower = follower_on(&leader, 2, back_ends, |_| {});
