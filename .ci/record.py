@@ -22,7 +22,7 @@ VARIABLES = (
     *("CONSOLE_", "RELEASED_", "KUBE_", "DOCKER", "BACK_ENDS", "CHROMIUM", "TMPDIR"),
     *("CARGO", "RUST", "CC", "CFLAGS", "GO", "JAVA", "JDK", "NODE", "PYTHON"),
 )
-# These programs are often proxies, which stay the same when the version behind them changes.
+# These programs are often proxies, which stay the same when the version that they run changes.
 PROXIES = ("rustc --version", "python3 --version", "go version", "node --version", "java --version")
 
 

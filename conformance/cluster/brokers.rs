@@ -260,7 +260,7 @@ pub(super) fn long_log(cluster: &mut Cluster<'_>) {
     bulk.check();
 }
 
-/// The chunks lose their bytes behind the leader's back.
+/// The chunks lose their bytes without the leader's knowledge.
 pub(super) fn failing_cache(cluster: &mut Cluster<'_>) {
     cluster.start_both();
     let (load, open) = (Load::start(cluster.run), cluster.pairs.begin());

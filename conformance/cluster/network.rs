@@ -1,6 +1,6 @@
 //! A network namespace for each broker, on a bridge in the suite's own namespace. Packet filters cut the links.
 //!
-//! No namespace has a name. Each lasts only as long as its processes, so none is left behind however the suite ends.
+//! No namespace has a name. Each lasts only as long as its processes, so none is left however the suite ends.
 
 use std::io::Read;
 use std::net::Ipv4Addr;

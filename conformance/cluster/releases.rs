@@ -34,7 +34,7 @@ pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
         [2, 3].into_iter().for_each(|node| cluster.nodes[node].process.spawn());
         [2, 3].into_iter().for_each(|node| cluster.nodes[node].await_ready());
     });
-    // Clients may know no other address than node 1's yet, so a process of this release must be waiting behind it.
+    // Clients may know no other address than node 1's yet, so a process of this release must be waiting to succeed it.
     rollout.step("node 1's second process follows with this release", &[1], |cluster| {
         cluster.nodes[1].process.terminate().unwrap();
         cluster.nodes[1].process.set_program(&present);

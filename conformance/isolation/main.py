@@ -38,7 +38,7 @@ MAX_REQUEST_RATE = 30
 def reader_command(name: str, broker: str, topic: str, group: str, rack: str) -> list[str | Path]:
     words = [broker, topic, group, rack]
     classes = f"{CACHE}/isolation/{name}:{WORK}/{name}-lib/*"
-    # A killed JVM leaves its temporary files behind.
+    # A killed JVM leaves its temporary files.
     java = [*os.environ["JVM"].split(), f"-Djava.io.tmpdir={WORK}", "-cp", classes]
     console = ["--bootstrap-server", broker, "--topic", topic, "--group", group]
     console += ["--formatter-property", "print.offset=true", "--command-property", f"client.rack={rack}"]
@@ -261,7 +261,7 @@ def aborts(verdicts: Verdicts) -> None:
     with new_broker("aborts") as broker:
         topic = Topic(broker.address, "aborts", HIDING)
         topic.fill(STRETCH_BYTES)
-        still_open = topic.open_behind_aborted()
+        still_open = topic.open_after_aborted()
         for client in CHOSEN:
             read_alone(verdicts, client, topic)
             # The broker remembers the stretch, and only the first client after a start has to wait for its scan.
@@ -316,7 +316,7 @@ def follower(verdicts: Verdicts) -> None:
     leader, near = cluster.leader(), cluster.followers()[0]
     topic = Topic(leader.address, "follower", HIDING)
     topic.fill(STRETCH_BYTES)
-    still_open = topic.open_behind_aborted()
+    still_open = topic.open_after_aborted()
     cluster.await_whole()
 
     def check_source(client: Client) -> None:
@@ -412,7 +412,7 @@ def leave_gap(topic: Topic, program: list[str | Path], offsets: int, environment
 
 
 def cross_gaps(verdicts: Verdicts, brokers: Sequence[Broker], topic: Topic, width: int, rack: str = "") -> None:
-    """The clients cross a gap between records, and wait behind another one at the end. The first broker leads."""
+    """The clients cross a gap between records, and wait after another one at the end. The first broker leads."""
     readers = [Reader(client, topic, "gaps", rack) for client in CHOSEN if client.widest_gap == width]
     verdicts.expect(readers, lambda _: topic.committed)
     await_commits(verdicts, readers, topic.end)

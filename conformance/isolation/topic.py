@@ -115,7 +115,7 @@ class Topic:
         self.begin("after-stretch").write(keys("c", 10) + keys("d", 10)).commit()
         self.begin("aborted-last").write(keys("d", 20)).abort()
 
-    def open_behind_aborted(self) -> Transaction:
+    def open_after_aborted(self) -> Transaction:
         """The last batch below the last stable offset is aborted, and its marker lies above."""
         dropped = Transaction(self, "aborted-before-open", self._new_producer("before-open")).write(keys("e", 20))
         still_open = self.begin("open").write(keys("e", 20))

@@ -158,7 +158,7 @@ def unmatched(use, family):
 
 @functools.cache
 def sources(expr: str) -> frozenset[str]:
-    """The exported metrics behind an expression, without the one by which recording rules find a leader."""
+    """The exported metrics in an expression, without the one by which recording rules find a leader."""
     found: set[str] = set()
     for use in promql.uses(promql.parse(boards.filled(expr))):
         rule = next((rule for rule in alerts() if rule.get("record") == use.metric), None)

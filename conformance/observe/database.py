@@ -70,7 +70,7 @@ class Database(Process):
         until("PostgreSQL serves", serves, TIMEOUT_S)
 
     def crash(self) -> None:
-        """SIGTERM would wait for the brokers to disconnect, and SIGKILL would leave its other processes behind."""
+        """SIGTERM would wait for the brokers to disconnect, and SIGKILL would leave its other processes."""
         self.end(signal.SIGQUIT)
 
     def settings(self, bucket: pathlib.Path) -> list[str]:

@@ -2,7 +2,7 @@
 
 import pathlib
 
-# Behind the header of the first batch, which is 61 bytes long.
+# After the header of the first batch, which is 61 bytes long.
 FIRST_RECORD = 65
 
 

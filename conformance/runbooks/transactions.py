@@ -87,7 +87,7 @@ def late(stage: Stage) -> None:
 
 
 def stalled(stage: Stage) -> None:
-    """Others go on writing behind an open transaction."""
+    """Others go on writing after an open transaction."""
     service = stage.broker()
     hanging = hang(service, LONGEST_MS)
     other = plain(service)

@@ -86,7 +86,7 @@ class Instance(Process):
         levels = ("defaultLogLevel=warn", "log.org.apache.kafka.streams=info", "showDateTime=true")
         logging = [f"-Dorg.slf4j.simpleLogger.{setting}" for setting in levels]
         built = CACHE / self.application.version
-        # A killed JVM leaves the native libraries that it has unpacked behind.
+        # A killed JVM leaves the native libraries that it has unpacked.
         self.command = [*os.environ["JVM"].split(), *logging, f"-Djava.io.tmpdir={WORK}"]
         self.command += ["-cp", f"{built}/classes:{built}/lib/*", "conformance.Payments"]
         self.command.append(properties(self.name, settings))

@@ -167,5 +167,5 @@ export type Track = { track: number, state: Txn['state'], ref: string, up?: bool
 export type Typed = Event & { target: HTMLInputElement };
 
 export type Query = Record<string, string | string[] | number | null | undefined>;
-/** The part of an address behind the '?'. */
+/** The part of an address after the '?'. */
 export type Given = Record<string, string | undefined>;

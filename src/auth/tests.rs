@@ -111,7 +111,7 @@ fn a_subject_that_cannot_be_read_to_its_end_names_nobody() {
     let der = params.self_signed(&KeyPair::generate().unwrap()).unwrap().der().to_vec();
     assert_eq!(certificate::parse(&der).unwrap().subject, "O=Evil,CN=admin");
     let value = der.windows(4).rposition(|bytes| bytes == b"Evil").unwrap();
-    for (what, back, byte) in [("no set", 11, 0x04), ("no pair", 9, 0x04), ("bytes behind the value", 1, 0)] {
+    for (what, back, byte) in [("no set", 11, 0x04), ("no pair", 9, 0x04), ("bytes after the value", 1, 0)] {
         let mut changed = der.clone();
         changed[value - back] = byte;
         assert_eq!(certificate::parse(&changed), Err(AuthError::Malformed("certificate")), "{what}");

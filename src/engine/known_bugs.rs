@@ -97,7 +97,7 @@ pub enum Bug {
     AbortHidesLaterBatches,
     /// Such a topic forgets a transaction that began before the requested offset.
     EarlierAbortOverlooked,
-    /// A scan through aborted batches is resumed behind a batch that it has not read.
+    /// A scan through aborted batches is resumed after a batch that it has not read.
     ScanResumedTooFar,
     /// That a lost commit was replayed is not stored with the replay's decision.
     ReplayNotStored,

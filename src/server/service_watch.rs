@@ -29,7 +29,7 @@ struct ServiceWatch {
     needs: DatabaseNeeds,
     of_database: Vec<Finding>,
     of_bucket: Option<Finding>,
-    /// Every try uses this object, because keys that may not delete would leave one behind each time.
+    /// Every try uses this object, because keys that may not delete would leave one each time.
     probe_name: String,
     /// The fingerprints of the secrets that were tried last.
     database_secrets: Result<u64, String>,

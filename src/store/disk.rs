@@ -97,7 +97,7 @@ pub trait File: Send + Sync {
         FlushRoute::Sync
     }
 
-    /// Asks the kernel to evict the whole file from the page cache. Evicting a range would leave large folios behind.
+    /// Asks the kernel to evict the whole file from the page cache. Evicting a range would leave large folios.
     fn drop_cache(&self) -> io::Result<()>;
 
     /// Asks the kernel to read no more through this handle than is requested.

@@ -27,7 +27,7 @@ impl Stage {
         })
     }
 
-    /// Sends frames that wait behind a Fetch until [`release`](Self::release). Returns once the broker has seen them.
+    /// Sends frames that wait for a Fetch until [`release`](Self::release). Returns once the broker has seen them.
     fn park(&mut self, frames: impl FnOnce(&mut Client) -> Vec<Vec<u8>>) -> Client {
         let mut client = connect(&self.server, self.has_tls);
         let fetch = fetch_request("gate", 0, self.gate, Isolation::ReadUncommitted);
@@ -65,16 +65,16 @@ fn after_a_close_only_records_without_acks_are_stored() {
     }
 }
 
-/// The connection stays open here, as it seems to when the end of its stream is stuck behind a full receive buffer.
+/// The connection stays open here, as it seems to when the end of its stream is held up by a full receive buffer.
 #[test]
 fn a_batch_that_waited_through_an_abort_never_joins_the_next_transaction() {
     for mut stage in Stage::both() {
-        for (id, batches, is_behind_metadata) in [("one", 1, false), ("five", 5, false), ("behind", 2, true)] {
+        for (id, batches, is_after_metadata) in [("one", 1, false), ("five", 5, false), ("after", 2, true)] {
             assert_eq!(stage.control.create_topic(id, 1), 0);
             let producer = stage.control.owner(id);
             assert_eq!(stage.control.add_partitions(id, producer, &[(id, 0)]), [0]);
             let client = stage.park(|client| {
-                let metadata = is_behind_metadata.then(|| client.framed(9, &MetadataRequest::default()));
+                let metadata = is_after_metadata.then(|| client.framed(9, &MetadataRequest::default()));
                 let batch = |n| Batch::transactional(producer, n * 500, 500).values("aborted", 500).bytes();
                 let batches = (0..batches).map(|n| client.framed(9, &produce_request(id, 0, Some(id), batch(n))));
                 metadata.into_iter().chain(batches).collect()

@@ -24,12 +24,12 @@ fn after_each_write(value_bytes: usize, finds: fn(&mut Client, i64, i64) -> bool
 }
 
 #[test]
-fn the_stable_offset_is_behind_the_record() {
+fn the_stable_offset_is_past_the_record() {
     after_each_write(1, |client, offset, _| client.list_offsets("t", 0, LATEST, ReadCommitted).1 == offset + 1);
 }
 
 #[test]
-fn the_latest_offset_is_behind_a_record_that_is_flushed_in_its_own_file() {
+fn the_latest_offset_is_past_a_record_that_is_flushed_in_its_own_file() {
     after_each_write(300_000, |client, offset, _| client.list_offsets("t", 0, LATEST, ReadUncommitted).1 == offset + 1);
 }
 
@@ -42,7 +42,7 @@ fn the_record_is_found_by_its_time() {
 }
 
 #[test]
-fn the_offset_behind_the_record_is_not_out_of_range() {
+fn the_offset_after_the_record_is_not_out_of_range() {
     after_each_write(1, |client, offset, _| client.fetch("t", 0, offset + 1, ReadUncommitted).code == 0);
 }
 

@@ -294,7 +294,7 @@ fn configs_are_described() {
         );
         let [retention] = answer.results[0].configs.as_slice() else { panic!("A-304: one key") };
         assert_eq!((retention.value.as_deref(), retention.config_source), (Some("5"), 1), "A-306");
-        assert!(retention.synonyms.len() >= 2, "A-306: the broker's level stands behind the topic's");
+        assert!(retention.synonyms.len() >= 2, "A-306: the broker's level comes after the topic's");
         assert!(answer.results[3].configs.len() > 20, "A-304: an empty list asks for all");
         let odd = client.call(version, &ask(&[resource(2, "t", None), resource(3, "t", None)]));
         assert!(odd.results.iter().all(|result| result.error_code == INVALID_REQUEST), "A-303, version {version}");

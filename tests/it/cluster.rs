@@ -41,7 +41,7 @@ const LOCAL: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "they change files or the page cache behind the broker's back",
+        "they change files or the page cache without the broker's knowledge",
         &[
             "large_fetches::a",
             "large_fetches::damage",
@@ -588,7 +588,7 @@ fn a_damaged_checkpoint_costs_nothing_while_the_journal_reaches_back_to_another(
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "it changes the cache behind the broker's back")]
+#[expect(clippy::disallowed_methods, reason = "it changes the cache without the broker's knowledge")]
 fn damage_in_the_cache_restarts_the_broker() {
     let (mut broker, mut client) = leader(long_lease_until_crash);
     assert_eq!(client.produce("t", 0, None, &large()).code, 0);

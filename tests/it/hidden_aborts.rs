@@ -155,7 +155,7 @@ fn one_fetch_has_one_budget_for_all_its_partitions() {
     assert_eq!(kinds, [&[false][..], &[true], &[]], "the marker, the end of the budget, and nothing");
 }
 
-/// The last batch below the last stable offset is aborted, and its marker lies behind the open transaction's record.
+/// The last batch below the last stable offset is aborted, and its marker lies after the open transaction's record.
 #[test]
 fn a_reader_reaches_the_stable_offset_that_it_was_told() {
     let large = "x".repeat(900_000);

@@ -146,8 +146,8 @@ fn countless_tags(address: SocketAddr) {
         closes(address, &framed(&in_header), &format!("{api} {version}, a header of tags"));
         let (last, front) = body.split_last().unwrap();
         assert_eq!(*last, 0, "{api} {version}: an empty tag section ends a body");
-        let behind = request(api, version, &[front, &tags].concat());
-        closes(address, &framed(&behind), &format!("{api} {version}, a body of tags"));
+        let in_body = request(api, version, &[front, &tags].concat());
+        closes(address, &framed(&in_body), &format!("{api} {version}, a body of tags"));
     }
 }
 

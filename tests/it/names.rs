@@ -66,11 +66,11 @@ fn names_like_those_of_the_brokers_files_work() {
     parts().for_each(|(name, part)| holds(&broker, name, part, 1));
 }
 
-/// An earlier release that failed to create `journal-1` has left the file `journal-0` behind.
+/// An earlier release that failed to create `journal-1` has left the file `journal-0`.
 #[test]
 fn a_topic_named_journal_of_an_earlier_release_keeps_its_records() {
     let states = [(&[0, 1, 2][..], None), (&[0], None), (&[1], Some("journal-0"))];
-    for (end, (used, left_behind)) in ENDS.into_iter().flat_map(|end| states.map(|state| (end, state))) {
+    for (end, (used, leftover)) in ENDS.into_iter().flat_map(|end| states.map(|state| (end, state))) {
         let mut broker = TestBroker::with(|config| config.durability = Relaxed);
         assert_eq!(broker.connect().create_topic("journal", 3), 0);
         used.iter().for_each(|part| assert_eq!(write(&broker, "journal", *part), 0));
@@ -79,7 +79,7 @@ fn a_topic_named_journal_of_an_earlier_release_keeps_its_records() {
         for part in used.iter().filter(|part| **part < 2) {
             fs::rename(data.join(format!("journal+topic-{part}")), data.join(format!("journal-{part}"))).unwrap();
         }
-        left_behind.into_iter().for_each(|name| fs::write(data.join(name), [0; 4096]).unwrap());
+        leftover.into_iter().for_each(|name| fs::write(data.join(name), [0; 4096]).unwrap());
         verifies(&broker);
         broker.reconfigure(|config| config.durability = Strict);
         broker.start_again(|_| {});

@@ -49,7 +49,7 @@ fn a_blocking_transaction_is_listed_with_owner_age_and_time_left() {
     assert_eq!(client.add_partitions(id, owner, &[("t", 1)]), [0]);
     assert_eq!(client.produce("t", 1, Some(id), &Batch::transactional(owner, 0, 2).values("held", 2)).code, 0);
     assert_eq!(client.add_offsets(id, owner, "g"), 0);
-    assert_eq!(client.produce("t", 1, None, &Batch::plain(3).values("behind", 3)).code, 0);
+    assert_eq!(client.produce("t", 1, None, &Batch::plain(3).values("after", 3)).code, 0);
 
     let blocked = json(&broker, "/v1/partitions/blocked");
     assert_eq!(blocked["total"], 1);
@@ -281,7 +281,7 @@ fn a_marker_pending_on_a_full_disk_is_reported_after_a_restart() {
 
 /// Fencing always bumps the epoch, even while the producer's own abort is in progress.
 #[test]
-fn a_fence_that_comes_behind_the_producers_own_abort_fences() {
+fn a_fence_that_comes_after_the_producers_own_abort_fences() {
     let faults = DiskFaults::default();
     let own = faults.clone();
     let broker =
@@ -297,7 +297,7 @@ fn a_fence_that_comes_behind_the_producers_own_abort_fences() {
     let retries = || series(&broker, "oncelog_transaction_marker_write_retries_total{error=\"storage_full\"}");
     let before = retries();
     let fencing = std::thread::spawn(move || txn(admin, &["fence", "id"]));
-    eventually("the fence waits behind the abort", || (retries() >= before + 3.0).then_some(()));
+    eventually("the fence waits for the abort", || (retries() >= before + 3.0).then_some(()));
     faults.clear();
     let (done, said) = fencing.join().unwrap();
     assert!(done && said.contains("fenced"), "{said}");

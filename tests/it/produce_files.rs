@@ -138,11 +138,11 @@ fn no_export_that_is_read_back_commits_an_open_or_aborted_record() {
         client.end_txn_surely(id, owner, commits);
     }
     open(&mut client, "open", 2);
-    let behind = open(&mut client, "aborted behind the open one", 2);
-    client.end_txn_surely("aborted behind the open one", behind, false);
+    let after = open(&mut client, "aborted after the open one", 2);
+    client.end_txn_surely("aborted after the open one", after, false);
     let committed = stored(&broker, "t", "value");
-    let behind = open(&mut client, "committed behind the open one", 1);
-    client.end_txn_surely("committed behind the open one", behind, true);
+    let after = open(&mut client, "committed after the open one", 1);
+    client.end_txn_surely("committed after the open one", after, true);
     let committed: Value = committed.as_array().unwrap().iter().cloned().chain([json!(["value-0"])]).collect();
     let console = |query: &str| {
         String::from_utf8(broker.ask(&format!("GET /v1/topics/t/export{query}"), &["Host: localhost"], "").bytes())

@@ -1,5 +1,5 @@
 //! Startup with torn, modified or missing files.
-#![expect(clippy::disallowed_methods, reason = "files are changed behind the broker's back")]
+#![expect(clippy::disallowed_methods, reason = "files are changed without the broker's knowledge")]
 
 use std::fs;
 use std::io::{Read, Write};
@@ -77,7 +77,7 @@ fn a_torn_tail_is_cut_and_the_producer_goes_on_c_70_a_b_c() {
     type Change = fn(&mut Vec<u8>, usize);
     let cases: [(&str, i32, Change); 4] = [
         ("(a) half of the last batch", 4, |bytes, last| bytes.truncate(bytes.len() - last / 2)),
-        ("(b) zeros behind it", 5, |bytes, _| bytes.extend([0; 4096])),
+        ("(b) zeros after it", 5, |bytes, _| bytes.extend([0; 4096])),
         ("(c) a bit of its payload", 4, |bytes, last| {
             let at = bytes.len() - last / 4;
             bytes[at] ^= 4;
@@ -123,7 +123,7 @@ fn a_torn_tail_is_cut_and_the_producer_goes_on_c_70_a_b_c() {
 }
 
 #[test]
-fn zeros_behind_a_log_that_was_closed_are_cut_too_c_70_b() {
+fn zeros_after_a_log_that_was_closed_are_cut_too_c_70_b() {
     let (mut broker, producer) = filled();
     broker.stop();
     reboot(&broker.config().data_dir);

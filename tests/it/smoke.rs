@@ -17,7 +17,7 @@ fn check_what_is_there(broker: &TestBroker) {
         assert_eq!(client.read_all("out", part, COMMITTED), values("kept"), "P2, P3");
         assert_eq!(client.read_all("out", part, ALL), [values("kept"), values("dropped")].concat());
         assert_eq!(client.list_offsets("out", part, EARLIEST, ALL).1, 0);
-        assert_eq!(client.list_offsets("out", part, LATEST, COMMITTED).1, 8, "a marker behind each transaction");
+        assert_eq!(client.list_offsets("out", part, LATEST, COMMITTED).1, 8, "a marker after each transaction");
     }
     assert_eq!(client.offset_fetch("group", "in", 0, true), (0, 11), "P2");
 }

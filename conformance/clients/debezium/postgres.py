@@ -38,7 +38,7 @@ class Postgres(Process):
         self._control("initdb", "--no-sync", "--auth=trust", "--username=postgres")
         super().start()
         until("PostgreSQL is ready", is_ready)
-        # SIGKILL would leave its shared memory behind.
+        # SIGKILL would leave its shared memory.
         atexit.register(self._control, "pg_ctl", "stop", "--mode=immediate")
 
     def _control(self, program: str, *arguments: str) -> None:

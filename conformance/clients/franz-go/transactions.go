@@ -79,9 +79,9 @@ func isolation(a *app) string {
 	a.write(outside, topic, 0, "before")
 	a.ok(producer.BeginTransaction())
 	a.write(producer, topic, 0, "inside")
-	a.write(outside, topic, 0, "behind")
+	a.write(outside, topic, 0, "after")
 	a.equal("committed records", a.committed(topic), []string{"before"})
-	a.equal("all records", a.all(topic), []string{"before", "inside", "behind"})
+	a.equal("all records", a.all(topic), []string{"before", "inside", "after"})
 	a.equal("last stable offset", a.lastOffset(topic, true), int64(1))
 	a.equal("high watermark", a.lastOffset(topic, false), int64(3))
 
@@ -99,7 +99,7 @@ func isolation(a *app) string {
 	}
 	a.end(producer, kgo.TryCommit)
 	began := time.Now()
-	a.equal("records after the commit", []string{<-values, <-values}, []string{"inside", "behind"})
+	a.equal("records after the commit", []string{<-values, <-values}, []string{"inside", "after"})
 	woken := time.Since(began)
 	a.equal("last stable offset", a.lastOffset(topic, true), int64(4))
 	return fmt.Sprintf("woken %d ms after the commit", woken.Milliseconds())

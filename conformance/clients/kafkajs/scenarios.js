@@ -216,7 +216,7 @@ async function isolation(app) {
   await send(outside, topic, ['before'])
   const transaction = await producer.transaction()
   await send(transaction, topic, ['inside'])
-  await send(outside, topic, ['behind'])
+  await send(outside, topic, ['after'])
   const all = await app.reader(topic, { readUncommitted: true })
   const waiting = await app.reader(topic)
   await all.reached('all records', seen => seen.length === 3)
@@ -226,7 +226,7 @@ async function isolation(app) {
   await transaction.commit()
   const began = Date.now()
   await waiting.reached('records after the commit', seen => seen.length >= 3)
-  const wanted = ['before', 'inside', 'behind'].map(value => [0, value])
+  const wanted = ['before', 'inside', 'after'].map(value => [0, value])
   same('committed records', waiting.seen, wanted)
   same('all records', all.seen, wanted)
   return `woken ${Date.now() - began} ms after the commit`

@@ -106,10 +106,10 @@ pub(crate) async fn isolation(app: &App) -> Outcome {
     write(&outside, &topic, 0, &["before"]).await?;
     producer.begin_transaction()?;
     write(&producer, &topic, 0, &["inside"]).await?;
-    write(&outside, &topic, 0, &["behind"]).await?;
+    write(&outside, &topic, 0, &["after"]).await?;
     let list = |values: &[&str]| vec![values.iter().map(|value| (*value).to_owned()).collect::<Vec<_>>()];
     expect("committed records", &app.read(&topic, COMMITTED, 1).await?, &list(&["before"]))?;
-    expect("all records", &app.read(&topic, ALL, 1).await?, &list(&["before", "inside", "behind"]))?;
+    expect("all records", &app.read(&topic, ALL, 1).await?, &list(&["before", "inside", "after"]))?;
     expect("last stable offset", &app.last_offset(&topic, COMMITTED)?, &1)?;
     expect("high watermark", &app.last_offset(&topic, ALL)?, &3)?;
 
@@ -123,7 +123,7 @@ pub(crate) async fn isolation(app: &App) -> Outcome {
     let began = now();
     let seen = [next(&waiting).await?, next(&waiting).await?];
     let woken = began.elapsed().as_millis();
-    expect("records after the commit", &seen, &[(1, "inside".to_owned()), (2, "behind".to_owned())])?;
+    expect("records after the commit", &seen, &[(1, "inside".to_owned()), (2, "after".to_owned())])?;
     expect("last stable offset", &app.last_offset(&topic, COMMITTED)?, &4)?;
     Ok(format!("woken {woken} ms after the commit"))
 }

@@ -18,7 +18,7 @@ import (
 
 const (
 	wait = 30 * time.Second
-	last = "the last one" // written behind all that is read, since Sarama does not tell of markers
+	last = "the last one" // written after all that is read, since Sarama does not tell of markers
 )
 
 var (

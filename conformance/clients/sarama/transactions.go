@@ -88,11 +88,11 @@ func isolation(a *app) string {
 	a.write(outside, topic, 0, "before")
 	a.ok(producer.BeginTxn())
 	a.write(producer, topic, 0, "inside")
-	a.write(outside, topic, 0, "behind")
+	a.write(outside, topic, 0, "after")
 	a.equal("last stable offset", a.lastOffset(topic, sarama.ReadCommitted), int64(1))
 	a.equal("high watermark", a.lastOffset(topic, sarama.ReadUncommitted), int64(3))
 	all := a.consume(topic, 0, sarama.ReadUncommitted, time.Second)
-	a.equal("all records", []string{a.next(all), a.next(all), a.next(all)}, []string{"before", "inside", "behind"})
+	a.equal("all records", []string{a.next(all), a.next(all), a.next(all)}, []string{"before", "inside", "after"})
 
 	waiting := a.consume(topic, 0, sarama.ReadCommitted, 5*time.Second)
 	a.equal("committed records", a.next(waiting), "before")
@@ -103,7 +103,7 @@ func isolation(a *app) string {
 	}
 	a.ok(producer.CommitTxn())
 	began := time.Now()
-	a.equal("records after the commit", []string{a.next(waiting), a.next(waiting)}, []string{"inside", "behind"})
+	a.equal("records after the commit", []string{a.next(waiting), a.next(waiting)}, []string{"inside", "after"})
 	woken := time.Since(began)
 	a.equal("last stable offset", a.lastOffset(topic, sarama.ReadCommitted), int64(4))
 	return fmt.Sprintf("woken %d ms after the commit", woken.Milliseconds())

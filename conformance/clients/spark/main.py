@@ -51,7 +51,7 @@ def begin(name: str) -> Producer:
 
 
 def hidden_end() -> str:
-    """The first batch ends with an aborted record, whose marker lies behind an open transaction."""
+    """The first batch ends with an aborted record, whose marker lies after an open transaction."""
     broker.start()
     broker.create(TOPIC, 1, {"isolation.level": "read_committed"})
     feed()

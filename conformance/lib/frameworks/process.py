@@ -24,7 +24,7 @@ class Process(launch.Process):
 def java(main: str, *arguments: str | Path) -> list[str | Path]:
     """The command that runs a class of the stack. It logs warnings, with their times."""
     logging = [f"-Dorg.slf4j.simpleLogger.{setting}" for setting in ("defaultLogLevel=warn", "showDateTime=true")]
-    # A killed JVM leaves the native libraries that it has unpacked behind.
+    # A killed JVM leaves the native libraries that it has unpacked.
     scratch = f"-Djava.io.tmpdir={WORK}"
     return [*os.environ["JVM"].split(), *logging, scratch, "-cp", f"{CACHE}/classes:{CACHE}/lib/*", main, *arguments]
 

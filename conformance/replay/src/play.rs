@@ -215,7 +215,7 @@ impl Player<'_> {
         }
         let form = Form { version, flexible: api.is_flexible(version), now_ms: 0 };
         let answer = form.decode(&api.response, &mut bytes).map_err(unreadable)?;
-        if bytes.0.is_empty() { Ok(answer) } else { Err(format!("{} bytes behind the answer", bytes.0.len())) }
+        if bytes.0.is_empty() { Ok(answer) } else { Err(format!("{} bytes after the answer", bytes.0.len())) }
     }
 
     fn exchange(&mut self, step: &Step, ask: &Ask, mut answer: Tree) -> Result<Exchange, String> {

@@ -52,7 +52,7 @@ function Verdict({ topic, item }) {
   switch (stands) {
     case 'never': return html`<p class="verdict never"><strong>A read_committed consumer never gets this record.</strong> Its transaction, ${id}, was aborted.</p>`;
     case 'open': return html`<p class="verdict open"><strong>A read_committed consumer does not get this record yet.</strong> Its transaction, ${id}, has been open for ${lasting(now() - (txn?.began_unix_ms ?? now()))}.</p>`;
-    case 'waits': return html`<p class="verdict open"><strong>A read_committed consumer does not get this record yet.</strong> ${txn ? 'It is committed, but waits' : 'It waits'} behind ${holder ? html`<${Owner} of=${holder} />, open for ${lasting(now() - holder.started_unix_ms)}` : 'an older transaction that is still open'}.</p>`;
+    case 'waits': return html`<p class="verdict open"><strong>A read_committed consumer does not get this record yet.</strong> ${txn ? 'It is committed, but waits' : 'It waits'} for ${holder ? html`<${Owner} of=${holder} />, open for ${lasting(now() - holder.started_unix_ms)}` : 'an older transaction that is still open'}.</p>`;
     default: return html`<p class="verdict seen"><strong>Every consumer gets this record.</strong> ${txn ? html`It was committed by ${id}.` : 'It was sent outside of a transaction.'}</p>`;
   }
 }

@@ -152,7 +152,7 @@ impl Parameters {
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
         let (hosts, name) = rest.split_once('/').unwrap_or((rest, ""));
         let has_stray_at = || Err(format!("cluster.database has an @ after its host: {ESCAPES}"));
-        // That is a query with an `@`, behind a host without a slash.
+        // That is a query with an `@`, after a host without a slash.
         let has_query = credentials.split_once('?').is_some_and(|(_, rest)| rest.contains("password="));
         if name.contains('@') || has_query {
             return has_stray_at();
@@ -188,17 +188,17 @@ impl Parameters {
             )
         };
         loop {
-            let (key, behind) = rest.split_once('=').ok_or_else(malformed)?;
+            let (key, after) = rest.split_once('=').ok_or_else(malformed)?;
             if !key.trim_end().chars().all(|c| c.is_ascii_alphanumeric() || c == '_') {
                 return Err(malformed());
             }
             // libpq would take this for the value of an empty parameter, and a message would quote it.
-            if behind.starts_with(' ') && behind.trim_start().starts_with("password=") {
+            if after.starts_with(' ') && after.trim_start().starts_with("password=") {
                 return Err("cluster.database has an empty parameter before its password: write it as ''".to_owned());
             }
-            let (value, behind) = split_value(behind.trim_start()).ok_or_else(malformed)?;
+            let (value, after) = split_value(after.trim_start()).ok_or_else(malformed)?;
             self.set(key.trim_end(), value)?;
-            rest = behind.trim_start();
+            rest = after.trim_start();
             if rest.is_empty() {
                 return Ok(());
             }
@@ -209,8 +209,8 @@ impl Parameters {
 /// libpq ends the credentials at the first `@` before a slash. A host has none, so any further one is the password's too.
 fn split_credentials(url: &str) -> (&str, &str) {
     let first_at = url.split('/').next().and_then(|front| front.find('@'));
-    let Some((_, behind)) = first_at.and_then(|at| url.split_at_checked(at)) else { return ("", url) };
-    let beyond_hosts = behind.find(['/', '?']).map_or(0, |end| behind.len() - end);
+    let Some((_, after)) = first_at.and_then(|at| url.split_at_checked(at)) else { return ("", url) };
+    let beyond_hosts = after.find(['/', '?']).map_or(0, |end| after.len() - end);
     let (authority, _) = url.split_at(url.len() - beyond_hosts);
     let (credentials, rest) = url.split_at(authority.rfind('@').unwrap_or(0));
     (credentials, rest.strip_prefix('@').unwrap_or(rest))

@@ -77,7 +77,7 @@ impl Connection {
             if let Poll::Ready(result) = work.as_mut().poll(cx) {
                 return Poll::Ready(result);
             }
-            // A notice is recorded before the answer behind it is passed on.
+            // A notice is recorded before the answer after it is passed on.
             let end = pump(&mut self.poll_message, &on_warning, cx);
             match (work.as_mut().poll(cx), end) {
                 (Poll::Ready(result), _) => return Poll::Ready(result),

@@ -196,7 +196,7 @@ fn bounds() -> String {
 
 /// Returns a message that selects `trimmed`, `refused` or `busy`.
 ///
-/// It never waits for a lock, because appends would queue behind it. The check before the exclusive lock keeps a stale call
+/// It never waits for a lock, because appends would wait for it. The check before the exclusive lock keeps a stale call
 /// away from a table in use, and the check after it decides. Laps never fall, so a table's last row has its highest.
 pub(super) fn trim(at: Position) -> String {
     let table = Table::of_lap(at.lap).next();

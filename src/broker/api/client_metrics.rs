@@ -1,6 +1,6 @@
 //! GetTelemetrySubscriptions (71) and PushTelemetry (72), with which clients report their own metrics (KIP-714, A-381).
 //!
-//! Only a push that a subscription asked for leaves state behind.
+//! Only a push that a subscription asked for leaves state.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

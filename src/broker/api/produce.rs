@@ -47,7 +47,7 @@ const ADMIN_CLIENT: &str = "__admin_client";
 
 /// Handles one request. Its batches reach the partitions' mailboxes before those of the connection's next request.
 /// Normally that happens on the first poll. While a batch is validated on another thread, or its partition is added to
-/// a transaction, later requests queue behind it.
+/// a transaction, later requests queue after it.
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let body = call.body();
     let request = read(call, &body)?;

@@ -52,7 +52,7 @@ pub struct Peer {
 /// A connection remembers a client id or transactional id of up to this length.
 pub(crate) const MAX_REMEMBERED_ID_BYTES: usize = 256;
 
-/// What the requests of one connection leave behind for later ones.
+/// What the requests of one connection leave for later ones.
 #[derive(Debug, Default)]
 pub struct ConnectionState {
     pub mute: Mute,
@@ -97,7 +97,7 @@ impl Peer {
 pub enum Handled {
     /// The response body, in pieces that are written without copying. `net` prepends the length and the header.
     Response(Vec<Bytes>),
-    /// A body so short that it is cheaper to copy it behind its header.
+    /// A body so short that it is cheaper to copy it after its header.
     Short(Vec<u8>),
     /// A Fetch response with some records still in their segment files.
     WithFiles(Vec<Piece>),

@@ -47,7 +47,7 @@ fn charge(call: &Call, meter: &Meter<'_>, bytes: usize) -> i32 {
 }
 
 /// Counts a Produce request and returns its throttle time. Call it before the append, so that the requests that are
-/// pipelined behind this one stay in the socket. The request itself is served in any case (V-162).
+/// pipelined after this one stay in the socket. The request itself is served in any case (V-162).
 pub(super) fn produce(ctx: &Ctx, call: &Call) -> i32 {
     meter(ctx.broker.reader(), call, Direction::Produce).map_or(0, |meter| charge(call, &meter, call.body().len()))
 }

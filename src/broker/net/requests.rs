@@ -366,7 +366,7 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
         Ok(())
     }
 
-    /// Resolves when the client disconnects while a request waits. Behind a full read-ahead buffer, a disconnect is
+    /// Resolves when the client disconnects while a request waits. With a full read-ahead buffer, a disconnect is
     /// found only after the wait.
     async fn disconnected(&mut self) -> CloseReason {
         self.has_waited = true;

@@ -83,7 +83,7 @@ pub(super) async fn write<W: AsyncWrite + Unpin>(
 }
 
 /// Whether a request must not start (V-134). The socket is asked only now that the whole frame is read, because the end
-/// of the stream comes behind it.
+/// of the stream comes after it.
 fn is_given_up(ready: &ReadyRequest, peer: &Peer) -> bool {
     if ready.has_waited {
         peer.state.presence.look();

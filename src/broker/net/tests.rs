@@ -304,9 +304,9 @@ async fn a_truncated_frame_is_forgotten() {
 #[tokio::test]
 async fn a_parked_request_is_dropped_with_its_client() {
     let mut broker = Broker::start(NetLimits { linger: Duration::from_millis(20), ..NetLimits::default() }).await;
-    for (id, behind) in [(1, vec![]), (2, [alone(3), produce(4, 100)].concat())] {
+    for (id, after) in [(1, vec![]), (2, [alone(3), produce(4, 100)].concat())] {
         let mut client = broker.connect().await;
-        client.write_all(&[alone(id), behind].concat()).await.unwrap();
+        client.write_all(&[alone(id), after].concat()).await.unwrap();
         broker.expect_started([id]).await;
         drop(client);
         broker.expect(Event::Dropped(id)).await;

@@ -10,7 +10,7 @@ use oncelog_store::disk::{Disk, File, read_file};
 use super::manifest::BackupFile;
 
 pub(super) const CHUNK_BYTES: usize = 1 << 20;
-/// A copy is flushed after this many bytes, because the broker's own flushes wait behind it.
+/// A copy is flushed after this many bytes, because the broker's own flushes wait for it.
 const UNSYNCED_BYTES: u64 = 4 << 20;
 
 const SYNC_THREADS: usize = 8;

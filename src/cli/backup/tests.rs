@@ -60,7 +60,7 @@ fn saved(root: &Path) -> (OsDisk, String) {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "the test changes files behind the command's back")]
+#[expect(clippy::disallowed_methods, reason = "the test changes files without the command's knowledge")]
 fn files_that_are_not_as_they_were_saved_are_named() {
     let root = tempfile::tempdir().unwrap();
     let (disk, text) = saved(root.path());
@@ -84,7 +84,7 @@ fn files_that_are_not_as_they_were_saved_are_named() {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "the test changes files behind the command's back")]
+#[expect(clippy::disallowed_methods, reason = "the test changes files without the command's knowledge")]
 fn a_list_of_files_that_no_backup_wrote_is_refused() {
     let root = tempfile::tempdir().unwrap();
     let (disk, text) = saved(root.path());

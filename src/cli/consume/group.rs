@@ -16,7 +16,7 @@ pub(super) struct Group<'a> {
     timeout: Duration,
     state: State,
     last_heartbeat: Instant,
-    /// The positions behind printed records that are not committed yet.
+    /// The positions after printed records that are not committed yet.
     uncommitted: Offsets,
 }
 

@@ -1,4 +1,4 @@
-//! Fetches records and writes them to standard output. A position advances only behind records that are written.
+//! Fetches records and writes them to standard output. A position advances only after records that are written.
 
 use std::io;
 use std::ops::Range;

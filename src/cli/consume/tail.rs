@@ -38,7 +38,7 @@ impl Tail<'_> {
                 places => places?,
             };
             starts.insert(part.clone(), *end);
-            // No record counts as newer than one behind it, so the chosen ones are the end of their partition.
+            // No record counts as newer than one after it, so the chosen ones are the end of their partition.
             let mut timestamp = i64::MAX;
             for place in places {
                 timestamp = timestamp.min(place.timestamp);

@@ -26,7 +26,7 @@ const MEMORY_MS: u64 = 2_000;
 const MEASURED_MS: i64 = 60_000;
 
 /// Measures how far large appends are ahead of `cluster.database_bytes_per_second`. Those that go to the bucket count too.
-/// Otherwise the database would always get that rate, and small commits would wait behind its large frames.
+/// Otherwise the database would always get that rate, and small commits would wait for its large frames.
 #[derive(Default)]
 pub(crate) struct Meter {
     ahead_bytes: u64,

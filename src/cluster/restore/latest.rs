@@ -77,13 +77,13 @@ impl Latest {
         };
         let mut latest = Self { state, provenance, damage, is_in_doubt, unused_root: None };
         if !is_in(Bug::RootHidesLatestState) {
-            latest.look_behind_root(states)?;
+            latest.look_before_root(states)?;
         }
         Ok(latest)
     }
 
     /// If the latest state is only the root of an earlier restore, this takes over what that restore has found.
-    fn look_behind_root(&mut self, states: &mut States<'_>) -> Result<(), StoreError> {
+    fn look_before_root(&mut self, states: &mut States<'_>) -> Result<(), StoreError> {
         let survey = &states.survey;
         let root = survey.history.newest;
         let found = &self.provenance;

@@ -8,7 +8,7 @@
 //! | `survey`, `choice`, `database` | What the bucket and the database hold |
 //! | `watch` | Whether a leader lives elsewhere |
 //! | `states`, `replay` | Building a state from a checkpoint and frames, and whether the bucket has its objects |
-//! | `latest`, `receipt` | The latest state that can be had, also behind the root of an earlier restore |
+//! | `latest`, `receipt` | The latest state that can be had, also before the root of an earlier restore |
 //! | `plan`, `losses`, `access` | Which state is restored, what that loses, and whether it fences |
 //! | `lost_ends` | Where the logs had ended, for the gaps in their offsets |
 //! | `roots` | Writing what the plan has decided |

@@ -19,7 +19,7 @@ use crate::services::backend::{
 /// What happens to one call of the database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum JournalFault {
-    /// The call succeeds. This delays the faults behind it.
+    /// The call succeeds. This delays the faults after it.
     Pass,
     /// The call has no effect.
     Refused,

@@ -1,4 +1,4 @@
-//! A broker's copy of the cluster's state: the directory, the replica of `meta.db`, and the cache behind both.
+//! A broker's copy of the cluster's state: the directory, the replica of `meta.db`, and the cache of both.
 
 use std::io::IoSlice;
 use std::path::Path;

@@ -116,7 +116,7 @@ impl CoordinatorState {
         }
     }
 
-    /// Drops rows whose id no longer exists. A release that does not know this table leaves them behind.
+    /// Drops rows whose id no longer exists. A release that does not know this table leaves them in place.
     pub(super) fn load_clients(&mut self, mut clients: Vec<(TransactionalId, LastClient)>) {
         for (id, _) in clients.extract_if(.., |(id, _)| self.txns.get(id).is_none()) {
             self.rows.put(RowKey::Client(id), None);

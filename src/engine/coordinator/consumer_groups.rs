@@ -130,7 +130,7 @@ impl CoordinatorState {
         }
     }
 
-    /// Restores the groups of all types, and deletes the member rows that an earlier release has left behind.
+    /// Restores the groups of all types, and deletes the member rows that an earlier release has left.
     pub(super) fn load_groups(
         &mut self,
         groups: Vec<(GroupId, GroupRow)>,

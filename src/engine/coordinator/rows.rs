@@ -100,7 +100,7 @@ pub enum RowValue {
     /// An ACL. All of it is in the key.
     Acl,
     Credential(ScramCredential),
-    /// The secret behind the salts of unknown users.
+    /// The secret of the salts of unknown users.
     SaltSecret(SaltSecret),
     Quota(Rates),
     Subscription(Arc<Subscription>),

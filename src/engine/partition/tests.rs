@@ -274,7 +274,7 @@ const OVERTAKING: &[(&str, &[Step])] = &[
     ("a new epoch does not wait for ever either", &[
         Miss(plain(0, 0, 1)), Send(plain(1, 1, 1), GAP), Idle(30_000), Send(plain(1, 1, 1), At(0)),
     ]),
-    ("four can be on their way behind it; the next was sent by a client that gave it up", &[
+    ("four can be on their way after it; the next was sent by a client that gave it up", &[
         Miss(plain(0, 0, 1)), Send(plain(0, 1, 1), GAP), Send(plain(0, 2, 1), GAP), Send(plain(0, 3, 1), GAP), Send(plain(0, 4, 1), GAP),
         Send(plain(0, 5, 1), At(0)), Send(plain(0, 6, 1), At(1)),
     ]),

@@ -212,7 +212,7 @@ impl<K, V> SortedMap<K, V> {
 
     /// Makes room in a full chunk, and returns where the position is afterwards.
     fn split_chunk(&mut self, position: Position) -> Position {
-        // Keys that only rise, like offsets, leave full chunks behind.
+        // Keys that only rise, like offsets, leave full chunks.
         let kept = if position.at == Self::CHUNK { Self::CHUNK } else { Self::CHUNK / 2 };
         let chunk = self.chunk_mut(position.chunk);
         let upper = chunk.split_off(kept);

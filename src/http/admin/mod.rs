@@ -44,7 +44,7 @@ pub use watchdog::watch_open_transactions;
 pub(super) const MAX_CONNECTIONS: usize = 64;
 pub(super) const READ_ONLY: &str = "the admin port is read-only: admin.read_only is set";
 
-/// What is behind the port.
+/// What the port serves.
 #[derive(Clone)]
 pub enum State {
     Running(Arc<Ops>),

@@ -1,8 +1,8 @@
-//! The console's port: its pages, and the JSON API behind them. All work here is started by a request, so an unused
+//! The console's port: its pages, and the JSON API of them. All work here is started by a request, so an unused
 //! console costs nothing.
 //!
 //! It is not the admin port, because that one is often open to a whole network for its metrics, and because health
-//! probes must not wait behind browsers.
+//! probes must not wait for browsers.
 
 mod access;
 mod broker;
@@ -66,7 +66,7 @@ enum ApiReply {
     Export { file_name: String, kind: &'static str, pieces: mpsc::Receiver<stream::Piece> },
 }
 
-/// The state behind the console's API.
+/// The state of the console's API.
 ///
 /// A request passes `port` and `routes`, and reaches the module of its resource: `broker`, `topics` (with `counts`),
 /// `topic_changes`, `groups` (with `share_groups`), `group_changes`, `transactions`, `access`, `quotas`, `send`, `export`,

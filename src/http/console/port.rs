@@ -31,7 +31,7 @@ use crate::v1::SHUTTING_DOWN;
 pub(crate) const MAX_CONNECTIONS: usize = 128;
 pub(crate) const READ_ONLY: &str = "This console is read-only: console.read_only is set.";
 const QUERIES_AT_ONCE: usize = 8;
-/// Changes have their own permits, so that an abort does not wait behind searches.
+/// Changes have their own permits, so that an abort does not wait for searches.
 const CHANGES_AT_ONCE: usize = 4;
 const MAX_BODY_BYTES: usize = 1 << 20;
 /// An unauthenticated client may send this much on each connection.
@@ -46,7 +46,7 @@ pub(crate) struct Port {
     console: Arc<Console>,
     sign_in: SignIn,
     queries: Semaphore,
-    /// Searches wait for one another, and other reads must not wait behind them.
+    /// Searches wait for one another, and other reads must not wait for them.
     searches: Semaphore,
     changes: Semaphore,
     /// The memory budget for unsent responses. Consumers have a separate budget and never wait for this one.

@@ -1,5 +1,5 @@
 //! The retention thread. It periodically sends `ApplyRetention` to partitions that seem to have expired segments,
-//! or segments that DeleteRecords has left behind. With each such check, it has the journal and `meta.db` erase their old copies.
+//! or segments that DeleteRecords has left. With each such check, it has the journal and `meta.db` erase their old copies.
 //!
 //! The sweep uses the published view of a loaded partition, and file names and sizes otherwise, so it neither loads nor
 //! wakes idle partitions. The owner decides what to delete when it handles the message.

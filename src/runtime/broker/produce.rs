@@ -56,7 +56,7 @@ impl Broker {
     ///
     /// `prepare` runs when the earlier batches are in their mailboxes, and is told whether the request had to queue for
     /// that. It returns a future for each batch, which comes from [`produce`](Self::produce). `prepare` itself
-    /// may wait only if `may_wait` is set, and the connection's later requests then queue behind this one.
+    /// may wait only if `may_wait` is set, and the connection's later requests then queue after this one.
     pub async fn produce_in_order<Prepared, All, Stored, E>(
         &self,
         connection: u64,

@@ -42,7 +42,7 @@ impl ResponseMemory {
         bytes.min((self.pool_bytes / 2).saturating_add(1))
     }
 
-    /// Counts a response to Produce at once. If it waited, those pipelined behind it would keep their memory meanwhile.
+    /// Counts a response to Produce at once. If it waited, those pipelined after it would keep their memory meanwhile.
     pub async fn count_produce(&self, bytes: usize) -> Reserved {
         self.produce.reserve_exact(bytes).await
     }

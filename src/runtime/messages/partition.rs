@@ -19,7 +19,7 @@ pub enum PartitionMessage {
     Missed(Box<Header>, RetryCause),
     /// Allows a transaction to write to the partition.
     Grant(Grant),
-    /// Closes the grant of transaction `number`. Batches that are behind this message in the mailbox are refused.
+    /// Closes the grant of transaction `number`. Batches that are after this message in the mailbox are refused.
     Seal {
         id: TransactionalId,
         producer_id: i64,

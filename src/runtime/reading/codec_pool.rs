@@ -1,5 +1,5 @@
 //! Runs slow decompression and recompression on a few blocking threads, within a memory limit. A connection's later
-//! batches wait behind a slow one, because they must be stored in the order in which they were sent.
+//! batches wait for a slow one, because they must be stored in the order in which they were sent.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

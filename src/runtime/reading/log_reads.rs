@@ -32,7 +32,7 @@ const MIN_RESERVED_BYTES: usize = 1 << 20;
 /// The maximum number of threads that wait for the device on behalf of readers.
 const BLOCKING_READS: usize = 16;
 
-/// The maximum number of threads in `sendfile`. They have their own limit so that they do not queue behind reads.
+/// The maximum number of threads in `sendfile`. They have their own limit so that they do not wait for reads.
 const SENDING_THREADS: usize = 16;
 
 /// The maximum number of transfers, each of which keeps a file open. Further records are copied.
@@ -313,7 +313,7 @@ impl FetchReader {
         self.aborted_entries(readable, from, upper).await.map(|entries| Aborted::listed(&entries))
     }
 
-    /// Returns the index entries behind [`aborted`](Self::aborted).
+    /// Returns the index entries for [`aborted`](Self::aborted).
     pub async fn aborted_entries(
         &self,
         readable: &Readable,

@@ -88,7 +88,7 @@ impl<'a, C: ReplayCalls> Replay<'a, C> {
         self.copy_all(None).await
     }
 
-    /// Writes the records and commits them. It reads them twice, so that a refusal leaves no aborted ones behind.
+    /// Writes the records and commits them. It reads them twice, so that a refusal leaves no aborted ones.
     pub async fn run(&self, forced: bool) -> Result<Vec<Found>, ReplayError> {
         self.lost.txn.check_replay(forced).map_err(ReplayError::Refused)?;
         self.copy_all(None).await?;

@@ -125,9 +125,9 @@ impl Slot {
 pub enum Pool {
     Turns,
     /// Opens partitions, deletes their files and writes the markers of wide transactions. One request can ask that of
-    /// thousands, and commits must not queue behind them.
+    /// thousands, and commits must not wait for them.
     Files,
-    /// In cluster mode, opens the partitions that have to download for that. No other partition waits behind them.
+    /// In cluster mode, opens the partitions that have to download for that. No other partition waits for them.
     Cold,
 }
 

@@ -208,7 +208,7 @@ fn tracked_ends_match_replay_even_with_too_many_partitions() {
     fixture.journal.forget(parts[1]);
     for _ in 0..4 {
         fixture.settle();
-        assert!(fixture.commit(&vec![1; SMALL_BYTES]), "the largest entry fits behind the ends");
+        assert!(fixture.commit(&vec![1; SMALL_BYTES]), "the largest entry fits after the ends");
     }
     let (ends, known) = (fixture.recovered_ends(), parts.iter().filter(|part| fixture.journal.tracks_end(**part)));
     assert!(ends.keys().eq(known));

@@ -235,7 +235,7 @@ impl LogReader {
         Ok(self.aborted_entries(from, upper, mode)?.as_deref().map(Aborted::listed))
     }
 
-    /// Returns the index entries behind [`aborted`](Self::aborted), in marker order.
+    /// Returns the index entries for [`aborted`](Self::aborted), in marker order.
     pub fn aborted_entries(
         &self,
         from: Offset,

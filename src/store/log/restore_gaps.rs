@@ -174,7 +174,7 @@ impl LogReader {
     }
 
     /// Returns how far retention may move the log start, if all below `expired` has expired. A reader at the start of a gap
-    /// has missed nothing until a record behind the gap expires, so it must not be reset before that (T-755).
+    /// has missed nothing until a record after the gap expires, so it must not be reset before that (T-755).
     pub(super) fn held_by_gaps(&self, mut expired: Offset) -> Result<Offset, StoreError> {
         let first_base = self.first_base();
         for gap in self.restore_gaps().all().iter().rev() {

@@ -162,7 +162,7 @@ impl Log {
     }
 
     /// Deletes the files of up to `most` dropped segments without flushing the directory. [`Log::open`] removes any
-    /// that a crash brings back or that an error leaves behind.
+    /// that a crash brings back or that an error leaves.
     pub fn unlink(&mut self, most: usize) -> Result<FilesLeft, StoreError> {
         for _ in 0..most {
             let Some(segment) = self.dropped.pop_front() else { break };

@@ -347,7 +347,7 @@ impl Segment {
 
     /// Discards trailing transaction index entries that are at or above `from` or out of order.
     ///
-    /// It must not look for their markers. `txn_indexes.rs` has done that, and one that lies behind damage cannot be found.
+    /// It must not look for their markers. `txn_indexes.rs` has done that, and one that lies after damage cannot be found.
     pub(super) fn cut_aborted(&self, from: Offset) -> Result<(), StoreError> {
         let keeps = &mut |before: Option<&Aborted>, entry: &Aborted| {
             let rises = before.is_none_or(|before| before.last_offset < entry.last_offset);

@@ -41,7 +41,7 @@ const FORGET_EVERY: u64 = 4096;
 pub enum FindingKind {
     /// Data are missing or wrong.
     Damage,
-    /// A crash left this behind, and the next startup repairs it.
+    /// A crash left this, and the next startup repairs it.
     Unfinished,
     /// The finding is only informational.
     Remark,

@@ -6,7 +6,7 @@ use kafka_protocol::ResponseError;
 
 /// The codec's name for each error code matches the name of the `Refusal` variant.
 #[test]
-fn the_names_behind_the_numbers_agree_with_the_codec() {
+fn the_names_of_the_numbers_agree_with_the_codec() {
     for refusal in ALL {
         let name = ResponseError::try_from_code(code(*refusal)).map(|error| format!("{error:?}"));
         let ours = format!("{refusal:?}")

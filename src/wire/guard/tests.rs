@@ -145,7 +145,7 @@ fn whole_bodies_pass_and_cut_ones_do_not() {
                 assert!(short.is_err(), "{name}: cut at {cut} of {} it passes", body.len());
             }
             let mut longer = BytesMut::from(&body[..]);
-            longer.put_slice(b"behind");
+            longer.put_slice(b"after");
             assert_eq!(check(api, version, &longer), passed, "{name}: V-105, trailing bytes are ignored");
         }
     }

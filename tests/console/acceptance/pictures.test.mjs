@@ -12,7 +12,7 @@ scene('pictures of the main pages', async (tab) => {
   for (const topic of ['demo-audit', 'demo-orders', 'demo-payments']) await tab.open(`topics/${topic}`);
   for (const { name, address, last, height } of [
     { name: 'group', address: 'groups/settlement', last: 'has read every available record', height: 440 },
-    { name: 'log', address: 'topics/payments?record=0.13', last: /holds read_committed.*waits behind billing-7.*settlement/, height: 900 },
+    { name: 'log', address: 'topics/payments?record=0.13', last: /holds read_committed.*waits for billing-7.*settlement/, height: 900 },
     { name: 'transactions', address: 'transactions', last: 'init_producer_id', height: 760 },
     { name: 'cluster', address: 'cluster', last: /Records [1-9].*init_producer_id/, height: 840 },
     { name: 'topics', address: 'topics', last: '5 offsets', height: 320 },

@@ -18,7 +18,7 @@ scene('the first sentence says who gets it, and stays true', async (tab) => {
     2: 'A read_committed consumer never gets this record. Its transaction, settler-2, was aborted.',
     9: 'A transaction ended here. This offset holds a transaction marker, not a record. It is the commit of billing-8.',
     11: 'A read_committed consumer does not get this record yet. Its transaction, billing-7, has been open for',
-    13: 'A read_committed consumer does not get this record yet. It is committed, but waits behind billing-7, open for',
+    13: 'A read_committed consumer does not get this record yet. It is committed, but waits for billing-7, open for',
   })) {
     await tab.open(`topics/payments?record=0.${offset}`);
     await tab.says('.verdict', sentence);

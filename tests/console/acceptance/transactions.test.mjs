@@ -14,7 +14,7 @@ scene('two clicks lead to the owner; Abort frees a waiting consumer and fences t
   report(`from the click on Abort to the consumer's record: ${await within(100, async (round) => {
     const id = `stuck-${round}`;
     const producer = await clients.begin(id, 'orders', ['never']);
-    await clients.send('orders', ['behind']);
+    await clients.send('orders', ['after']);
     await tab.open('');
     await page.getByRole('link', { name: /readers back/ }).click();
     await page.getByRole('table', { name: 'Partitions that hold readers back' }).getByRole('link', { name: id }).click();
@@ -27,7 +27,7 @@ scene('two clicks lead to the owner; Abort frees a waiting consumer and fences t
     const { value, received_unix_ms } = await consumer.next();
     const took_ms = received_unix_ms - Number(await page.locator('body').getAttribute('data-clicked'));
     assert.ok(took_ms > 0, 'the consumer did not wait');
-    assert.equal(textOf(value), 'behind');
+    assert.equal(textOf(value), 'after');
     await assert.rejects(producer.commit(), /fenced/i);
     await tab.says('.timeline', /abort asked by an operator.* complete/);
     await tab.says('td', 'admin (by console)');

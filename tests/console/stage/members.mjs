@@ -38,7 +38,7 @@ export class Members {
     await eventually(() => execFileSync(join(given('CONSOLE_POSTGRES'), 'pg_isready'), ['-d', DATABASE]));
   }
 
-  /** SIGTERM would wait for the brokers to disconnect, and SIGKILL would leave its other processes behind. */
+  /** SIGTERM would wait for the brokers to disconnect, and SIGKILL would leave its other processes. */
   stopDatabase() { return stop(this.database, 'SIGQUIT'); }
 
   async stop() {

@@ -49,7 +49,7 @@ export class Tab {
     });
   }
 
-  /** @param {string} address behind the '#/' */
+  /** @param {string} address after the '#/' */
   async open(address, at = this.broker) {
     if (at !== this.broker) await this.page.goto('about:blank');
     this.broker = at;

@@ -99,7 +99,7 @@ fn c_77_an_offset_inside_a_batch() {
             assert_eq!(record, Some(&(offset, format!("{prefix}-{}", offset % 5))));
         }
         let codes: Vec<_> = [10, 11, -1].iter().map(|offset| client.fetch("t", 0, *offset, ALL).code).collect();
-        assert_eq!(codes, [0, OFFSET_OUT_OF_RANGE, OFFSET_OUT_OF_RANGE], "at the end, behind it, before the start");
+        assert_eq!(codes, [0, OFFSET_OUT_OF_RANGE, OFFSET_OUT_OF_RANGE], "at the end, after it, before the start");
     }
 }
 

@@ -186,7 +186,7 @@ fn a_failed_flush_of_the_journal_loses_nothing() {
 
 /// No request waits for these flushes, but the journal must keep the data that they failed to make durable.
 #[test]
-fn a_failed_flush_behind_the_journal_loses_nothing() {
+fn a_failed_flush_after_the_journal_loses_nothing() {
     for path in ["spare-0/", "meta.db-wal"] {
         let server = serve("restart", SMALLEST);
         let mut client = prepare(&server);

@@ -124,7 +124,7 @@ fn with_lost_records(topics: &[&str]) -> Stage {
     stage
 }
 
-#[expect(clippy::disallowed_methods, reason = "it changes a file behind the broker's back")]
+#[expect(clippy::disallowed_methods, reason = "it changes a file without the broker's knowledge")]
 fn flip(path: &Path, byte: usize) {
     let mut bytes = fs::read(path).unwrap();
     bytes[byte] ^= 0x10;
@@ -442,7 +442,7 @@ fn readers_and_commands_take_a_wide_gap_also_after_compaction() {
 }
 
 #[test]
-fn a_repair_and_an_import_keep_the_offsets_behind_a_gap() {
+fn a_repair_and_an_import_keep_the_offsets_after_a_gap() {
     let mut stage = with_lost_records(&[CHANGELOG]);
     stage.lose_disk(&["--gap", "1000000000000"]);
     let new = put(&mut stage.start(), CHANGELOG, "new", 1);
@@ -486,7 +486,7 @@ fn a_damaged_partition_gets_its_gap_after_the_repair() {
 }
 
 #[test]
-fn retention_keeps_a_gap_until_a_record_behind_it_expires() {
+fn retention_keeps_a_gap_until_a_record_after_it_expires() {
     for (topic, gap) in [("debits", "70"), ("debits", "1000000000000"), (CHANGELOG, "70")] {
         let mut stage = with_lost_records(&[topic]);
         stage.lose_disk(&["--gap", gap]);

@@ -293,8 +293,8 @@ impl Server {
     pub fn admin(&self) -> String {
         eventually("a line that says where the admin port is", || {
             let log = self.log();
-            let (_, behind) = log[self.earlier_log_bytes..].rsplit_once(" admin=")?;
-            let (address, _) = behind.split_once(char::is_whitespace)?;
+            let (_, after) = log[self.earlier_log_bytes..].rsplit_once(" admin=")?;
+            let (address, _) = after.split_once(char::is_whitespace)?;
             Some(address.to_owned())
         })
     }
@@ -312,8 +312,8 @@ impl Server {
     /// Whether the last startup followed a clean shutdown.
     pub fn started_clean(&self) -> bool {
         let log = self.log();
-        let (_, behind) = log.rsplit_once(" clean=").expect("a line that says whether the end was clean");
-        behind.starts_with("true")
+        let (_, after) = log.rsplit_once(" clean=").expect("a line that says whether the end was clean");
+        after.starts_with("true")
     }
 
     /// Sends SIGKILL.

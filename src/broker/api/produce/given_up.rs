@@ -30,7 +30,7 @@ impl<'a> Interest<'a> {
             Validated::Accepted(..) | Validated::Refused(_) | Validated::Unfinished(_) => None,
         });
         if producer_id.is_some_and(|producer_id| self.has_aborted(producer_id)) {
-            // The requests behind this one were given up with it. A client that is still there sends them again.
+            // The requests after this one were given up with it. A client that is still there sends them again.
             presence.set_gone();
             return Err(Handled::Close("a Produce was still waiting when its producer aborted the transaction".into()));
         }

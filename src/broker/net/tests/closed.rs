@@ -16,7 +16,7 @@ enum Wait {
 
 const WAITS: [Wait; 4] = [Wait::EarlierRequest, Wait::Throttle, Wait::FrameMemory, Wait::DecodedMemory];
 
-/// The end of the stream is within the read-ahead buffer, behind it, and behind a full receive buffer.
+/// The end of the stream is within the read-ahead buffer, beyond it, and beyond a full receive buffer.
 const RECORD_BYTES: [usize; 3] = [10, 9_000, 200_000];
 
 fn unacked(id: i32, records: usize) -> Vec<u8> {

@@ -84,7 +84,7 @@ fn span_names(spans: &Receiver<SpanData>) -> Vec<String> {
     spans.try_iter().map(line).collect()
 }
 
-/// Checks that these events produce the expected spans and leave no state behind.
+/// Checks that these events produce the expected spans and leave no state.
 fn check(what: &str, events: &[Event<'_>], expected: &[&str]) {
     let (transactions, _, spans) = transactions(Sampler::AlwaysOn);
     events.iter().for_each(|event| transactions.record(event));

@@ -23,7 +23,7 @@ pub struct TaskLists {
     pub standby: Vec<TaskIds>,
 }
 
-/// The input partitions of the tasks behind one endpoint.
+/// The input partitions of the tasks of one endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct EndpointPartitions {
     pub active: SortedMap<TopicName, SortedSet<i32>>,

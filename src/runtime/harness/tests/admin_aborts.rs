@@ -179,7 +179,7 @@ fn a_hanging_transaction_is_aborted_only_in_its_log() {
         harness.add("a", a, &[q]);
         harness.produce("a", (a, 0), q);
         let first = harness.hang(a, 0, p);
-        harness.plain("behind", p).expect("stored");
+        harness.plain("after", p).expect("stored");
         let requested = harness.send_tool_abort(a, &[p])[0];
         harness.turn_coordinator();
         harness.turn_part(p);
@@ -208,7 +208,7 @@ fn a_hanging_transaction_is_aborted_only_in_its_log() {
 
 /// If a transaction begins after the tool's request, its grant arrives after the tool's marker.
 #[test]
-fn a_transaction_that_begins_behind_a_tool_is_not_ended_by_it() {
+fn a_transaction_that_begins_after_a_tool_is_not_ended_by_it() {
     for together in [false, true] {
         let (mut harness, p, _, a) = ready(HarnessOptions::default());
         let first = harness.hang(a, 0, p);

@@ -114,7 +114,7 @@ fn a_partition_is_not_served_until_the_markers_pending_at_startup_are_written_c_
             harness.free_disk();
             let to = harness.send_plain("x", p);
             harness.run_until_idle();
-            assert_eq!(harness.produced(to).map(|produced| produced.base_offset), Ok(2), "behind the marker: {what}");
+            assert_eq!(harness.produced(to).map(|produced| produced.base_offset), Ok(2), "after the marker: {what}");
             harness.run_for(3_000);
             assert_eq!(harness.markers(p), [(a, Outcome::Commit, 1)], "once: {what}");
             assert_eq!(harness.end("a", a, Outcome::Commit), Ok(()), "{what}");

@@ -128,7 +128,7 @@ fn small_and_large_appends_are_all_acknowledged_in_order() {
 }
 
 #[test]
-fn acks_1_waits_only_behind_a_marker_that_startup_would_cut() {
+fn acks_1_waits_only_after_a_marker_that_startup_would_cut() {
     for is_proven in [false, true] {
         let (mut harness, p, _, a) = ready(HarnessOptions::default());
         harness.add("a", a, &[p]);
@@ -137,11 +137,11 @@ fn acks_1_waits_only_behind_a_marker_that_startup_would_cut() {
         harness.send_end("a", a, Outcome::Commit);
         harness.turn_coordinator();
         harness.turn_part(p);
-        let behind = harness.write_with_acks_1(p);
+        let after = harness.write_with_acks_1(p);
         if is_proven {
             harness.write_frame();
         }
-        assert_eq!((harness.log_end(p), harness.has_reply(before), harness.has_reply(behind)), (4, true, is_proven));
+        assert_eq!((harness.log_end(p), harness.has_reply(before), harness.has_reply(after)), (4, true, is_proven));
         // The log keeps the marker, while the decision is lost unless it was flushed.
         harness.cut_and_restart(PowerCut::LoseNothing, 0);
         assert_eq!((harness.high_watermark(p), harness.last_stable(p)), if is_proven { (4, 4) } else { (2, 0) });

@@ -72,7 +72,7 @@ fn a_refusal_waits_until_its_cause_is_on_disk() {
     assert_eq!(harness.status(fenced), Err(Refusal::ProducerFenced));
     let new = harness.producer_reply(taken).expect("the owner");
     harness.add("a", new, &[p]);
-    // In a partition: out of order behind a batch that is not on disk.
+    // In a partition: out of order after a batch that is not on disk.
     let first = harness.send_produce("a", (new, 0), p);
     let third = harness.send_produce("a", (new, 2), p);
     harness.turn_part(p);
@@ -297,7 +297,7 @@ fn topics_of_one_turn_are_published_with_all_their_partitions() {
 }
 
 #[test]
-fn an_add_that_is_repeated_is_answered_behind_the_grant_it_repeats() {
+fn an_add_that_is_repeated_is_answered_after_the_grant_it_repeats() {
     let (mut harness, _, _, a) = ready(HarnessOptions::default());
     let p = harness.topic("unused", 1)[0];
     let first = harness.send_add("a", a, &[p]);

@@ -18,7 +18,7 @@ fn harness() -> Harness {
 
 impl Harness {
     /// The disk is always one turn behind the partition.
-    fn turn_behind_a_group(&mut self, part: PartitionId) {
+    fn turn_after_a_group(&mut self, part: PartitionId) {
         self.settle();
         let is_writing = self.take_frame();
         self.turn_part(part);
@@ -41,7 +41,7 @@ fn a_busy_partition_writes_recovery_points() {
     let mut requested = Vec::new();
     for n in 0..100 {
         requested.push((n, harness.send_plain(&format!("v{n}"), p)));
-        harness.turn_behind_a_group(p);
+        harness.turn_after_a_group(p);
         assert!(unverified(&harness) <= 2 * ONE_MAY + A_BATCH, "{} unverified after {n}", unverified(&harness));
     }
     let synced = harness.high_watermark(p);
@@ -89,7 +89,7 @@ fn a_transaction_outlives_a_recovery_point_in_the_middle_of_syncs() {
         harness.add("a", a, &[p]);
         for n in 0..40 {
             harness.send_produce("a", (a, n), p);
-            harness.turn_behind_a_group(p);
+            harness.turn_after_a_group(p);
         }
         assert!(harness.happened("to coordinator RecoveryPoint"), "a point was made");
         harness.run_until_idle();

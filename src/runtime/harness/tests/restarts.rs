@@ -133,7 +133,7 @@ fn the_first_grant_waits_until_the_partition_is_stored_as_transactional() {
     let ended = harness.send_end("a", a, Outcome::Abort);
     harness.turn_coordinator();
     assert!(!harness.has_reply(added) && !harness.happened(&format!("grant 1 to {}", p.0)));
-    // The grant comes behind the seal, and opens nothing.
+    // The grant comes after the seal, and opens nothing.
     harness.write_queued();
     let late = harness.send_produce("a", (a, 0), p);
     harness.turn_part(p);

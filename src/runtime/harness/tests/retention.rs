@@ -51,7 +51,7 @@ impl Harness {
     }
 
     /// Changes the topic's retention between a sweep and the arrival of its message.
-    fn retain_behind(&mut self, part: PartitionId, retention: Option<Retention>) {
+    fn retain_after(&mut self, part: PartitionId, retention: Option<Retention>) {
         let config = log_config(&self.options, retention);
         self.deliver(Outgoing::Partition(part, PartitionMessage::Configure(config)));
         self.deliver(Outgoing::Partition(part, PartitionMessage::ApplyRetention));
@@ -124,7 +124,7 @@ fn a_check_seals_a_segment_with_deleted_records_and_removes_one_that_has_no_othe
         assert_eq!(harness.delete_records(p, log_start), Ok(log_start));
         let is_due = |harness: &Harness| has_deleted_segment(&harness.disk, &harness.log_dir(p), log_start).unwrap();
         assert_eq!(is_due(&harness), log_start > 0);
-        harness.retain_behind(p, None);
+        harness.retain_after(p, None);
         assert!(harness.bases(p, |kind| kind == FileKind::Log).iter().eq(&bases), "{log_start}");
         assert!(!is_due(&harness));
         assert_eq!(saved.map(|path| harness.disk.exists(&path).unwrap()), [bases.contains(&0); 2]);
@@ -218,7 +218,7 @@ fn unflushed_batches_keep_their_segment() {
     harness.run_until_idle();
     assert_eq!(harness.produced(produced).map(|produced| produced.base_offset), Ok(8));
     assert_eq!((harness.log_start(p), harness.offsets(p)), (8, vec![8]));
-    harness.check_files(p, "behind the decision");
+    harness.check_files(p, "after the decision");
 }
 
 #[test]
@@ -444,9 +444,9 @@ fn retention_uses_settings_that_changed_after_the_sweep() {
         if !is_open {
             harness.close(p);
         }
-        harness.retain_behind(p, None);
+        harness.retain_after(p, None);
         assert_eq!(harness.log_start(p), 0, "open: {is_open}");
-        harness.retain_behind(p, Some(ALL_OLD));
+        harness.retain_after(p, Some(ALL_OLD));
         assert_eq!(harness.log_start(p), 10, "open: {is_open}");
     }
 }

@@ -18,9 +18,9 @@ fn a_seal_takes_effect_in_mailbox_order() {
     let ahead = harness.send_produce("a", (a, 1), p);
     let ended = harness.send_end("a", a, Outcome::Commit);
     harness.turn_coordinator();
-    let behind = harness.send_produce("a", (a, 2), p);
+    let after = harness.send_produce("a", (a, 2), p);
     harness.turn_part(p);
-    assert_eq!(harness.produced(behind), Err(Refusal::ConcurrentTransactions), "T-373");
+    assert_eq!(harness.produced(after), Err(Refusal::ConcurrentTransactions), "T-373");
     harness.run_until_idle();
     assert!(harness.produced(ahead).is_ok());
     assert_eq!(harness.status(ended), Ok(()));

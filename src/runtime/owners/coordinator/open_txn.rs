@@ -97,7 +97,7 @@ impl Coordinator {
                 self.first_unflushed.extend(granted.first_ever.iter().copied());
                 // Startup looks for open transactions only in partitions that are flagged as transactional. The flag
                 // must therefore be on disk before any grant is sent, even if another request set it. Holding the reply
-                // also keeps a repeated request behind the grants of the first one.
+                // also keeps a repeated request after the grants of the first one.
                 let waits = !self.first_unflushed.is_empty()
                     && addition.parts().any(|part| self.first_unflushed.contains(part));
                 let outbox = if waits { &mut effects.held } else { &mut effects.at_once };

@@ -61,7 +61,7 @@ impl Reread {
     }
 }
 
-/// A seal queues behind more messages than this, so that the coordinator never reads a long mailbox.
+/// A seal queues after more messages than this, so that the coordinator never reads a long mailbox.
 const MAX_OVERTAKEN: usize = 128;
 
 /// The decision id of markers that belong to no decision.

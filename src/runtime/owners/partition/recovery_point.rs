@@ -124,7 +124,7 @@ impl PartitionOwner {
     }
 
     /// Returns the messages that this turn may handle. Appends with acks=1 do not wait for the disk, so nothing else
-    /// limits the unverified bytes while the journal stalls. Every message behind a postponed append is postponed too,
+    /// limits the unverified bytes while the journal stalls. Every message after a postponed append is postponed too,
     /// because the order decides which transaction a batch belongs to. Their memory is that of their requests.
     pub(super) fn postpone_if_behind(&mut self, messages: Vec<PartitionMessage>) -> Vec<PartitionMessage> {
         if let Some(mut postponed) = self.postponed.take() {

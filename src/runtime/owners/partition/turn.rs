@@ -1,4 +1,4 @@
-//! A turn of a partition's owner: handle all messages, write once, and queue the replies behind the flush.
+//! A turn of a partition's owner: handle all messages, write once, and queue the replies after the flush.
 //!
 //! A transaction reaches a partition in four messages:
 //!
@@ -246,7 +246,7 @@ impl PartitionOwner {
     }
 
     /// Returns the flushed end of the log if the producer's open transaction is below it. The transaction need not wait
-    /// for what other producers have appended behind it.
+    /// for what other producers have appended after it.
     fn flushed_end_of(&self, producer_id: i64) -> Option<Offset> {
         let synced = self.shared.synced_end();
         self.engine.is_transaction_below(producer_id, synced).then_some(synced)

@@ -33,7 +33,7 @@ pub(super) struct Batches {
 impl Batches {
     pub(super) fn new(reader: &LogReader, segment: &Arc<Segment>, end: Offset) -> Result<Self, StoreError> {
         let file = segment.open_apart()?;
-        // Readahead would keep the disk busy while the cleaner rests, and commits would wait behind its large requests.
+        // Readahead would keep the disk busy while the cleaner rests, and commits would wait for its large requests.
         file.stop_readahead().map_err(|error| StoreError::from_read(&path_text(&segment.path()), &error))?;
         // The progress file may be lost, so any segment may have gaps. A damaged base offset still shows in one that has
         // none, as an overlap with the next batch or segment.

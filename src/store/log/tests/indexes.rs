@@ -191,7 +191,7 @@ fn five_batches_of_a_producer_survive_without_any_snapshot_c_60_c_61() {
 }
 
 /// Builds a log with two segments after its second newest snapshot. Its recovery point names a snapshot before its end.
-fn behind_its_snapshot(seed: u64) -> (Rig, LogFacts<'static>) {
+fn past_its_snapshot(seed: u64) -> (Rig, LogFacts<'static>) {
     let mut rig = Rig::new();
     busy(&mut rig, 200, seed);
     rig.write_recovery_point();
@@ -219,7 +219,7 @@ fn behind_its_snapshot(seed: u64) -> (Rig, LogFacts<'static>) {
 fn reloading_a_log_does_not_affect_existing_readers_t_513() {
     for seed in seeds(40) {
         // The newest snapshot is lost, so replay produces entries that the index files already have.
-        let (mut rig, facts) = behind_its_snapshot(seed);
+        let (mut rig, facts) = past_its_snapshot(seed);
         let end = rig.log.next_offset();
         rig.write_recovery_point();
         rig.disk.remove(&Path::new(DIR).join(file_name(end, FileKind::Snapshot))).unwrap();
@@ -247,7 +247,7 @@ fn rebuilt_transaction_indexes_are_written_only_with_a_recovery_point_t_513() {
         names.into_iter().filter(|name| name.ends_with(".txnindex")).collect()
     };
     for seed in seeds(20) {
-        let (rig, facts) = behind_its_snapshot(seed);
+        let (rig, facts) = past_its_snapshot(seed);
         let (disk, end) = (rig.disk.clone(), rig.log.next_offset());
         let path = Path::new(DIR).join(names(&disk).remove(0));
         disk.damage(&path, |bytes: &mut Vec<u8>| bytes.truncate(bytes.len() - <Aborted as EntryBytes>::BYTES)).unwrap();

@@ -93,7 +93,7 @@ fn a_log_unused_since_a_crash_is_recovered_despite_a_clean_shutdown() {
         log.take_unsynced().unwrap().run().unwrap();
         let end = log.next_offset();
         let (again, opened, _) = open(&disk.crash(PowerCut::LoseAll), facts).unwrap();
-        assert_eq!((again.next_offset(), opened.torn), (end, None), "{batches} batches behind the point");
+        assert_eq!((again.next_offset(), opened.torn), (end, None), "{batches} batches after the point");
         assert!(opened.scanned_bytes > 0);
     }
 }

@@ -1,6 +1,6 @@
 //! A flipped bit in `meta.db` or its write-ahead log gives the right rows or an error. SQLite reaches the simulated disk
 //! only in the simulator, so these tests use real files.
-#![expect(clippy::disallowed_methods, reason = "files are changed behind the store's back")]
+#![expect(clippy::disallowed_methods, reason = "files are changed without the store's knowledge")]
 
 use std::fs;
 use std::os::unix::fs::FileExt;

@@ -191,7 +191,7 @@ fn the_operator_on_record_is_the_authenticated_one() {
 }
 
 #[test]
-fn users_send_behind_sasl_ssl_and_cannot_end_each_others_transactions() {
+fn users_send_over_sasl_ssl_and_cannot_end_each_others_transactions() {
     let mut broker = TestBroker::with(|config| {
         secure(config);
         (config.dev_certs, config.acl.super_users) = (Some(Vec::new()), Vec::new());

@@ -184,7 +184,7 @@ fn answer<R: Request>(sent: Sent, mut frame: Bytes) -> R::Response {
     let header = ResponseHeader::decode(&mut frame, R::Response::header_version(sent.version)).unwrap();
     assert_eq!(header.correlation_id, sent.id, "answers come in the order of the requests (V-133)");
     let response = R::Response::decode(&mut frame, sent.version).unwrap();
-    assert!(!frame.has_remaining(), "{} bytes behind the answer to key {}", frame.remaining(), R::KEY);
+    assert!(!frame.has_remaining(), "{} bytes after the answer to key {}", frame.remaining(), R::KEY);
     response
 }
 

@@ -70,7 +70,7 @@ final class Owners {
         long began = System.nanoTime();
         try (Producer<String, String> next = owner(topic)) {
             long ms = Duration.ofNanos(System.nanoTime() - began).toMillis();
-            same(2L, end(COMMITTED, topic, 0), "the last stable offset, behind the marker");
+            same(2L, end(COMMITTED, topic, 0), "the last stable offset, after the marker");
             next.beginTransaction();
             put(next, topic, 0, "kept");
             next.commitTransaction();

@@ -125,7 +125,7 @@ final class TransactionAdmin {
                 Producer<String, String> plain = Clients.producer(Map.of())) {
             stuck.beginTransaction();
             put(stuck, topic, 0, "stuck");
-            put(plain, topic, 0, "behind");
+            put(plain, topic, 0, "after");
             same(0L, end(COMMITTED, topic, 0), "last stable offset");
             ProducerState state = admin.describeProducers(List.of(partition)).partitionResult(partition).get()
                     .activeProducers().stream()
@@ -139,8 +139,8 @@ final class TransactionAdmin {
                             state.coordinatorEpoch().orElse(0)))
                     .all()
                     .get();
-            same(3L, end(COMMITTED, topic, 0), "last stable offset, behind the marker");
-            same(List.of("behind"), read(COMMITTED, topic, 0), COMMITTED);
+            same(3L, end(COMMITTED, topic, 0), "last stable offset, after the marker");
+            same(List.of("after"), read(COMMITTED, topic, 0), COMMITTED);
         }
         return "";
     }

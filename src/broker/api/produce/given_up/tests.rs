@@ -98,7 +98,7 @@ async fn produce(wait: Wait, acks: i16, is_closed: bool) -> (bool, bool) {
         assert!(start(job.as_mut()).await.is_none());
         jobs.push(job);
     }
-    // Behind this message, the addition is left to the coordinator's own thread.
+    // After this message, the addition is left to the coordinator's own thread.
     ctx.broker.router().coordinator.push(CoordinatorMessage::Wake);
     let mut handled = pin!(handle(&ctx, &call));
     let early = start(handled.as_mut()).await;
