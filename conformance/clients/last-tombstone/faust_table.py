@@ -9,7 +9,6 @@ application = faust.App(
     broker=[f"kafka://{address}" for address in sys.argv[1].split(",")],
     datadir=sys.argv[2],
     topic_partitions=1,
-    web_enabled=False,
     # Faust creates topics with a version of CreateTopics that Kafka 4 has removed.
     topic_allow_declare=False,
     topic_disable_leader=True,
@@ -31,5 +30,5 @@ async def apply(commands) -> None:
         await values.send(value={"value": table.get(key)})
 
 
-sys.argv[1:] = ["worker", "--loglevel", "info"]
+sys.argv[1:] = ["worker", "--without-web", "--loglevel", "info"]
 application.main()

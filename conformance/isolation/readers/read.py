@@ -63,7 +63,7 @@ def with_faust() -> None:
 
     show_versions("faust-streaming", "aiokafka")
     # Faust creates topics with a version of CreateTopics that Kafka 4 has removed, and its web server has a fixed port.
-    without = {"topic_allow_declare": False, "topic_disable_leader": True, "web_enabled": False}
+    without = {"topic_allow_declare": False, "topic_disable_leader": True}
     application = faust.App(group, broker=f"kafka://{broker}", **without)
 
     @application.agent(application.topic(topic, key_serializer="raw", value_serializer="raw"))
@@ -71,7 +71,7 @@ def with_faust() -> None:
         async for event in stream.events():
             show(event.message.offset, event.value)
 
-    sys.argv[1:] = ["worker"]
+    sys.argv[1:] = ["worker", "--without-web"]
     application.main()
 
 
