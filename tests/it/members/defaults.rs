@@ -1,14 +1,14 @@
 //! What a cluster does without being told to: when it is founded, when it stops, and when it shares its prefix.
 
 use std::io::Write;
-use std::sync::{Arc, RwLock};
+use std::sync::Arc;
 
 use oncelog_cluster::backend::{Objects, SharedJournal};
 use oncelog_cluster::memory::{BucketFault, MemObjects};
 use oncelog_cluster::{Claimed, Follower, inspect_replica};
 use oncelog_config::Config;
 use oncelog_runtime::cluster::BucketProbe;
-use oncelog_test_support::child::eventually;
+use oncelog_test_support::child::{eventually, until};
 use tempfile::TempDir;
 
 use super::follower;
@@ -103,8 +103,6 @@ fn the_last_broker_takes_a_checkpoint_if_it_can() {
         checkpoint(&broker);
         commit(&mut client, "second");
         let open = begin(&mut client, "open");
-        let uploads = Arc::new(RwLock::new(()));
-        let silence = uploads.write().unwrap();
         match how {
             Stop::Alone => {}
             Stop::JustAfterItsFollower => {
@@ -114,14 +112,12 @@ fn the_last_broker_takes_a_checkpoint_if_it_can() {
             }
             Stop::WithoutTheBucket => objects.set_away(true),
             Stop::WithASilentBucket => {
-                let uploads = Arc::clone(&uploads);
-                objects.before_put(Some(Arc::new(move |_| drop(uploads.read()))));
+                let has_left = move || journal.clone().announce(None, false).unwrap().members.is_empty();
+                objects.before_put(Some(Arc::new(move |_| until("the leader has left", &has_left))));
             }
         }
-        let writer = Arc::downgrade(&broker.running().broker.leadership().unwrap().writer);
         broker.stop();
-        drop(silence);
-        eventually("the end of the leader's threads", || (writer.strong_count() <= 1).then_some(()));
+        objects.before_put(None);
         objects.set_away(false);
         let without_database = with_empty_database(&broker.back_ends);
 
