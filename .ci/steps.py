@@ -121,6 +121,7 @@ TESTS_IN_CLUSTER = f"{THREADS} ONCELOG_TEST_CLUSTER=1 cargo test {ALL} --test it
 # These take long, and what they check hardly depends on where the data is stored.
 MOSTLY_STATELESS = "--skip security:: --skip cases:: --skip limits:: --skip console:: --skip import::"
 OF_COMMANDS = "--skip security:: commands:: demo doctor:: produce_consume:: operators:: import:: dead_letters::"
+SHORT_CLUSTER = f"{SUITE} cluster --debug --short --jobs 2"
 IN_CLUSTER = f"{SUITE} replay --debug --cluster && {SUITE} in-cluster --debug clients"
 OF_CONTRACTS = "memory folder standby database s3 s3-restart mocks slow-s3"
 OF_POSTGRES = "standby database strings renewal findings"
@@ -177,7 +178,8 @@ STEPS = [
     Step("release", SOAK, CORES, "cargo run --locked --release -- config", TOOLS, always=True, makes=(RELEASE,)),
     Step("short-tests", QUICK, CORES, SHORT_TESTS, TESTS, part_of="tests"),
     Step("tests", LANDING, 1.5, f"{THREADS} {README_TEST}", TESTS, always=True),
-    replace(suite("cluster", LANDING, 1.5, f"{SUITE} cluster --debug --short", SERVERS), part_of="cluster-failures"),
+    # Its many brokers saturate two cores. With less, their connections to the database time out.
+    replace(suite("cluster", LANDING, min(2, CORES), SHORT_CLUSTER, SERVERS), part_of="cluster-failures"),
     simulation("simulator", LANDING, "cargo sim-test --skip known_bug"),
     suite("upgrade", FULL, 1, f"{SUITE} upgrade", SERVERS),
     suite("erasure", FULL, 1, f"{SUITE} erasure", SERVERS),
