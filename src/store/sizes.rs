@@ -8,9 +8,10 @@ pub struct Sizes {
     pub new_half_bytes: usize,
     /// The size limit of an entry of the journal. For a larger append, flushing the segment is cheaper than a copy.
     pub entry_bytes: usize,
-    /// Files are settled after this many bytes of journal, because a long flush delays the journal's own writes.
-    /// Small frames count only in part.
+    /// A few files are settled after this many bytes of journal, and more files after more.
     pub settle_bytes: u64,
+    /// A log is flushed once it has more than this in the journal alone, because a long flush delays the journal's own writes.
+    pub write_back_bytes: usize,
     /// The slots of the table `recent`. They limit how long a fold takes, which is a few milliseconds if no row changes twice.
     pub recent_slots: usize,
     /// A real slot fills a page of 1 KiB. All have one size, because SQLite then overwrites one without touching another page.
@@ -31,6 +32,7 @@ impl Sizes {
         new_half_bytes: 128 << 10,
         entry_bytes: 64 << 10,
         settle_bytes: 4 << 20,
+        write_back_bytes: 512 << 10,
         recent_slots: 128,
         slot_bytes: 980,
         idle_commits: 64,

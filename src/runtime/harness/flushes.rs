@@ -59,6 +59,29 @@ impl Harness {
         }
     }
 
+    /// Flushes one log of the settlement that was taken.
+    pub fn flush_next_log(&mut self) {
+        if let Some(mut settlement) = self.settlement.take().filter(|_| self.broken.is_none())
+            && self.survives(self.commits().flush_next_log(&mut settlement).map(drop))
+        {
+            self.record(|| "settle one log".to_owned());
+            self.settlement = Some(settlement);
+        }
+    }
+
+    /// Flushes a log that has many new bytes, and returns whether there was one.
+    pub fn write_back(&mut self) -> bool {
+        if self.broken.is_some() {
+            return false;
+        }
+        let flushed = self.commits().write_back();
+        let was_due = !matches!(flushed, Ok(false));
+        if was_due && self.survives(flushed.map(drop)) {
+            self.record(|| "write back".to_owned());
+        }
+        was_due
+    }
+
     /// Flushes the files of the settlement that was taken.
     pub fn flush_settlement(&mut self) {
         if let Some(settlement) = self.settlement.take().filter(|_| self.broken.is_none())

@@ -24,7 +24,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_metrics::{Metrics, SyncedFile};
 use oncelog_store::StoreError;
 use oncelog_store::disk::{Disk, Flush, FlushRoute};
-use oncelog_store::journal::{Frame, Journal, Settlement};
+use oncelog_store::journal::{Frame, Journal, Pressure, Settlement};
 use oncelog_store::space::{Space, SpaceLevel};
 
 use crate::messages::{Outgoing, PartitionMessage};
@@ -39,6 +39,10 @@ const LAZY: Duration = Duration::from_millis(100);
 const SETTLE: Duration = Duration::from_secs(5);
 /// The pause between two writes of an erasure, which leaves the disk to the frames.
 const ERASE: Duration = Duration::from_millis(10);
+/// The same after the flush of a log, and after a write that grows the journal.
+const PACE: Duration = Duration::from_millis(3);
+/// More logs than this cannot be flushed one by one before a journal under pressure is full.
+const HURRIED_LOGS: usize = 256;
 
 /// Flushes every commit that `meta.db` has written so far. In cluster mode, confirms all that was sent.
 pub type FlushRows = Arc<dyn Fn() -> Result<(), StoreError> + Send + Sync>;
@@ -57,8 +61,8 @@ pub struct CommitStorage {
 /// 1. Queueing, called after an owner's turn: [`commit`](Self::commit), [`append`](Self::append) and
 ///    [`flushed`](Self::flushed).
 /// 2. Writing, on the writer's thread: `scheduler/journal_writer.rs` calls [`write`](Self::write).
-/// 3. Settling, on the settler's thread: [`run_settler`](Self::run_settler) calls [`settle`](Self::settle),
-///    [`extend`](Self::extend) and [`erase`](Self::erase).
+/// 3. Settling, on the settler's thread: [`run_settler`](Self::run_settler) calls [`write_back`](Self::write_back),
+///    [`flush_next_log`](Self::flush_next_log), [`flush_settlement`](Self::flush_settlement), [`extend`](Self::extend) and [`erase`](Self::erase).
 ///
 /// Tests and the simulator run no threads, and call the single steps in any order. Every error is fatal.
 pub struct GroupCommit {
@@ -89,6 +93,10 @@ struct State {
 impl State {
     fn is_awaited(&self) -> bool {
         self.demand.entry > self.journal.last_taken()
+    }
+
+    fn is_flush_due(&self) -> bool {
+        self.journal.is_settlement_due() || self.journal.is_write_back_due()
     }
 
     fn is_erasing(&self) -> bool {
@@ -383,7 +391,7 @@ impl GroupCommit {
         let mut is_overdue = false;
         let mut has_stalled = false;
         loop {
-            if state.journal.is_settlement_due() {
+            if state.is_flush_due() {
                 self.settler.notify_one();
             }
             // An erasure needs frames of its own, and its wake-ups keep the wait below from timing out.
@@ -477,7 +485,7 @@ impl GroupCommit {
         let mut is_growing = false;
         loop {
             let mut state = self.state.lock();
-            let is_idle = !(is_growing || state.demand.is_closed || state.journal.is_settlement_due());
+            let is_idle = !(is_growing || state.demand.is_closed || state.is_flush_due());
             let pause = if state.is_erasing() { ERASE } else { SETTLE };
             let is_overdue = is_idle && self.settler.wait_for(&mut state, pause).timed_out() && pause == SETTLE;
             if state.demand.is_closed {
@@ -485,15 +493,67 @@ impl GroupCommit {
             }
             let settles = (is_overdue || state.journal.is_settlement_due()) && !state.journal.must_grow();
             drop(state);
-            is_growing = self.settle_and_extend(settles)?;
+            if settles {
+                self.settle_gradually()?;
+            }
+            is_growing = self.extend_or_erase()?;
+            if self.write_back()? || is_growing {
+                self.pause();
+            }
         }
     }
 
-    /// One step of the settler. Returns whether the journal is growing.
-    pub fn settle_and_extend(&self, settles: bool) -> Result<bool, StoreError> {
-        if settles {
-            self.settle()?;
+    /// Flushes one log at a time, so that a frame waits for one short flush at most. If that is too slow for the
+    /// journal, the rest is flushed at once.
+    fn settle_gradually(&self) -> Result<(), StoreError> {
+        let Some(mut settlement) = self.next_settlement() else { return Ok(()) };
+        while self.has_time_for(&settlement) && self.flush_next_log(&mut settlement)? {
+            self.pause();
+            if self.write_back()? {
+                self.pause();
+            }
         }
+        self.flush_settlement(&settlement)
+    }
+
+    fn has_time_for(&self, settlement: &Settlement) -> bool {
+        match self.pressure() {
+            Pressure::Low => true,
+            Pressure::High => settlement.logs.len() <= HURRIED_LOGS,
+            Pressure::Full => false,
+        }
+    }
+
+    fn pressure(&self) -> Pressure {
+        let state = self.state.lock();
+        if state.demand.is_closed { Pressure::Full } else { state.journal.pressure() }
+    }
+
+    fn pause(&self) {
+        if self.pressure() == Pressure::Low {
+            std::thread::sleep(PACE);
+        }
+    }
+
+    /// Flushes a log that has many new bytes, unless a settlement is urgent. Returns whether it did.
+    pub fn write_back(&self) -> Result<bool, StoreError> {
+        if self.pressure() != Pressure::Low {
+            return Ok(false);
+        }
+        let Some(job) = self.state.lock().journal.next_write_back() else { return Ok(false) };
+        self.timed(SyncedFile::Log, || job.run())?;
+        Ok(true)
+    }
+
+    /// Flushes one log of a settlement. Returns false if none was left.
+    pub fn flush_next_log(&self, settlement: &mut Settlement) -> Result<bool, StoreError> {
+        let Some(job) = settlement.logs.pop() else { return Ok(false) };
+        self.timed(SyncedFile::Log, || job.run())?;
+        Ok(true)
+    }
+
+    /// Ends a step of the settler, and wakes the writer. Returns whether the journal is growing.
+    pub fn extend_or_erase(&self) -> Result<bool, StoreError> {
         let is_growing = self.extend()?;
         if !is_growing {
             self.erase()?;
@@ -517,7 +577,7 @@ impl GroupCommit {
         self.state.lock().journal.next_settlement()
     }
 
-    /// Flushes the files of a settlement. Logs may be written meanwhile.
+    /// Flushes the remaining files of a settlement, and completes it. Logs may be written meanwhile.
     pub fn flush_settlement(&self, settlement: &Settlement) -> Result<(), StoreError> {
         let disk = &self.storage.disk;
         let sync_all = || disk.sync_all().map_err(|error| StoreError::from_sync("data directory", &error));

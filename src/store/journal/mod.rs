@@ -47,11 +47,6 @@ const GROWTH_PER_WRITE: usize = 4;
 const QUEUED_ENTRIES: usize = 32;
 /// The wait for a settlement grows in proportion to the files that it flushes beyond this many.
 const FILES_PER_SETTLEMENT: u64 = 8;
-/// The flush of each settled file delays one frame, for a time that grows with the file's new bytes. A frame of at most
-/// a quarter of an entry's limit counts for a quarter of its size, so a lone producer meets fewer and longer flushes:
-/// the p99 of its commits is 0.4 ms instead of 1.3. Larger frames count in full, because more than one in a hundred of
-/// them is delayed either way, and longer flushes would double the p99 of 16 producers.
-const SMALL_FRAME_DIVISOR: usize = 4;
 
 /// Whether a name in the data directory is a journal file, or holds entries saved for a damaged partition.
 pub fn is_journal_file(name: &str) -> bool {
@@ -64,7 +59,8 @@ pub fn is_journal_file(name: &str) -> bool {
 ///
 /// 1. Queue: `add_rows`, `add_batches` and `add_end` return the entry number to wait for.
 /// 2. Write: `next_frame`, then [`Frame::write`], then `written`. The entries are now durable.
-/// 3. Settle, in the background: `next_settlement`, then the flushes of the [`Settlement`], then `settled`.
+/// 3. Settle, in the background: `next_settlement`, then the flushes of the [`Settlement`], then `settled`. Busy logs are
+///    also flushed in between (`next_write_back`), so that no flush is long.
 /// 4. Grow, in the background: `next_extension`, then [`Zeros::write`], then `extended`.
 /// 5. Erase, on the same thread (`erasure.rs`): `begin_erasure`, and then `next_erasure`, [`Zeros::write`] and `erased`.
 #[derive(Default)]
@@ -74,8 +70,26 @@ pub struct Journal {
     queued_bytes: usize,
     last_entry: u64,
     /// The logs that have bytes which are durable only in the journal.
-    unsettled_logs: SortedMap<PartitionId, SyncJob>,
+    unsettled_logs: SortedMap<PartitionId, UnsettledLog>,
+    /// Those of them that have reached [`Sizes::write_back_bytes`], in that order.
+    write_backs: VecDeque<PartitionId>,
     unsettled_rows: bool,
+}
+
+struct UnsettledLog {
+    job: SyncJob,
+    /// What was appended since its last write-back.
+    new_bytes: usize,
+}
+
+/// How close frames are to waiting for a settlement.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Pressure {
+    Low,
+    /// The other half is not settled, and the active one is more than half full.
+    High,
+    /// The active half has no room left either.
+    Full,
 }
 
 enum Queued {
@@ -99,7 +113,7 @@ pub struct Frame {
 
 /// The flushes after which the frames written so far are no longer needed.
 pub struct Settlement {
-    /// One job for each log.
+    /// One job for each log that is still to be flushed.
     pub logs: Vec<SyncJob>,
     /// Whether the write-ahead log of `meta.db` is among the files.
     pub flushes_rows: bool,
@@ -153,9 +167,17 @@ impl Journal {
     /// Queues the batches that end where `job` does. Everything before them must be flushed or queued already.
     pub fn add_batches(&mut self, part: PartitionId, job: SyncJob, batches: Vec<AssignedBatch>) -> u64 {
         let end = job.position();
-        let batches = Held::Batches { size: AssignedBatch::size_of(&batches), batches };
+        let size = AssignedBatch::size_of(&batches);
+        let batches = Held::Batches { size, batches };
+        let earlier_bytes = self.unsettled_logs.get(&part).map_or(0, |log| log.new_bytes);
+        let new_bytes = earlier_bytes + size;
+        if let Some(halves) = &self.halves
+            && (earlier_bytes..new_bytes).contains(&halves.sizes.write_back_bytes)
+        {
+            self.write_backs.push_back(part);
+        }
         // The job that this replaces is for the same file, or for one that a roll or a reload has flushed.
-        self.unsettled_logs.insert(part, job);
+        self.unsettled_logs.insert(part, UnsettledLog { job, new_bytes });
         self.push(Queued::Entry(Entry::Log { part, end, batches }))
     }
 
@@ -168,7 +190,7 @@ impl Journal {
     /// can be slow.
     pub fn forget(&mut self, part: PartitionId) -> Option<SyncJob> {
         self.push(Queued::Forget(part));
-        self.unsettled_logs.remove(&part)
+        self.unsettled_logs.remove(&part).map(|log| log.job)
     }
 
     fn push(&mut self, queued: Queued) -> u64 {
@@ -241,11 +263,31 @@ impl Journal {
         halves.unsettled_bytes >= enough_bytes || !halves.is_other_settled()
     }
 
+    pub fn pressure(&self) -> Pressure {
+        match &self.halves {
+            Some(halves) if !halves.is_other_settled() && !halves.has_room() => Pressure::Full,
+            Some(halves) if !halves.is_other_settled() && halves.position > halves.active.bytes / 2 => Pressure::High,
+            Some(_) | None => Pressure::Low,
+        }
+    }
+
+    pub fn is_write_back_due(&self) -> bool {
+        !self.write_backs.is_empty()
+    }
+
+    /// Returns the flush of a log that has many new bytes. It settles nothing, so the log stays in the next settlement.
+    pub fn next_write_back(&mut self) -> Option<SyncJob> {
+        let log = self.unsettled_logs.get_mut(&self.write_backs.pop_front()?)?;
+        log.new_bytes = 0;
+        Some(log.job.clone())
+    }
+
     /// Returns the files to flush. The previous settlement must be [`settled`](Self::settled).
     pub fn next_settlement(&mut self) -> Option<Settlement> {
         let halves = self.halves.as_mut().filter(|halves| halves.settled < halves.last_frame)?;
         halves.unsettled_bytes = 0;
-        let logs = std::mem::take(&mut self.unsettled_logs).into_values();
+        self.write_backs.clear();
+        let logs = std::mem::take(&mut self.unsettled_logs).into_values().map(|log| log.job);
         Some(Settlement {
             logs: logs.filter(|_| !is_in(Bug::HalfReusedBeforeFiles)).collect(),
             flushes_rows: std::mem::take(&mut self.unsettled_rows) && !is_in(Bug::HalfReusedBeforeRows),
@@ -303,7 +345,7 @@ struct Halves {
     settled: u64,
     /// The value of `settled` in the newest header on disk. Replay expects to find every later frame.
     settled_on_disk: u64,
-    /// What counts toward the next settlement. See [`SMALL_FRAME_DIVISOR`].
+    /// The size of the frames since the last settlement began.
     unsettled_bytes: u64,
     /// The log ends that each half repeats at its beginning.
     ends: SortedMap<PartitionId, LogPosition>,
@@ -459,9 +501,7 @@ impl Halves {
         let bytes = format::frame_bytes(format::content_bytes(entries));
         self.active.residue.frame_written(self.position..self.position + bytes, entries.iter().any(Entry::has_content));
         self.position += bytes;
-        let is_small = bytes <= self.sizes.entry_bytes / SMALL_FRAME_DIVISOR;
-        let counted_bytes = if is_small { bytes / SMALL_FRAME_DIVISOR } else { bytes };
-        self.unsettled_bytes += counted_bytes as u64;
+        self.unsettled_bytes += bytes as u64;
         self.last_frame = slot.header.number;
         self.settled_on_disk = slot.header.settled;
         // The ends take at most a quarter of a half. Markers of further partitions wait for their decision's flush.

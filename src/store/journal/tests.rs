@@ -292,15 +292,16 @@ fn an_erasure_overwrites_every_earlier_frame_and_keeps_what_replay_needs() {
 }
 
 #[test]
-fn small_frames_are_settled_after_four_times_the_bytes() {
-    for (frame_kib, expected_kib) in [(4, 80), (16, 80), (20, 20)] {
-        let mut fixture = Fixture::new(1);
-        fixture.journal.halves.as_mut().unwrap().sizes.settle_bytes = 20 << 10;
-        let mut written_kib = 0;
-        while !fixture.journal.is_settlement_due() {
-            assert!(fixture.commit(&vec![1; (frame_kib - 1) << 10]));
-            written_kib += frame_kib;
-        }
-        assert_eq!(written_kib, expected_kib, "frames of {frame_kib} KiB");
+fn pressure_rises_only_while_the_other_half_is_not_settled() {
+    use super::Pressure::{Full, High, Low};
+    let mut fixture = Fixture::new(1);
+    fixture.journal.halves.as_mut().unwrap().sizes.entry_bytes = 4_000;
+    let mut seen = Vec::new();
+    while fixture.commit(&[1; 3_000]) {
+        seen.push(fixture.journal.pressure());
     }
+    fixture.settle();
+    seen.push(fixture.journal.pressure());
+    seen.dedup();
+    assert_eq!(seen, [Low, High, Full, Low]);
 }

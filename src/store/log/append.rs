@@ -31,6 +31,7 @@ pub struct Appended {
 }
 
 /// The flush of everything written since the previous job. Any thread can run it.
+#[derive(Clone)]
 pub struct SyncJob {
     segment: Arc<Segment>,
     dir: Option<LogDir>,

@@ -202,8 +202,8 @@ impl Threads<'_> {
         if !commits.is_settlement_due() {
             return false;
         }
-        commits.settle_and_extend(true).unwrap();
-        while commits.settle_and_extend(false).unwrap() {}
+        commits.settle().unwrap();
+        while commits.extend_or_erase().unwrap() {}
         true
     }
 

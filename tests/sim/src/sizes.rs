@@ -9,6 +9,7 @@ pub const STORE: oncelog_store::Sizes = oncelog_store::Sizes {
     new_half_bytes: 6 * BLOCK_BYTES,
     entry_bytes: 600,
     settle_bytes: 48 << 10,
+    write_back_bytes: 150,
     recent_slots: 5,
     slot_bytes: 200,
     idle_commits: 8,

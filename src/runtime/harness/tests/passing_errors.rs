@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use oncelog_engine::{Outcome, PartitionId, Producer, Refusal};
-use oncelog_store::StoreError;
 use oncelog_store::damage_notes::ReadAt;
 use oncelog_store::disk::Disk;
 use oncelog_store::error::Damage;
 use oncelog_store::faults::{DiskFault, Operation, Rule};
 use oncelog_store::log::dirs_with_records;
 use oncelog_store::mem_disk::PowerCut;
+use oncelog_store::{Sizes, StoreError};
 
 use super::journal::{JOURNALS, with};
 use super::ordering::ready;
@@ -281,6 +281,28 @@ fn a_log_that_a_failed_syncfs_lost_is_never_settled() {
         harness.cut_and_restart(PowerCut::LoseAll, 0);
         harness.load(lost);
         assert_eq!((harness.published(lost).availability, harness.read(lost, false).len()), (Availability::Open, 2));
+    }
+}
+
+#[test]
+fn a_busy_log_is_written_back_and_an_error_there_is_a_failed_flush() {
+    for (records, fails, is_due) in [(1, false, false), (2, false, true), (2, true, true)] {
+        let sizes = Sizes { write_back_bytes: 1_500, ..Sizes::REAL };
+        let mut harness = Harness::new(HarnessOptions { sizes, ..HarnessOptions::default() });
+        let part = harness.topic("t", 1)[0];
+        assert_eq!(harness.plain("first", part), Ok(0));
+        for _ in 0..records {
+            harness.plain(&"x".repeat(1_000), part).unwrap();
+        }
+        if fails {
+            harness.disk.faults().add(Rule::once(Operation::Sync, ".log", DiskFault::Io));
+        }
+        assert_eq!([harness.write_back(), harness.write_back()], [is_due, false]);
+        assert_eq!(harness.broken.is_some(), fails);
+        assert_eq!(harness.commits().settle().is_err(), fails, "the log is still part of the settlement");
+        harness.cut_and_restart(PowerCut::LoseAll, 0);
+        harness.load(part);
+        assert_eq!(harness.read(part, false).len(), 1 + records);
     }
 }
 

@@ -63,6 +63,10 @@ impl Run {
             Some(Step::Sync) => self.harness.sync_part(dice.pick(&syncing)),
             Some(Step::Writer) if !self.writer_step() => return,
             Some(Step::Writer) => {}
+            Some(Step::Settler) if self.turns.is_multiple_of(3) && self.harness.write_back() => {}
+            Some(Step::Settler) if self.turns.is_multiple_of(2) && self.harness.settlement.is_some() => {
+                self.harness.flush_next_log();
+            }
             Some(Step::Settler) if self.harness.settlement.is_some() => self.harness.flush_settlement(),
             Some(Step::Settler) if self.dice.once_in(2) => self.harness.take_settlement(),
             Some(Step::Settler) => self.harness.settle(),

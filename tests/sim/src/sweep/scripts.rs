@@ -110,6 +110,13 @@ fn settle(client: &mut Client) {
             client.broker.harness.flush_settlement();
             client.broker.recover();
             client.produce(0, SMALL);
+        } else if round == 1 {
+            client.produce(0, SMALL);
+            client.produce(0, SMALL);
+            client.broker.harness.write_back();
+            client.broker.harness.take_settlement();
+            client.broker.harness.flush_next_log();
+            client.broker.recover();
         }
     }
     cut_power(client);
