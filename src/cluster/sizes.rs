@@ -38,6 +38,7 @@ pub struct Sizes {
     /// Fewer appended bytes are not worth a piece, which every broker and every manifest must remember.
     pub least_piece_bytes: u64,
     /// The limit for appends outside transactions, once pieces move into pages. Java's batches have 16 KiB at most.
+    /// Smaller appends of a heavy topic are uploaded too, after some time to grow.
     pub least_plain_piece_bytes: u64,
     /// Fewer unused bytes in the bucket are not worth the requests that would free them.
     pub tolerated_waste_bytes: u64,

@@ -475,6 +475,37 @@ fn many_large_appends_are_read_back_through_their_pages() {
 }
 
 #[test]
+fn small_appends_go_to_the_bucket_only_in_a_heavy_topic() {
+    let (mut broker, mut client) = leader(|config| {
+        long_lease_until_crash(config);
+        config.cluster.database_bytes_per_second = 0;
+    });
+    assert_eq!(client.create_topic("light", 1), 0);
+    assert_eq!(client.create_topic("keyed", 2), 0);
+    let owner = client.patient_owner("open");
+    assert_eq!(client.add_partitions("open", owner, &[("keyed", 1)]), [0]);
+    assert_eq!(client.produce("keyed", 1, Some("open"), &Batch::transactional(owner, 0, 1)).code, 0);
+    let uploaded = || metric(&broker, "oncelog_cluster_bulk_bytes_total");
+    let small = Batch::plain(1).values(&"x".repeat(7_000), 1);
+    let mut rounds = 0;
+    eventually("the upload of a small append", || {
+        rounds += 1;
+        assert_eq!(client.produce("keyed", 0, None, &large()).code, 0);
+        let before = uploaded();
+        assert_eq!(client.produce("keyed", 0, None, &small).code, 0);
+        (uploaded() > before).then_some(())
+    });
+    let before = uploaded();
+    for (topic, part) in [("keyed", 1), ("light", 0), ("light", 0)] {
+        assert_eq!(client.produce(topic, part, None, &small).code, 0);
+        assert_eq!(uploaded(), before, "{topic}");
+    }
+    crash(&mut broker);
+    broker.start_again(|_| {});
+    assert_eq!(broker.connect().read_all("keyed", 0, ReadCommitted).len(), 2 * rounds);
+}
+
+#[test]
 fn the_ends_of_many_busy_logs_do_not_fill_the_cache() {
     const LIMIT: u64 = 4 << 20;
     let (broker, mut client) = leader(|config| {

@@ -37,7 +37,12 @@ impl Writer {
 
     /// A partition's files have paths of the form `TOPIC-INDEX/NAME`.
     pub(crate) fn lifetime_at(&self, path: &str) -> Lifetime {
-        let topic = path.split_once('/').and_then(|(dir, _)| dir.rsplit_once('-'));
-        topic.and_then(|(topic, _)| self.lifetimes.get()?(topic)).unwrap_or(Lifetime::Unknown)
+        topic_at(path).and_then(|topic| self.lifetimes.get()?(topic)).unwrap_or(Lifetime::Unknown)
     }
+}
+
+/// Returns the topic to which a file of a log belongs.
+pub(crate) fn topic_at(path: &str) -> Option<&str> {
+    let (dir, _) = path.split_once('/')?;
+    Some(dir.rsplit_once('-')?.0)
 }

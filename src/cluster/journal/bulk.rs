@@ -10,9 +10,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_store::disk::Appends;
 
-use crate::checkpoints::lifetime::Lifetime;
+use crate::checkpoints::lifetime::{Lifetime, topic_at};
 use crate::checkpoints::packing::pack;
 use crate::journal::format::{Entry, FileNumber, PAGED, Piece};
 use crate::journal::writer::{OpenName, Writer};
@@ -24,8 +25,10 @@ const BURST_MS: u64 = 250;
 const MEMORY_MS: u64 = 2_000;
 /// How long the measured rate of the database counts. Bulk appends then try it again.
 const MEASURED_MS: i64 = 60_000;
+/// The light topics together get the database's rate divided by this, however much the others write.
+const LIGHT_DIVISOR: u64 = 4;
 
-/// Measures how far large appends are ahead of `cluster.database_bytes_per_second`. Those that go to the bucket count too.
+/// Measures how far appends are ahead of `cluster.database_bytes_per_second`. Those that go to the bucket count too.
 /// Otherwise the database would always get that rate, and small commits would wait for its large frames.
 #[derive(Default)]
 pub(crate) struct Meter {
@@ -34,6 +37,37 @@ pub(crate) struct Meter {
     is_beyond: bool,
     /// The bytes per second of the last large frame, and when it was confirmed.
     measured: Option<(u64, i64)>,
+    topics: TopicRates,
+}
+
+/// Keys spread a heavy load thinly over the partitions, so only the topic's rate tells it from a light one.
+#[derive(Default)]
+struct TopicRates {
+    since_mono_ms: i64,
+    bytes: SortedMap<String, u64>,
+    heavy: SortedSet<String>,
+}
+
+impl TopicRates {
+    /// Returns whether the topic is heavy. Each second, the slowest topics that fit into `light_rate` together become light.
+    fn add(&mut self, topic: &str, bytes: u64, light_rate: u64, mono_ms: i64) -> bool {
+        let passed_ms = mono_ms.abs_diff(self.since_mono_ms);
+        if passed_ms >= 1_000 {
+            let mut topics = Vec::from_iter(std::mem::take(&mut self.bytes));
+            topics.sort_by_key(|(_, bytes)| *bytes);
+            self.since_mono_ms = mono_ms;
+            self.heavy.clear();
+            let mut total_bytes = 0;
+            for (topic, bytes) in topics {
+                total_bytes += bytes;
+                if total_bytes * 1_000 / passed_ms > light_rate {
+                    self.heavy.insert(topic);
+                }
+            }
+        }
+        *self.bytes.entry(topic.to_owned()).or_default() += bytes;
+        self.heavy.contains(topic)
+    }
 }
 
 impl Meter {
@@ -43,15 +77,19 @@ impl Meter {
         self.measured = rate.map(|rate| (rate, mono_ms));
     }
 
+    fn rate(&self, configured: u64) -> u64 {
+        self.measured.map_or(configured, |(rate, _)| configured.min(rate / 2))
+    }
+
     /// Returns whether the rate is exceeded.
     fn add(&mut self, bytes: u64, bytes_per_second: u64, mono_ms: i64) -> bool {
         self.measured.take_if(|(_, at)| mono_ms - *at > MEASURED_MS);
-        let bytes_per_second = self.measured.map_or(bytes_per_second, |(rate, _)| bytes_per_second.min(rate / 2));
+        let bytes_per_second = self.rate(bytes_per_second);
         let within = |ms: u64| bytes_per_second.saturating_mul(ms) / 1_000;
         let passed_ms = u64::try_from(mono_ms.saturating_sub(self.mono_ms)).unwrap_or(0);
         // The bucket's latency slows producers, and that must not send them back at once.
-        let passed_ms = if self.is_beyond { passed_ms.div_ceil(2) } else { passed_ms };
-        let ahead_bytes = self.ahead_bytes.saturating_sub(within(passed_ms)).saturating_add(bytes);
+        let drained_bytes = if self.is_beyond { within(passed_ms) / 2 } else { within(passed_ms) };
+        let ahead_bytes = self.ahead_bytes.saturating_sub(drained_bytes).saturating_add(bytes);
         self.ahead_bytes = ahead_bytes.min(within(MEMORY_MS));
         self.mono_ms = mono_ms.max(self.mono_ms);
         self.is_beyond = ahead_bytes >= within(BURST_MS);
@@ -77,20 +115,29 @@ impl Writer {
     }
 
     /// Counts the file's new bytes towards the database's rate, and returns whether they should go to the bucket.
-    pub(crate) fn prefers_upload(&self, replicated: &ReplicatedFile, appends: Appends) -> bool {
+    pub(crate) fn prefers_upload(&self, replicated: &ReplicatedFile, path: &str, appends: Appends) -> bool {
         let sizes = self.mirror.sizes();
         let mut content = replicated.content.lock();
         let unsent_bytes = content.size - content.sent;
-        if unsent_bytes < sizes.least_plain_piece_bytes.min(sizes.least_piece_bytes) {
+        let is_small = unsent_bytes < sizes.least_plain_piece_bytes.min(sizes.least_piece_bytes);
+        if is_small && appends != Appends::Plain {
             return false;
         }
         let new_bytes = content.size.saturating_sub(content.metered.max(content.sent));
         content.metered = content.size;
         drop(content);
         let rate = self.mirror.limits().database_bytes_per_second;
-        let is_beyond = self.meter.lock().add(new_bytes, rate, self.mirror.now().mono_ms);
-        let may_be_small = || appends == Appends::Plain && self.mirror.format() >= PAGED;
-        is_beyond && (unsent_bytes >= sizes.least_piece_bytes || may_be_small())
+        let mono_ms = self.mirror.now().mono_ms;
+        let topic = topic_at(path).unwrap_or(path);
+        let mut meter = self.meter.lock();
+        let is_beyond = meter.add(new_bytes, rate, mono_ms);
+        let light_rate = sizes.least_piece_bytes.max(meter.rate(rate) / LIGHT_DIVISOR);
+        let is_heavy = meter.topics.add(topic, new_bytes, light_rate, mono_ms);
+        drop(meter);
+        if !is_beyond || is_small && !is_heavy {
+            return false;
+        }
+        unsent_bytes >= sizes.least_piece_bytes || appends == Appends::Plain && self.mirror.format() >= PAGED
     }
 }
 
@@ -213,7 +260,25 @@ impl Writer {
 
 #[cfg(test)]
 mod tests {
-    use super::Meter;
+    use super::{Meter, TopicRates};
+
+    #[test]
+    fn the_slowest_topics_are_light_as_far_as_they_fit() {
+        let mut rates = TopicRates::default();
+        for (mono_ms, topic, bytes, is_heavy) in [
+            (0, "keyed", 700, false),
+            (10, "light", 600, false),
+            (20, "trickle", 1, false),
+            (1_000, "keyed", 1, true),
+            (1_010, "light", 600, false),
+            (1_020, "new", 1, false),
+            (2_000, "keyed", 5_000, false),
+            (3_000, "keyed", 5_000, true),
+            (9_000, "keyed", 1, false),
+        ] {
+            assert_eq!(rates.add(topic, bytes, 1_000, mono_ms), is_heavy, "at {mono_ms} ms");
+        }
+    }
 
     #[test]
     fn the_bucket_is_used_from_a_burst_until_the_appends_have_slowed() {

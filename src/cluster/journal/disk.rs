@@ -341,7 +341,7 @@ impl File for Handle {
     fn flush_route(&self, end: u64, appends: Appends) -> FlushRoute {
         match self.sending {
             _ if self.unsent(end) == 0 => FlushRoute::Sent,
-            Sending::InParts if self.writer.prefers_upload(&self.replicated, appends) => {
+            Sending::InParts if self.writer.prefers_upload(&self.replicated, &self.path, appends) => {
                 let lifetime = self.writer.lifetime_at(&self.path);
                 self.replicated.content.lock().lifetime = lifetime;
                 FlushRoute::Upload(self.replicated.number)

@@ -43,6 +43,8 @@ const ERASE: Duration = Duration::from_millis(10);
 const PACE: Duration = Duration::from_millis(3);
 /// More logs than this cannot be flushed one by one before a journal under pressure is full.
 const HURRIED_LOGS: usize = 256;
+/// For this long after a transaction, a partition's small appends are not uploaded, because the next one would wait for them.
+const TRANSACTIONAL_MS: i64 = 60_000;
 
 /// Flushes every commit that `meta.db` has written so far. In cluster mode, confirms all that was sent.
 pub type FlushRows = Arc<dyn Fn() -> Result<(), StoreError> + Send + Sync>;
@@ -143,6 +145,8 @@ pub(crate) struct Flushes {
     waiting: Option<PendingFlush>,
     /// The last entry of the journal that the partition's appends depend on.
     last_entry: u64,
+    /// In cluster mode, when an append last left a transaction open.
+    transaction_mono_ms: Option<i64>,
 }
 
 /// While it exists the writer is not woken, so that all entries of one round get into the same frame.
@@ -257,7 +261,7 @@ impl GroupCommit {
             });
             return None;
         }
-        let flush = self.queue_if_small(shared, written, &mut flushes.last_entry, outbox);
+        let flush = self.queue_if_small(shared, written, &mut flushes, outbox);
         flushes.is_in_flight |= flush.is_some();
         flush
     }
@@ -282,7 +286,7 @@ impl GroupCommit {
         }
         self.wait(flushes.last_entry, Waiter::View(Arc::clone(shared), done.view), outbox);
         let next = flushes.waiting.take();
-        let next = next.and_then(|next| self.queue_if_small(shared, next, &mut flushes.last_entry, outbox));
+        let next = next.and_then(|next| self.queue_if_small(shared, next, &mut flushes, outbox));
         flushes.is_in_flight = next.is_some();
         next
     }
@@ -291,19 +295,19 @@ impl GroupCommit {
         &self,
         shared: &Arc<SharedPartition>,
         mut written: PendingFlush,
-        last_entry: &mut u64,
+        flushes: &mut Flushes,
         outbox: &mut Vec<Outgoing>,
     ) -> Option<PendingFlush> {
         if self.storage.is_replicated {
-            return self.send_if_small(shared, written, last_entry, outbox);
+            return self.send_if_small(shared, written, flushes, outbox);
         }
         let is_gone = shared.published().availability == Availability::Gone;
         let mut state = self.state.lock();
         let fits = |batches: &Vec<AssignedBatch>| !is_gone && state.journal.accepts(AssignedBatch::size_of(batches));
         let Some(batches) = written.batches.take().filter(fits) else { return Some(written) };
-        *last_entry = state.journal.add_batches(written.part, written.job, batches);
+        flushes.last_entry = state.journal.add_batches(written.part, written.job, batches);
         drop(state);
-        self.wait(*last_entry, Waiter::View(Arc::clone(shared), written.view), outbox);
+        self.wait(flushes.last_entry, Waiter::View(Arc::clone(shared), written.view), outbox);
         None
     }
 
@@ -312,15 +316,22 @@ impl GroupCommit {
         &self,
         shared: &Arc<SharedPartition>,
         mut written: PendingFlush,
-        last_entry: &mut u64,
+        flushes: &mut Flushes,
         outbox: &mut Vec<Outgoing>,
     ) -> Option<PendingFlush> {
-        let goes_to_bucket = |it: &PendingFlush| !it.needs_rows && matches!(it.route(), FlushRoute::Upload(_));
+        let mono_ms = self.clock.mono_ms();
+        if written.view.oldest_open.is_some() {
+            flushes.transaction_mono_ms = Some(mono_ms);
+        }
+        let has_transactions = flushes.transaction_mono_ms.is_some_and(|last_ms| mono_ms < last_ms + TRANSACTIONAL_MS);
+        // Asking for the route counts the bytes towards the database's rate.
+        let goes_to_bucket =
+            |it: &PendingFlush| !it.needs_rows && matches!(it.route(), FlushRoute::Upload(_)) && !has_transactions;
         if written.batches.take().is_none() || goes_to_bucket(&written) || !written.job.send() {
             return Some(written);
         }
-        *last_entry = self.state.lock().journal.add_rows(None);
-        self.wait(*last_entry, Waiter::View(Arc::clone(shared), written.view), outbox);
+        flushes.last_entry = self.state.lock().journal.add_rows(None);
+        self.wait(flushes.last_entry, Waiter::View(Arc::clone(shared), written.view), outbox);
         None
     }
 

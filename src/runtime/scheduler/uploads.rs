@@ -15,6 +15,8 @@ use oncelog_metrics::Metrics;
 
 /// An object that is not full starts when the offers pause, and after this time at the latest.
 const LINGER_MS: i64 = 50;
+/// Each piece costs a request when it is read. So small pieces get a millisecond to grow for every two of them, up to this time.
+const SMALL_LINGER_MS: i64 = 200;
 /// An append that is not uploaded by then goes through the database.
 const PATIENCE_MS: i64 = 3_000;
 /// After that, or after a failed upload, all appends do for this long.
@@ -41,9 +43,16 @@ struct State<T> {
 struct Offer<T> {
     file: FileNumber,
     /// It is looked up when the offer is first considered.
-    lifetime: Option<Lifetime>,
+    kind: Option<Kind>,
     token: T,
     mono_ms: i64,
+}
+
+/// An object takes offers of one kind.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Kind {
+    lifetime: Lifetime,
+    is_small: bool,
 }
 
 struct Running<T> {
@@ -61,23 +70,40 @@ impl<T> Default for Uploads<T> {
 }
 
 impl<T> State<T> {
-    /// Returns the files of the next object if it is due, and its number. They have the lifetime of the oldest offer.
-    fn take(&mut self, writer: &Writer, mono_ms: i64) -> Option<(u64, Vec<FileNumber>)> {
-        for offer in &mut self.waiting {
-            offer.lifetime.get_or_insert_with(|| writer.lifetime_of(offer.file));
-        }
-        let Offer { mono_ms: since_mono_ms, lifetime, .. } = *self.waiting.front()?;
+    /// If the next object of this kind is due, returns the length of the queue up to its last offer.
+    fn due(&self, kind: Kind, writer: &Writer, has_paused: bool, mono_ms: i64) -> Option<usize> {
         let mut bytes = 0;
-        let fills = |offer: &Offer<T>| {
-            if offer.lifetime == lifetime {
-                bytes += writer.unsent_bytes(offer.file);
+        let mut pieces = 0;
+        let mut waited_ms = 0;
+        for (at, offer) in self.waiting.iter().enumerate().filter(|(_, offer)| offer.kind == Some(kind)) {
+            bytes += writer.unsent_bytes(offer.file);
+            pieces += 1;
+            waited_ms = waited_ms.max(mono_ms - offer.mono_ms);
+            if bytes >= writer.mirror().sizes().pack_bytes() {
+                return Some(at + 1);
             }
-            bytes >= writer.mirror().sizes().pack_bytes()
-        };
-        let count = self.waiting.iter().position(fills).map(|last| last + 1);
-        let count = count.or_else(|| (mono_ms >= since_mono_ms + LINGER_MS).then_some(self.waiting.len()))?;
+        }
+        let may_grow = kind.is_small && waited_ms < SMALL_LINGER_MS.min(pieces / 2);
+        (!may_grow && (has_paused || waited_ms >= LINGER_MS)).then_some(self.waiting.len())
+    }
+
+    /// Returns the files of the next object if one is due, and its number.
+    fn take(&mut self, writer: &Writer, has_paused: bool, mono_ms: i64) -> Option<(u64, Vec<FileNumber>)> {
+        let mut kinds = Vec::new();
+        for offer in &mut self.waiting {
+            let kind = *offer.kind.get_or_insert_with(|| Kind {
+                lifetime: writer.lifetime_of(offer.file),
+                is_small: writer.unsent_bytes(offer.file) < writer.mirror().sizes().least_plain_piece_bytes,
+            });
+            if !kinds.contains(&kind) {
+                kinds.push(kind);
+            }
+        }
+        let (kind, count) =
+            kinds.into_iter().find_map(|kind| Some((kind, self.due(kind, writer, has_paused, mono_ms)?)))?;
         let (taken, mut others): (VecDeque<_>, VecDeque<_>) =
-            self.waiting.drain(..count).partition(|offer| offer.lifetime == lifetime);
+            self.waiting.drain(..count).partition(|offer| offer.kind == Some(kind));
+        let since_mono_ms = taken.front().map_or(mono_ms, |offer| offer.mono_ms);
         others.append(&mut self.waiting);
         self.waiting = others;
         let (files, tokens) = taken.into_iter().map(|offer| (offer.file, offer.token)).unzip();
@@ -103,7 +129,7 @@ impl<T> Uploads<T> {
         if mono_ms < state.rests_until_mono_ms {
             return Some(token);
         }
-        state.waiting.push_back(Offer { file, lifetime: None, token, mono_ms });
+        state.waiting.push_back(Offer { file, kind: None, token, mono_ms });
         self.offered.notify_one();
         None
     }
@@ -129,7 +155,7 @@ impl<T> Uploads<T> {
         }
         let mut has_paused = false;
         while !state.waiting.is_empty() {
-            if let Some(object) = state.take(writer, if has_paused { i64::MAX } else { clock.mono_ms() }) {
+            if let Some(object) = state.take(writer, has_paused, clock.mono_ms()) {
                 return Some(object);
             }
             has_paused = self.offered.wait_for(&mut state, PAUSE).timed_out();
