@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
-use oncelog_test_support::dice::{Dice, one_seed};
+use oncelog_test_support::dice::{Dice, one_seed, scaled};
 use oncelog_test_support::error_codes::{FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH};
 
 use crate::broker::TestBroker;
@@ -261,4 +261,63 @@ fn session_responses_add_up_to_a_full_fetch() {
         let truth: BTreeMap<_, _> = known(&other.call(12, &committed(request((0, -1), &wanted, &[])))).collect();
         assert_eq!(mirror, truth, "step {step}, seed {seed}");
     }
+}
+
+/// A consumer that keeps up leaves most partitions idle. Each change races its next request, which would wait for ten minutes.
+#[test]
+fn a_session_misses_no_wake_up_and_gives_the_records_of_a_full_fetch() {
+    const PARTS: [i32; 6] = [0, 1, 2, 3, 4, 5];
+    let mut dice = Dice::new(one_seed());
+    let broker = TestBroker::start();
+    let (mut client, mut other) = (broker.connect(), broker.connect());
+    for (topic, isolation) in [("c", Isolation::ReadCommitted), ("u", Isolation::ReadUncommitted)] {
+        assert_eq!(other.create_topic(topic, 6), 0);
+        let build = |session, wanted: &[_], forgotten: &[_]| {
+            request(session, wanted, forgotten).with_isolation_level(isolation as i8)
+        };
+        let all = PARTS.map(|part| (topic, part, 0));
+        let id = client.call(12, &build((0, 0), &all, &[])).session_id;
+        let mut epochs = 1..;
+        // Every batch has one record, so the number of batches is the position.
+        let mut read = BTreeMap::from(PARTS.map(|part| (part, Vec::new())));
+        let mut moved = Vec::new();
+        for step in 0..scaled(80) {
+            let part = dice.pick(&PARTS);
+            let position = i64::try_from(read[&part].len()).unwrap();
+            if dice.once_in(5) {
+                client.call(12, &build((id, epochs.next().unwrap()), &std::mem::take(&mut moved), &[(topic, part)]));
+                moved.push((topic, part, position));
+            }
+            let mut end = None;
+            while end.is_none_or(|end| read[&part].len() < end) {
+                let waiting = build((id, epochs.next().unwrap()), &std::mem::take(&mut moved), &[]);
+                let waiting = waiting.with_max_wait_ms(600_000).with_min_bytes(dice.pick(&[1, 30]));
+                if end.is_none() && dice.once_in(3) {
+                    end = Some(read[&part].len() + write_batches(&mut other, topic, part, &mut dice));
+                }
+                let sent = client.send(12, &waiting.with_max_bytes(dice.pick(&[1, 1 << 20])));
+                end.get_or_insert_with(|| read[&part].len() + write_batches(&mut other, topic, part, &mut dice));
+                for (_, index, code, batches) in shown(&client.receive::<FetchRequest>(sent)) {
+                    assert_eq!(code, 0, "step {step}");
+                    moved.extend(batches.last().map(|last| (topic, index, last + 1)));
+                    read.get_mut(&index).unwrap().extend(batches);
+                }
+            }
+        }
+        let full = other.call(12, &build((0, -1), &all, &[]));
+        assert_eq!(read, shown(&full).into_iter().map(|(_, index, _, batches)| (index, batches)).collect());
+    }
+}
+
+/// Writes a plain batch or a transaction, and returns the number of new batches.
+fn write_batches(client: &mut Client, topic: &str, part: i32, dice: &mut Dice) -> usize {
+    if dice.once_in(2) {
+        store(client, topic, part);
+        return 1;
+    }
+    let owner = client.patient_owner("id");
+    assert_eq!(client.add_partitions("id", owner, &[(topic, part)]), [0]);
+    assert_eq!(client.produce(topic, part, Some("id"), &Batch::transactional(owner, 0, 1)).code, 0);
+    client.end_txn_surely("id", owner, dice.once_in(2));
+    2
 }

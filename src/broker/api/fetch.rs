@@ -4,9 +4,9 @@ mod aborted_reads;
 mod open;
 mod read;
 mod replicas;
+mod selection;
 
 use std::pin::{Pin, pin};
-use std::sync::Arc;
 use std::time::Duration;
 
 use kafka_protocol::messages::FetchRequest;
@@ -15,11 +15,10 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::fetch::session::{FetchOutcome, PartitionFetch, ReportedOffsets, SessionPartitions};
+use oncelog_engine::fetch::session::{FetchOutcome, PartitionFetch, ReportedOffsets};
 use oncelog_engine::fetch::{FetchPosition, Isolation};
 use oncelog_engine::{PartitionId, Refusal, TopicKey};
-use oncelog_runtime::reading::fetch_sessions::FetchSession;
-use oncelog_runtime::waiting::futures::first;
+use oncelog_runtime::reading::fetch_sessions::{Conditions, FetchSession, Session, SessionWatch};
 use oncelog_wire::codes::NONE;
 use oncelog_wire::fetch_response::{Partition, Payload, Writer};
 
@@ -30,6 +29,7 @@ use super::throttle::FetchQuota;
 use super::topic_keys::Named;
 use open::{FetchTarget, TargetState};
 use read::{FetchData, count, read};
+use selection::{Selection, Wanted};
 
 /// A request whose records cannot be read yet, as during a download, waits this long before it tries again or is refused.
 pub(super) const DOWNLOAD_PAUSE: Duration = Duration::from_millis(100);
@@ -49,7 +49,12 @@ pub(super) async fn handle(ctx: &FetchCtx<'_>, call: &Call) -> HandlerResult {
     let mut named = listed_partitions(call, &request);
     trace_partitions(ctx, call, &named);
     if let Some(cached) = session.session_mut() {
-        cached.apply(std::mem::take(&mut named), forgotten_partitions(call, &request));
+        for order in cached.apply(std::mem::take(&mut named), forgotten_partitions(call, &request)) {
+            match cached.get(order) {
+                Some(_) => cached.watch.subscriptions.mark(order),
+                None => cached.watch.subscriptions.remove(order),
+            }
+        }
     }
     let nodes = replicas::nodes_for(ctx, call, &request.rack_id);
     drop(request);
@@ -57,12 +62,15 @@ pub(super) async fn handle(ctx: &FetchCtx<'_>, call: &Call) -> HandlerResult {
     if let Some(throttle_ms) = quota.held_back() {
         return held_back(call, session, throttle_ms);
     }
-    let requested: Vec<&PartitionFetch> =
-        session.session().map_or_else(|| named.iter().collect(), |cached| cached.partitions().collect());
+    let mut watch = session.session_mut().map(|cached| std::mem::take(&mut cached.watch)).unwrap_or_default();
+    let wanted = session.session().map_or(Wanted::Listed(&named), Wanted::InSession);
     let found = match isolation {
-        Ok(isolation) => fetch(ctx, call, &requested, &nodes, isolation, &limits.at_most(quota.max_bytes())).await,
+        Ok(isolation) => {
+            fetch(ctx, call, wanted, &mut watch, &nodes, isolation, &limits.at_most(quota.max_bytes())).await
+        }
         Err(refusal) => {
-            requested.iter().map(|_| FetchEntry { part: None, served: FetchData::Refused(refusal) }).collect()
+            let refused = |order| FetchEntry { order, part: None, served: FetchData::Refused(refusal), is_idle: false };
+            wanted.orders().into_iter().map(refused).collect()
         }
     };
     if found.iter().any(|entry| !matches!(entry.served, FetchData::Records { .. })) {
@@ -71,10 +79,17 @@ pub(super) async fn handle(ctx: &FetchCtx<'_>, call: &Call) -> HandlerResult {
     let throttle_ms = quota.served(|| found.iter().map(|entry| entry.served.bytes()).sum());
     let is_denied = !rights.are_unrestricted() && found.iter().all(FetchEntry::is_denied);
     let outcomes: Vec<FetchOutcome> = found.iter().map(FetchEntry::outcome).collect();
-    let changes = session.session().map(|cached| cached.changed(&outcomes));
-    let topics = topics(call, &requested, found, changes.as_deref(), &mut codes);
+    let orders: Vec<(u64, bool)> = found.iter().map(|entry| (entry.order, entry.is_idle)).collect();
+    let topics = topics(call, wanted, found, &mut codes);
     if let Some(cached) = session.session_mut() {
-        cached.record_response(&outcomes);
+        for ((order, is_idle), outcome) in orders.into_iter().zip(&outcomes) {
+            let next_order = cached.record(order, *outcome);
+            if !is_idle {
+                watch.subscriptions.remove(order);
+                watch.subscriptions.mark(next_order);
+            }
+        }
+        cached.watch = watch;
     }
     if is_denied {
         // A principal without rights must not take the sessions that others need.
@@ -103,13 +118,13 @@ fn trace_partitions(ctx: &FetchCtx<'_>, call: &Call, named: &[PartitionFetch]) {
 /// Answers without partitions. An existing session continues, and no new one is created (V-162).
 fn held_back(call: &Call, mut session: FetchSession<'_>, throttle_ms: i32) -> HandlerResult {
     session.decline();
-    let id = session.end(|| SessionPartitions::of(Vec::new()));
+    let id = session.end(|| Session::of(Vec::new()));
     Ok(Handled::Response(Writer::begin(call.version, NONE, id, 0).throttled(throttle_ms).end()))
 }
 
 /// Creates a session that remembers this response. If a partition was listed twice, nothing counts as reported.
-fn new_session(named: Vec<PartitionFetch>, outcomes: &[FetchOutcome]) -> SessionPartitions {
-    let mut session = SessionPartitions::of(named);
+fn new_session(named: Vec<PartitionFetch>, outcomes: &[FetchOutcome]) -> Session {
+    let mut session = Session::of(named);
     if session.len() == outcomes.len() {
         session.record_response(outcomes);
     }
@@ -118,8 +133,11 @@ fn new_session(named: Vec<PartitionFetch>, outcomes: &[FetchOutcome]) -> Session
 
 /// The result for one partition, with its id if it could be opened.
 struct FetchEntry {
+    order: u64,
     part: Option<PartitionId>,
     served: FetchData,
+    /// Whether later requests of a session can leave the partition out until it changes.
+    is_idle: bool,
 }
 
 impl FetchEntry {
@@ -193,51 +211,55 @@ fn isolation(request: &FetchRequest) -> Result<Isolation, Refusal> {
 async fn fetch(
     ctx: &FetchCtx<'_>,
     call: &Call,
-    requested: &[&PartitionFetch],
-    mut nodes: &[i32],
+    wanted: Wanted<'_>,
+    watch: &mut SessionWatch,
+    nodes: &[i32],
     isolation: Isolation,
     limits: &FetchLimits,
 ) -> Vec<FetchEntry> {
-    let mut targets = open::open(ctx, call.rights_in(ctx.reader), requested, limits.max_wait).await;
-    if ctx.reader.followed().is_some() {
-        Box::pin(replicas::catch_up(&mut targets)).await;
+    let conditions = Conditions::now(ctx.reader, call.rights_in(ctx.reader).permissions(), isolation, nodes);
+    if watch.renew(conditions, limits.max_wait) {
+        for order in wanted.orders() {
+            watch.subscriptions.mark(order);
+        }
     }
+    let mut selection = Selection::default();
+    selection.add_changed(ctx, call, wanted, watch, isolation, limits.max_wait).await;
     let until = Instant::now() + limits.max_wait;
     let mut deadline = pin!(deadline(ctx, until));
     let mut timed_out = limits.max_wait.is_zero();
-    let mut catalog = ctx.reader.catalog();
-    open::configure(ctx, &catalog, requested, &mut targets);
+    let mut may_redirect = !nodes.is_empty();
     loop {
-        let mut states = open::snapshot(ctx, &mut targets, isolation);
-        if !nodes.is_empty() {
-            replicas::redirect(ctx, call, std::mem::take(&mut nodes), &targets, &mut states);
+        let Selection { requested, targets, .. } = &mut selection;
+        // Records that are written after a change of `isolation.level` must be read under it.
+        let catalog = ctx.reader.catalog();
+        open::configure(ctx, &catalog, requested, targets);
+        let mut states = open::snapshot(ctx, targets, isolation);
+        if std::mem::take(&mut may_redirect) {
+            replicas::redirect(ctx, call, nodes, targets, &mut states);
         }
         let is_final = states.iter().any(TargetState::is_final) || targets.iter().any(FetchTarget::is_retired);
-        let at_once = timed_out || states.is_empty() || is_final;
-        if at_once || enough(ctx, call, &mut targets, &states, limits).await {
-            let mut served = read(ctx, call, &targets, &states, limits).await;
+        let at_once = timed_out || wanted.is_empty() || is_final;
+        if at_once || enough(ctx, call, targets, &states, limits).await {
+            let mut served = read(ctx, call, targets, &states, limits).await;
             let is_withheld = served.iter().all(|it| it.bytes() == 0) && refuse_unread(&states, &mut served);
             if is_withheld {
                 sleep(DOWNLOAD_PAUSE).await;
             }
             if !is_withheld || at_once || Instant::now() >= until {
                 if isolation == Isolation::ReadUncommitted {
-                    aborted_reads::count(ctx, call, &catalog, &targets, &served);
+                    aborted_reads::count(ctx, call, &catalog, targets, &served);
                 }
                 for (requested, served) in requested.iter().zip(&served) {
                     record_metrics(ctx, &catalog, requested, served, isolation);
                 }
-                return entries(ctx, &targets, served);
+                return entries(ctx, call, nodes, &selection, served);
             }
             timed_out = !call.may_wait(limits.max_wait) || ctx.reader.is_stopping();
         } else {
-            timed_out = !call.may_wait(limits.max_wait) || !changed(&mut targets, deadline.as_mut()).await;
+            timed_out = !call.may_wait(limits.max_wait) || !woken(watch, deadline.as_mut()).await;
         }
-        // Records that are written after a change of `isolation.level` must be read under it.
-        let before = std::mem::replace(&mut catalog, ctx.reader.catalog());
-        if !Arc::ptr_eq(&before, &catalog) {
-            open::configure(ctx, &catalog, requested, &mut targets);
-        }
+        selection.add_changed(ctx, call, wanted, watch, isolation, until.duration_since(Instant::now())).await;
     }
 }
 
@@ -254,10 +276,24 @@ fn refuse_unread(states: &[TargetState], served: &mut [FetchData]) -> bool {
     has_refused
 }
 
-fn entries(ctx: &FetchCtx<'_>, targets: &[FetchTarget], served: Vec<FetchData>) -> Vec<FetchEntry> {
-    let is_follower = ctx.reader.followed().is_some();
-    let served = served.into_iter().map(|it| if is_follower { replicas::on_follower(it) } else { it });
-    targets.iter().zip(served).map(|(target, served)| FetchEntry { part: target.part(), served }).collect()
+fn entries(
+    ctx: &FetchCtx<'_>,
+    call: &Call,
+    nodes: &[i32],
+    selection: &Selection<'_>,
+    served: Vec<FetchData>,
+) -> Vec<FetchEntry> {
+    let uncounted = call.peer.state.uncounted.lock();
+    let mut entries = Vec::with_capacity(served.len());
+    for ((order, target), served) in selection.orders.iter().zip(&selection.targets).zip(served) {
+        let served = if ctx.reader.followed().is_some() { replicas::on_follower(served) } else { served };
+        let part = target.part();
+        let is_idle = matches!(&served, FetchData::Records { bounds, sent, .. } if sent.start == bounds.high_watermark)
+            && !target.is_retired()
+            && part.is_some_and(|part| !uncounted.has(part) && replicas::other_node(ctx, nodes, part).is_none());
+        entries.push(FetchEntry { order: *order, part, served, is_idle });
+    }
+    entries
 }
 
 fn record_metrics(
@@ -308,13 +344,10 @@ async fn deadline(ctx: &FetchCtx<'_>, until: Instant) {
     }
 }
 
-/// Returns true when a partition publishes a new view, and false at the deadline. A view published since the last
-/// `snapshot` is not missed, because the watch remembers which one was read.
-async fn changed(targets: &mut [FetchTarget], deadline: Pin<&mut impl Future<Output = ()>>) -> bool {
-    let watches = targets.iter_mut().filter_map(FetchTarget::watch);
+/// Returns true when a partition may have more to read, and false at the deadline.
+async fn woken(watch: &SessionWatch, deadline: Pin<&mut impl Future<Output = ()>>) -> bool {
     tokio::select! {
-        // A closed watch means that the partition is gone, and its last view reports that.
-        _ = first(watches.map(|watch| watch.changed()).collect()) => true,
+        () = watch.subscriptions.woken() => true,
         () = deadline => false,
     }
 }
@@ -322,14 +355,14 @@ async fn changed(targets: &mut [FetchTarget], deadline: Pin<&mut impl Future<Out
 /// Groups the results by topic and keeps their order. In a session, only changed partitions are included.
 fn topics(
     call: &Call,
-    requested: &[&PartitionFetch],
+    wanted: Wanted<'_>,
     found: Vec<FetchEntry>,
-    changes: Option<&[bool]>,
     codes: &mut Codes<'_>,
 ) -> Vec<(TopicKey, Vec<Partition<Piece>>)> {
     let mut topics: Vec<(TopicKey, Vec<Partition<Piece>>)> = Vec::new();
-    for (at, (requested, found)) in requested.iter().zip(found).enumerate() {
-        if changes.is_some_and(|changes| changes.get(at) != Some(&true)) {
+    for found in found {
+        let Some(requested) = wanted.get(found.order) else { continue };
+        if !wanted.must_report(found.order, found.outcome()) {
             continue;
         }
         let partition = partition(call, requested.index, found.served, codes);

@@ -58,6 +58,10 @@ impl Call {
 }
 
 impl Rights<'_> {
+    pub(super) fn permissions(&self) -> &Permissions {
+        self.permissions
+    }
+
     /// Whether ACLs are off, or the principal is a super user.
     pub(super) fn are_unrestricted(self) -> bool {
         self.permissions.is_unrestricted()

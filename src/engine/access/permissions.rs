@@ -52,6 +52,11 @@ impl Permissions {
         self.0.is_none()
     }
 
+    /// Returns all that the permissions of a principal depend on, unless they are unrestricted.
+    pub fn basis(&self) -> Option<(&Arc<Access>, IpAddr)> {
+        self.0.as_ref().map(|caller| (&caller.access, caller.address))
+    }
+
     /// Returns a text that is equal only for callers with the same permissions.
     pub fn viewer(&self) -> String {
         let Some(Restricted { access, principal, address, .. }) = &self.0 else { return String::new() };

@@ -31,9 +31,11 @@ pub enum FetchOutcome {
     Records(ReportedOffsets),
 }
 
+/// A partition's *order* is its place in the order of reading. No order is used twice.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct SessionPartitions {
-    /// The partitions, keyed by the order in which they are read.
+pub struct SessionPartitions<W = ()> {
+    /// What the caller keeps between two requests in order to learn which partitions have changed.
+    pub watch: W,
     by_order: SortedMap<u64, CachedPartition>,
     by_key: SortedMap<(TopicKey, i32), u64>,
     next_order: u64,
@@ -47,10 +49,10 @@ struct CachedPartition {
     reported: Option<ReportedOffsets>,
 }
 
-/// The approximate memory of one partition, without its topic's name.
-const PARTITION_OVERHEAD_BYTES: usize = 256;
+/// The approximate memory of one partition, with its part of the watch and without its topic's name.
+const PARTITION_OVERHEAD_BYTES: usize = 320;
 
-impl SessionPartitions {
+impl<W: Default> SessionPartitions<W> {
     /// If a partition is listed twice, the later entry wins.
     pub fn of(fetches: Vec<PartitionFetch>) -> Self {
         let mut session = Self::default();
@@ -59,25 +61,33 @@ impl SessionPartitions {
     }
 
     /// Applies an incremental request (F-709). Known partitions are updated in place, new ones are appended, and then
-    /// the `forgotten` ones are removed.
-    pub fn apply(&mut self, fetches: Vec<PartitionFetch>, forgotten: impl IntoIterator<Item = (TopicKey, i32)>) {
+    /// the `forgotten` ones are removed. Returns the orders of all these partitions.
+    pub fn apply(
+        &mut self,
+        fetches: Vec<PartitionFetch>,
+        forgotten: impl IntoIterator<Item = (TopicKey, i32)>,
+    ) -> Vec<u64> {
+        let mut orders = Vec::with_capacity(fetches.len());
         for fetch in fetches {
             let name = (fetch.topic.clone(), fetch.index);
-            let cached = self.by_key.get(&name).and_then(|order| self.by_order.get_mut(order));
-            match cached {
-                Some(cached) => cached.fetch = fetch,
-                None => {
-                    self.bytes = self.bytes.saturating_add(bytes_of(&name.0));
-                    self.put(name, CachedPartition { fetch, reported: None });
-                }
+            if let Some(order) = self.by_key.get(&name)
+                && let Some(cached) = self.by_order.get_mut(order)
+            {
+                cached.fetch = fetch;
+                orders.push(*order);
+            } else {
+                self.bytes = self.bytes.saturating_add(bytes_of(&name.0));
+                orders.push(self.put(name, CachedPartition { fetch, reported: None }));
             }
         }
         for name in forgotten {
             if let Some(order) = self.by_key.remove(&name) {
                 self.by_order.remove(&order);
                 self.bytes = self.bytes.saturating_sub(bytes_of(&name.0));
+                orders.push(order);
             }
         }
+        orders
     }
 
     /// Checks that a request refers to topics in the same way as the earlier ones of the session (F-708).
@@ -88,11 +98,12 @@ impl SessionPartitions {
         }
     }
 
-    fn put(&mut self, name: (TopicKey, i32), cached: CachedPartition) {
+    fn put(&mut self, name: (TopicKey, i32), cached: CachedPartition) -> u64 {
         let order = self.next_order;
         self.next_order = order.saturating_add(1);
         self.by_key.insert(name, order);
         self.by_order.insert(order, cached);
+        order
     }
 
     /// Returns the partitions in read order.
@@ -100,34 +111,45 @@ impl SessionPartitions {
         self.by_order.values().map(|cached| &cached.fetch)
     }
 
-    /// Returns for each partition whether an incremental response must include it. `outcomes` is in read order.
-    pub fn changed(&self, outcomes: &[FetchOutcome]) -> Vec<bool> {
-        let has_changed = |(cached, outcome): (&CachedPartition, &FetchOutcome)| match outcome {
-            FetchOutcome::Refused | FetchOutcome::Diverged(_) | FetchOutcome::Records(_) => true,
-            FetchOutcome::Empty(reported) => cached.reported != Some(*reported),
-        };
-        self.by_order.values().zip(outcomes).map(has_changed).collect()
+    pub fn orders(&self) -> Vec<u64> {
+        self.by_order.keys().copied().collect()
     }
 
-    /// Records what the response reported. An error is reported again for as long as it lasts. Partitions that returned
-    /// records move to the end of the read order (F-712).
-    pub fn record_response(&mut self, outcomes: &[FetchOutcome]) {
-        let mut served = Vec::new();
-        for ((order, cached), outcome) in self.by_order.iter_mut().zip(outcomes) {
+    pub fn get(&self, order: u64) -> Option<&PartitionFetch> {
+        self.by_order.get(&order).map(|cached| &cached.fetch)
+    }
+
+    /// Whether an incremental response must include the partition.
+    pub fn must_report(&self, order: u64, outcome: FetchOutcome) -> bool {
+        match outcome {
+            FetchOutcome::Refused | FetchOutcome::Diverged(_) | FetchOutcome::Records(_) => true,
+            FetchOutcome::Empty(now) => self.by_order.get(&order).is_some_and(|cached| cached.reported != Some(now)),
+        }
+    }
+
+    /// Records what the response reported, and returns the partition's order from now on. An error is reported again for as
+    /// long as it lasts. A partition that returned records moves to the end (F-712).
+    pub fn record(&mut self, order: u64, outcome: FetchOutcome) -> u64 {
+        if let Some(cached) = self.by_order.get_mut(&order) {
             cached.reported = match outcome {
                 FetchOutcome::Refused => None,
                 FetchOutcome::Diverged(reported) | FetchOutcome::Empty(reported) | FetchOutcome::Records(reported) => {
-                    Some(*reported)
+                    Some(reported)
                 }
             };
-            if matches!(outcome, FetchOutcome::Records(_)) {
-                served.push(*order);
-            }
         }
-        for order in served {
-            if let Some(cached) = self.by_order.remove(&order) {
-                self.put((cached.fetch.topic.clone(), cached.fetch.index), cached);
-            }
+        if matches!(outcome, FetchOutcome::Records(_))
+            && let Some(cached) = self.by_order.remove(&order)
+        {
+            return self.put((cached.fetch.topic.clone(), cached.fetch.index), cached);
+        }
+        order
+    }
+
+    /// Records a response that has all partitions, in read order.
+    pub fn record_response(&mut self, outcomes: &[FetchOutcome]) {
+        for (order, outcome) in self.orders().into_iter().zip(outcomes) {
+            self.record(order, *outcome);
         }
     }
 

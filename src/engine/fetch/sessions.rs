@@ -24,25 +24,25 @@ impl Default for SessionLimits {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum FetchKind {
+pub enum FetchKind<W = ()> {
     Sessionless,
     /// The request lists all of its partitions and asks for a new session.
     Full,
-    Incremental(SessionLoan),
+    Incremental(SessionLoan<W>),
 }
 
 /// A session that a request is using.
 #[derive(Debug, PartialEq, Eq)]
-pub struct SessionLoan {
+pub struct SessionLoan<W = ()> {
     pub id: i32,
-    pub session: SessionPartitions,
+    pub session: SessionPartitions<W>,
     number: u64,
 }
 
 #[derive(Debug, Default)]
-pub struct FetchSessionCache {
+pub struct FetchSessionCache<W = ()> {
     limits: SessionLimits,
-    sessions: SortedMap<i32, CachedSession>,
+    sessions: SortedMap<i32, CachedSession<W>>,
     /// The memory of all sessions.
     bytes: usize,
     /// The number of the latest loan.
@@ -51,7 +51,7 @@ pub struct FetchSessionCache {
 }
 
 #[derive(Debug)]
-struct CachedSession {
+struct CachedSession<W> {
     /// The only principal that may use or close it.
     owner: Principal,
     /// The epoch of the next request.
@@ -61,17 +61,17 @@ struct CachedSession {
     /// `partitions` and `bytes` are as of the last insert or release.
     partitions: usize,
     bytes: usize,
-    slot: SessionSlot,
+    slot: SessionSlot<W>,
 }
 
 #[derive(Debug)]
-enum SessionSlot {
-    Idle(SessionPartitions),
+enum SessionSlot<W> {
+    Idle(SessionPartitions<W>),
     /// A request holds the loan with this number.
     Lent(u64),
 }
 
-impl FetchSessionCache {
+impl<W: Default> FetchSessionCache<W> {
     pub fn new(limits: SessionLimits) -> Self {
         Self { limits, ..Self::default() }
     }
@@ -82,7 +82,7 @@ impl FetchSessionCache {
 
     /// Validates a request's session id and epoch (F-702). A full or sessionless request closes the session that it
     /// names. A session that another request has borrowed gives `InvalidFetchSessionEpoch`.
-    pub fn begin(&mut self, id: i32, epoch: i32, now_ms: i64) -> Result<FetchKind, Refusal> {
+    pub fn begin(&mut self, id: i32, epoch: i32, now_ms: i64) -> Result<FetchKind<W>, Refusal> {
         if matches!(epoch, -1 | 0) {
             self.close(id);
             return Ok(if epoch == 0 { FetchKind::Full } else { FetchKind::Sessionless });
@@ -110,7 +110,7 @@ impl FetchSessionCache {
     pub fn insert(
         &mut self,
         owner: Principal,
-        session: SessionPartitions,
+        session: SessionPartitions<W>,
         now_ms: i64,
         mut random_id: impl FnMut() -> i32,
     ) -> i32 {
@@ -134,7 +134,7 @@ impl FetchSessionCache {
 
     /// Ends a loan and returns the session id for the response. That is 0 if the session has no partition left
     /// (F-710), was evicted meanwhile, or no longer fits.
-    pub fn release(&mut self, loan: SessionLoan, now_ms: i64) -> i32 {
+    pub fn release(&mut self, loan: SessionLoan<W>, now_ms: i64) -> i32 {
         let SessionLoan { id, session, number } = loan;
         let Some(cached) = self.sessions.get_mut(&id).filter(|cached| cached.is_lent_as(number)) else { return 0 };
         let partitions = session.len();
@@ -156,7 +156,7 @@ impl FetchSessionCache {
     }
 
     /// Closes a lent session whose client has disconnected. The client will start again with a full request.
-    pub fn abandon(&mut self, loan: &SessionLoan) {
+    pub fn abandon(&mut self, loan: &SessionLoan<W>) {
         if self.sessions.get(&loan.id).is_some_and(|cached| cached.is_lent_as(loan.number)) {
             self.close(loan.id);
         }
@@ -212,7 +212,7 @@ impl FetchSessionCache {
     }
 }
 
-impl CachedSession {
+impl<W> CachedSession<W> {
     fn is_lent_as(&self, number: u64) -> bool {
         matches!(self.slot, SessionSlot::Lent(lent) if lent == number)
     }

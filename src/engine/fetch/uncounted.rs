@@ -32,6 +32,10 @@ impl Uncounted {
         start..end
     }
 
+    pub fn has(&self, part: PartitionId) -> bool {
+        self.0.contains_key(&part)
+    }
+
     /// Returns what [`Self::take_decided`] has just given, if it cannot be counted now.
     pub fn put_back(&mut self, part: PartitionId, offsets: Range<Offset>) {
         if let Some(rest) = self.0.get_mut(&part) {

@@ -1,8 +1,9 @@
 //! Authorization cases that cannot be compared with Kafka. `conformance/replay/scripts/secured-*` covers the error
 //! codes of every API.
 
+use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
-use kafka_protocol::messages::{CreateTopicsRequest, FetchRequest};
+use kafka_protocol::messages::{CreateAclsRequest, CreateTopicsRequest, FetchRequest};
 use oncelog_test_support::error_codes::{
     CLUSTER_AUTHORIZATION_FAILED, INVALID_PRODUCER_ID_MAPPING, INVALID_TOPIC_EXCEPTION, INVALID_TXN_STATE,
     MESSAGE_TOO_LARGE, OUT_OF_ORDER_SEQUENCE_NUMBER, REQUEST_TIMED_OUT, TOPIC_AUTHORIZATION_FAILED,
@@ -98,6 +99,23 @@ fn another_principal_can_neither_use_nor_close_a_fetch_session() {
     }
     let next = admin.call(12, &within(id, 1));
     assert_eq!((next.error_code, next.session_id), (0, id));
+}
+
+#[test]
+fn a_new_acl_reaches_the_idle_partitions_of_a_fetch_session() {
+    let (_server, mut admin, mut alice) = start(&[]);
+    let id = alice.call(12, &fetch_request("own", 0, 0, ReadUncommitted).with_session_epoch(0)).session_id;
+    let within = |epoch| FetchRequest::default().with_session_id(id).with_session_epoch(epoch);
+    assert_eq!(alice.call(12, &within(1)).responses, []);
+    let deny_read = AclCreation::default()
+        .with_resource_type(2)
+        .with_resource_name(text("own"))
+        .with_principal(text("User:alice"))
+        .with_host(text("*"))
+        .with_operation(3)
+        .with_permission_type(2);
+    assert_eq!(admin.call(2, &CreateAclsRequest::default().with_creations(vec![deny_read])).results[0].error_code, 0);
+    assert_eq!(alice.call(12, &within(2)).responses[0].partitions[0].error_code, TOPIC_AUTHORIZATION_FAILED);
 }
 
 #[test]

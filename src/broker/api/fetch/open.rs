@@ -3,8 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::watch;
-
 use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::{Catalog, Topic};
 use oncelog_engine::fetch::session::PartitionFetch;
@@ -27,7 +25,6 @@ pub(super) enum FetchTarget {
 /// A partition that can be read.
 pub(super) struct OpenTarget {
     pub(super) readable: Readable,
-    watch: watch::Receiver<Published>,
     pub(super) position: FetchPosition,
     pub(super) max_bytes: usize,
     /// The topic's `isolation.level`.
@@ -76,13 +73,6 @@ impl FetchTarget {
 
     pub(super) fn is_retired(&self) -> bool {
         matches!(self, Self::Open(open) if open.readable.is_retired())
-    }
-
-    pub(super) fn watch(&mut self) -> Option<&mut watch::Receiver<Published>> {
-        match self {
-            Self::Refused(_) => None,
-            Self::Open(open) => Some(&mut open.watch),
-        }
     }
 }
 
@@ -133,7 +123,7 @@ pub(super) async fn open(
 }
 
 /// Resolves topics to partition ids. Consecutive partitions of a topic share one lookup. The Read permission is checked
-/// on every request, also for partitions that only the session lists.
+/// on every request that opens the partition.
 fn resolve<'a>(
     catalog: &Catalog,
     rights: Rights<'_>,
@@ -156,7 +146,6 @@ fn new_target(opened: Result<Readable, Refusal>, requested: &PartitionFetch) -> 
         Err(refusal) => return FetchTarget::Refused(refusal),
     };
     FetchTarget::Open(Box::new(OpenTarget {
-        watch: readable.watch(),
         readable,
         position: requested.position,
         max_bytes: requested.max_bytes,
@@ -186,15 +175,15 @@ pub(super) fn configure(
 }
 
 /// Takes one view of every partition and validates the client's position against it (T-503).
-pub(super) fn snapshot(ctx: &FetchCtx<'_>, targets: &mut [FetchTarget], isolation: Isolation) -> Vec<TargetState> {
-    let state = |target: &mut FetchTarget| match target {
+pub(super) fn snapshot(ctx: &FetchCtx<'_>, targets: &[FetchTarget], isolation: Isolation) -> Vec<TargetState> {
+    let state = |target: &FetchTarget| match target {
         FetchTarget::Refused(refusal) => TargetState::Refused(*refusal),
         FetchTarget::Open(open) => {
-            let view = *open.watch.borrow_and_update();
+            let view = open.readable.latest();
             target_state(ctx, open, &view, isolation).unwrap_or_else(TargetState::Refused)
         }
     };
-    targets.iter_mut().map(state).collect()
+    targets.iter().map(state).collect()
 }
 
 fn target_state(

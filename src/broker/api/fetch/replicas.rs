@@ -5,10 +5,10 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
 use oncelog_config::Reads;
-use oncelog_engine::Refusal;
 use oncelog_engine::fetch::replicas::{
     Elsewhere, MAX_LAG_MS, REPLICA_VERSION, Replica, candidates, chosen, comes_back, refusal_on_follower,
 };
+use oncelog_engine::{PartitionId, Refusal};
 use oncelog_runtime::cluster::{Description, Settings};
 use oncelog_runtime::owners::partition::published::{Availability, Published};
 
@@ -47,6 +47,11 @@ pub(super) fn nodes_for(ctx: &FetchCtx<'_>, call: &Call, rack: &str) -> Vec<i32>
     candidates(&std::iter::once(own).chain(followers).collect::<Vec<_>>(), rack, spreads)
 }
 
+/// Returns the follower on which the consumer should read this partition, if there is one.
+pub(super) fn other_node(ctx: &FetchCtx<'_>, nodes: &[i32], part: PartitionId) -> Option<i32> {
+    chosen(nodes, part).filter(|node| *node != ctx.reader.node_id())
+}
+
 /// Sends the consumer away for the partitions that belong on followers. Only a valid position is sent, because the verdict
 /// on any other is the leader's.
 pub(super) fn redirect(
@@ -58,7 +63,7 @@ pub(super) fn redirect(
 ) {
     let elsewhere = |target: &FetchTarget, state: &TargetState| {
         let (part, TargetState::Valid { bounds, from, isolation }) = (target.part()?, *state) else { return None };
-        let node = chosen(nodes, part).filter(|node| *node != ctx.reader.node_id())?;
+        let node = other_node(ctx, nodes, part)?;
         Some((
             Elsewhere { part, offset: from, has_records: state.has_records() },
             TargetState::Elsewhere { bounds, node, isolation },

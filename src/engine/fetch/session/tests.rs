@@ -1,5 +1,11 @@
 use super::*;
 
+type SessionPartitions = super::SessionPartitions<()>;
+
+fn included(session: &SessionPartitions, outcomes: &[FetchOutcome]) -> Vec<bool> {
+    session.orders().into_iter().zip(outcomes).map(|(order, outcome)| session.must_report(order, *outcome)).collect()
+}
+
 fn wanted(topic: &str, index: i32, offset: i64) -> PartitionFetch {
     let position = FetchPosition { offset, leader_epoch: -1, last_epoch: -1 };
     PartitionFetch { topic: TopicKey::Name(topic.into()), index, position, max_bytes: 100 }
@@ -81,7 +87,7 @@ fn only_unchanged_partitions_are_omitted() {
     for (why, before, now, reported) in lines {
         let mut session = SessionPartitions::of(vec![wanted("t", 0, 1)]);
         before.into_iter().for_each(|answered| session.record_response(&[answered]));
-        assert_eq!(session.changed(&[now]), [reported], "F-712 {why}");
+        assert_eq!(included(&session, &[now]), [reported], "F-712 {why}");
     }
 }
 
@@ -91,14 +97,14 @@ fn a_partition_that_is_added_again_is_reported() {
     session.record_response(&[FetchOutcome::Empty(REPORTED), FetchOutcome::Empty(REPORTED)]);
     session.apply(vec![wanted("t", 1, 9)], []);
     assert_eq!(
-        session.changed(&[FetchOutcome::Empty(REPORTED), FetchOutcome::Empty(REPORTED)]),
+        included(&session, &[FetchOutcome::Empty(REPORTED), FetchOutcome::Empty(REPORTED)]),
         [false, false],
         "F-709 only moved on"
     );
     session.apply(vec![], [name("t", 0)]);
     session.apply(vec![wanted("t", 0, 1)], []);
     assert_eq!(order(&session), [("t", 1, 9), ("t", 0, 1)]);
-    assert_eq!(session.changed(&[FetchOutcome::Empty(REPORTED), FetchOutcome::Empty(REPORTED)]), [false, true]);
+    assert_eq!(included(&session, &[FetchOutcome::Empty(REPORTED), FetchOutcome::Empty(REPORTED)]), [false, true]);
 }
 
 /// F-712: partitions that returned records move to the end and keep their relative order.

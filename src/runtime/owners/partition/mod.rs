@@ -12,6 +12,7 @@ pub mod published;
 pub mod readable;
 mod recovery_point;
 pub mod restore_gap;
+pub mod subscriptions;
 mod traffic;
 mod trim;
 pub mod turn;

@@ -1,5 +1,6 @@
 //! The readers' view of a partition. It is replaced atomically and read once per fetch (T-503).
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
@@ -11,6 +12,7 @@ use oncelog_store::log::LogReader;
 
 use crate::messages::Outgoing;
 use crate::owners::group_commit::Flushes;
+use crate::owners::partition::subscriptions::Subscribers;
 use crate::waiting::flush_queue::FlushQueue;
 
 /// Whether a partition can be read.
@@ -91,6 +93,7 @@ pub struct SharedPartition {
     /// The messages that wait for the log to reach the disk, by offset.
     pub flush_queue: FlushQueue<Outgoing>,
     published: watch::Sender<Published>,
+    pub(super) subscribers: Arc<Subscribers>,
     reader: Mutex<Option<LogReader>>,
     pub(crate) flushes: Mutex<Flushes>,
     producers: AtomicUsize,
@@ -105,6 +108,7 @@ impl SharedPartition {
             leader_epoch,
             flush_queue: FlushQueue::new(0),
             published: watch::Sender::new(Published::unavailable(Availability::Unloaded)),
+            subscribers: Arc::default(),
             reader: Mutex::new(None),
             flushes: Mutex::default(),
             producers: AtomicUsize::new(0),
@@ -167,6 +171,7 @@ impl SharedPartition {
     /// Tells waiting readers that a follower has opened the log again, and publishes nothing more here.
     pub fn retire(&self) {
         self.published.send_modify(|_| self.is_retired.store(true, Ordering::Release));
+        self.subscribers.tell(&self.published(), &Published::unavailable(Availability::Unloaded));
     }
 
     pub fn is_retired(&self) -> bool {
@@ -189,12 +194,12 @@ impl SharedPartition {
     /// Publishes a view. The high watermark and the last stable offset never move back (T-1202). A late flush cannot
     /// revive a damaged or deleted partition, but a damaged one can still be deleted.
     pub fn publish(&self, view: Published) {
-        self.published.send_if_modified(|now| {
+        self.change(|now| {
             if now.availability.is_final() && view.availability != Availability::Gone {
-                return false;
+                return *now;
             }
             let serves = |view: &Published| view.availability == Availability::Open;
-            let next = if serves(now) && serves(&view) {
+            if serves(now) && serves(&view) {
                 // The view of a late flush must not replace the oldest open transaction of a newer view.
                 let is_older = view.high_watermark < now.high_watermark;
                 Published {
@@ -206,23 +211,32 @@ impl SharedPartition {
                 }
             } else {
                 view
-            };
-            let changed = *now != next;
-            *now = next;
-            // A reader reads the view after it has subscribed, and that read waits for the lock which is held here.
-            changed && self.published.receiver_count() > 0
+            }
         });
     }
 
     /// Publishes a stored log start, which no later view moves back. The last stable offset is never below it (T-541).
     pub(crate) fn move_log_start(&self, log_start: Offset) {
-        self.published.send_if_modified(|now| {
-            let moves = now.availability == Availability::Open && now.log_start < log_start;
-            if moves {
-                *now = Published { log_start, last_stable: now.last_stable.max(log_start), ..*now };
+        self.change(|now| {
+            if now.availability == Availability::Open && now.log_start < log_start {
+                Published { log_start, last_stable: now.last_stable.max(log_start), ..*now }
+            } else {
+                *now
             }
-            moves
         });
+    }
+
+    fn change(&self, next: impl FnOnce(&Published) -> Published) {
+        let mut change = None;
+        self.published.send_if_modified(|now| {
+            let before = std::mem::replace(now, next(now));
+            change = (before != *now).then_some((before, *now));
+            // A reader reads the view after it has subscribed, and that read waits for the lock which is held here.
+            change.is_some() && self.published.receiver_count() > 0
+        });
+        if let Some((before, now)) = change {
+            self.subscribers.tell(&before, &now);
+        }
     }
 
     /// Returns the offset below which the log is as safe as `durability` requires.

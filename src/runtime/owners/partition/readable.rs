@@ -11,6 +11,7 @@ use oncelog_store::StoreError;
 use oncelog_store::log::LogReader;
 
 use crate::owners::partition::published::{Availability, Published, SharedPartition};
+use crate::owners::partition::subscriptions::Subscribers;
 
 /// A view of a partition, and the files that belong to it.
 #[derive(Clone)]
@@ -83,6 +84,15 @@ impl Readable {
 
     pub fn unused(&self) -> UnusedOffsets {
         self.shared.unused()
+    }
+
+    /// The view of this moment, which can be later than [`published`](Self::published).
+    pub fn latest(&self) -> Published {
+        self.shared.published()
+    }
+
+    pub fn subscribers(&self) -> &Arc<Subscribers> {
+        &self.shared.subscribers
     }
 
     pub fn watch(&self) -> watch::Receiver<Published> {
