@@ -124,7 +124,7 @@ fn operators_see_members_and_lag_until_the_session_ends() {
     }
     let mut show = std::process::Command::new(env!("CARGO_BIN_EXE_oncelog"));
     show.args(["group", "show", "g", "--bootstrap", &broker.address().to_string()]);
-    let said = String::from_utf8(show.output().unwrap().stdout).unwrap();
+    let said = oncelog_test_support::child::run(&mut show).stdout;
     assert!(["Reconciling", "uniform", "raw"].iter().all(|word| said.contains(word)), "{said}");
 
     clock.advance(9_000);

@@ -226,9 +226,10 @@ fn hostile_bytes() {
     let this = "/proc/self/exe";
     let test = ["--exact", "hostile::in_a_process_of_its_own", "--ignored", "--nocapture"];
     // Without a fixed threshold, glibc keeps large freed blocks for each thread, and the peak depends on scheduling.
-    let output = Command::new(this).env("MALLOC_MMAP_THRESHOLD_", "131072").args(test).output().unwrap();
-    let said = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success() && said.contains("1 passed"), "{said}");
+    let mut command = Command::new(this);
+    command.env("MALLOC_MMAP_THRESHOLD_", "131072").args(test);
+    let said = oncelog_test_support::child::run_within(std::time::Duration::from_secs(1_800), &mut command);
+    assert!(said.code == Some(0) && said.stdout.contains("1 passed"), "{}{}", said.stdout, said.stderr);
 }
 
 /// C-108, V-120: the broker sends a version 0 response with one entry and keeps the connection open.

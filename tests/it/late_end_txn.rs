@@ -26,7 +26,7 @@ fn holding_proxy(broker: SocketAddr) -> (SocketAddr, JoinHandle<Held>) {
     let address = listener.local_addr().unwrap();
     let hold = move || {
         let (mut client, _) = listener.accept().unwrap();
-        Held { upstream: TcpStream::connect(broker).unwrap(), frame: read_frame(&mut client) }
+        Held { upstream: oncelog_test_support::child::connect(broker).unwrap(), frame: read_frame(&mut client) }
     };
     (address, thread::spawn(hold))
 }

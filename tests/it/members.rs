@@ -9,7 +9,7 @@ mod settings;
 mod trust;
 
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -389,7 +389,7 @@ fn only_a_member_can_use_the_tunnel() {
     let leader = leader(|_| {});
     let Contact { tunnel, certificate, .. } = contact(&leader);
     let (at, stranger) = ((tunnel.host.as_str(), tunnel.port), MemberKey::generate().unwrap());
-    let mut plain = TcpStream::connect(at).unwrap();
+    let mut plain = oncelog_test_support::child::connect(at).unwrap();
     plain.write_all(&leader.connect().framed(11, &fetch_request("t", 0, 0, ReadCommitted))).unwrap();
     // At most a TLS alert comes back.
     assert!(plain.read(&mut [0; 64]).unwrap_or(0) <= 7);

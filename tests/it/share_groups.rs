@@ -404,8 +404,14 @@ fn operators_see_members_lag_and_outcomes() {
         assert!(metrics.lines().any(|one| one == line), "{line} is not in\n{metrics}");
     }
     let mut show = std::process::Command::new(env!("CARGO_BIN_EXE_oncelog"));
-    let shown = show.args(["group", "show", "g", "--bootstrap", &broker.address().to_string()]).output().unwrap();
-    let said = String::from_utf8([shown.stdout, shown.stderr].concat()).unwrap();
+    let shown = oncelog_test_support::child::run(show.args([
+        "group",
+        "show",
+        "g",
+        "--bootstrap",
+        &broker.address().to_string(),
+    ]));
+    let said = shown.stdout + &shown.stderr;
     assert!(["Stable", "simple", "raw"].iter().all(|word| said.contains(word)), "{said}");
 }
 

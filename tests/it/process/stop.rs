@@ -15,8 +15,8 @@ use crate::raw::batch::Batch;
 use crate::raw::data::{Isolation, fetch_request};
 use crate::raw::{Client, Sent, text};
 
-/// A shutdown that waited for a client's timeout would take at least 30 seconds.
-const SOON: Duration = Duration::from_secs(25);
+/// A shutdown that waited for a client's timeout or its own would take at least 20 seconds.
+const SOON: Duration = Duration::from_secs(19);
 
 fn join(client: &mut Client) -> Sent {
     let protocol = JoinGroupRequestProtocol::default().with_name(text("range"));

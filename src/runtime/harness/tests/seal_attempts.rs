@@ -225,7 +225,7 @@ fn an_unseal_does_not_reopen_a_grant_after_the_next_seal() {
     harness.busy.push(p);
     harness.send_end("a", a, Outcome::Commit);
     harness.turn_coordinator();
-    // The client retries while the seal's report is under way. One turn handles both, and can store neither. Behind
+    // The client retries while the seal's report is under way. One turn handles both, and can store neither. After
     // another request, the retry does not join the first seal attempt.
     harness.send_init("b", 60_000);
     harness.send_end("a", a, Outcome::Commit);

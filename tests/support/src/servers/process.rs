@@ -8,10 +8,11 @@ use std::time::Duration;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::child::now;
+use crate::child::{now, output_of, run_within};
 
 /// Servers start slowly on a machine that runs other suites too.
 const START_PATIENCE: Duration = Duration::from_secs(90);
+const COMMAND_PATIENCE: Duration = Duration::from_secs(600);
 
 pub(super) struct Process {
     command: Command,
@@ -62,17 +63,17 @@ impl Process {
 
     /// Signals the server alone, and waits until it has ended.
     pub(super) fn end_with(&mut self, signal: Signal) {
-        if let Some(mut child) = self.child.take() {
+        if let Some(child) = self.child.take() {
             kill_process(Pid::from_child(&child), signal).unwrap();
-            child.wait().unwrap();
+            output_of(child);
         }
     }
 
     pub(super) fn stop(&mut self) {
         self.signal(self.end);
         self.signal(Signal::CONT);
-        if let Some(mut child) = self.child.take() {
-            child.wait().unwrap();
+        if let Some(child) = self.child.take() {
+            output_of(child);
         }
     }
 }
@@ -102,7 +103,6 @@ pub(super) fn folder_of(program: &str, folders: impl IntoIterator<Item = PathBuf
 
 /// Runs a command to its end, and returns its output or its complaint.
 pub(super) fn output(command: &mut Command) -> Result<String, String> {
-    let ended = command.stdin(Stdio::null()).output().unwrap();
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
-    if ended.status.success() { Ok(text(&ended.stdout)) } else { Err(text(&ended.stderr)) }
+    let said = run_within(COMMAND_PATIENCE, command.stdin(Stdio::null()));
+    if said.code == Some(0) { Ok(said.stdout.trim().to_owned()) } else { Err(said.stderr.trim().to_owned()) }
 }
