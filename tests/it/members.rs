@@ -65,6 +65,8 @@ fn leader(change: impl FnOnce(&mut Config)) -> TestBroker {
         enable(config);
         config.cluster.lease_ms = LONG_LEASE_MS;
         config.cluster.relax_acls = false;
+        // A follower that falls two checkpoints behind must restart, and nothing restarts those of a test.
+        config.cluster.checkpoint_interval_ms = 15_000;
         change(config);
     })
 }

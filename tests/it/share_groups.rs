@@ -106,6 +106,8 @@ impl Worker {
 /// Creates the topic, and lets the group read it from its start.
 fn prepare(mut client: Client, configs: &[(&str, &str)]) -> Client {
     client.create_topic("t", 1);
+    // A ShareFetch without a wait gives the log only a moment to open.
+    client.fetch("t", 0, 0, crate::raw::data::Isolation::ReadUncommitted);
     for (key, value) in [("share.auto.offset.reset", "earliest")].iter().chain(configs) {
         assert_eq!(client.alter_keys((GROUP_RESOURCE, "g"), &[(key, 0, Some(value))]), 0, "{key}");
     }
@@ -325,7 +327,7 @@ fn a_waiting_fetch_is_woken_by_a_change_of_its_groups_configs() {
 #[test]
 fn aborted_records_and_markers_cost_neither_a_lock_nor_a_poll() {
     for (transactions, records) in [(1, 5_000), (30, 200), (120, 1)] {
-        let broker = TestBroker::start();
+        let (broker, _) = with_manual_clock();
         let configs = [("share.isolation.level", "read_committed"), ("share.partition.max.record.locks", "100")];
         let mut client = prepare(broker.connect(), &configs);
         client.produce("t", 0, None, &Batch::plain(1));

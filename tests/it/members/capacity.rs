@@ -234,7 +234,7 @@ fn the_batches_of_default_producers_pass_the_database_unless_they_are_in_a_trans
 
 #[test]
 fn a_log_whose_writes_have_paused_leaves_nothing_to_verify() {
-    let leader = leader(|_| {});
+    let leader = leader(|config| config.cluster.checkpoint_interval_ms = 300);
     let mut client = leader.connect();
     assert_eq!(client.create_topic("t", 1), 0);
     assert_eq!(client.produce("t", 0, None, &large("a")).code, 0);

@@ -3,11 +3,12 @@
 use std::io::{Read, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use tempfile::TempDir;
 
 use super::sasl::await_log;
-use crate::process::child::{Said, Server, run};
+use crate::process::child::{Said, Server, run, run_within, until};
 use crate::process::{PROGRAM, oncelog};
 
 /// `ca` and `server` are there for every test. `issue NAME KEY SIGNING [EXTENSION]` makes NAME.key and NAME.crt.
@@ -25,7 +26,11 @@ issue server "$(ec P-256)" -sha256 subjectAltName=DNS:localhost
 
 fn files(script: &str) -> TempDir {
     let dir = TempDir::new().unwrap();
-    let said = run(Command::new("sh").args(["-ec", &format!("{PRELUDE}{script}")]).current_dir(dir.path()));
+    // The search for primes takes seconds of CPU.
+    let said = run_within(
+        Duration::from_secs(600),
+        Command::new("sh").args(["-ec", &format!("{PRELUDE}{script}")]).current_dir(dir.path()),
+    );
     assert_eq!(said.code, Some(0), "{script}: {said:?}");
     dir
 }
@@ -86,7 +91,8 @@ fn the_brokers_own_certificate_may_have_any_of_these_forms() {
         (format!("issue server \"$(ec P-521)\" -sha256; {without_public_key}"), "tls.key_file=store"),
     ] {
         let server = broker(&script, more);
-        assert_eq!(list_topics(&server, "localhost", "--ca-file ca.crt").code, Some(0), "{script}");
+        // The command gives a handshake five seconds, which an unoptimized P-521 can exceed.
+        until(&script, || list_topics(&server, "localhost", "--ca-file ca.crt").code == Some(0));
         assert!(
             ["-tls1_2", "-tls1_3"].iter().all(|it| serves_openssl(&server, &format!("-CAfile ca.crt {it}"))),
             "{script}"
@@ -171,6 +177,7 @@ fn a_form_that_is_not_supported_gets_the_command_that_converts_it() {
         (encrypted, "tls.key_file=store tls.key_password=wrong", "cannot be decrypted with tls.key_password"),
     ] {
         let dir = files(script);
+        let more = &format!("{more} listeners.external.bind=127.0.0.1:0 admin.bind=127.0.0.1:0");
         let [checked, started] = ["config", "serve"].map(|command| {
             run(oncelog(dir.path()).arg(command).args(settings(more).into_iter().flat_map(|it| ["--set", it])))
         });

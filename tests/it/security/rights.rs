@@ -10,7 +10,7 @@ use oncelog_test_support::error_codes::{
     TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
 };
 
-use crate::process::child::{Server, eventually};
+use crate::process::child::{Server, eventually, now};
 use crate::process::serve_among;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
@@ -170,6 +170,7 @@ fn a_collision_does_not_name_the_hidden_topic() {
 
 #[test]
 fn a_repeated_denial_is_one_line_and_filtering_is_none() {
+    let began = now();
     let (server, mut admin, mut alice) = start(&[]);
     admin.join("hidden", "consumer", &[]);
     for _ in 0..100 {
@@ -180,9 +181,10 @@ fn a_repeated_denial_is_one_line_and_filtering_is_none() {
     assert_eq!(alice.init_producer(Some("last\nforged"), 60_000).0, TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
     let log = eventually("the last denial", || Some(server.log()).filter(|log| log.contains("forged")));
     let lines: Vec<_> = log.lines().filter(|line| line.contains("request denied")).collect();
-    assert_eq!(lines.len(), 2, "{log}");
+    let repetitions = usize::try_from(began.elapsed().as_secs() / 10).unwrap();
+    assert!((2..=2 + repetitions).contains(&lines.len()), "one line in ten seconds: {log}");
     assert!(["User:alice", "Produce", "Write", "hidden.topic"].iter().all(|part| lines[0].contains(part)), "{log}");
-    assert!(lines[1].contains("forged"), "a name cannot begin a line of its own: {log}");
+    assert!(lines[lines.len() - 1].contains("forged"), "a name cannot begin a line of its own: {log}");
     let page = server.page("/metrics").unwrap();
     for (kind, count) in [("topic", 100), ("transactional_id", 1), ("group", 0), ("cluster", 0)] {
         let series = format!("oncelog_authorization_denials_total{{resource_type=\"{kind}\"}} {count}\n");

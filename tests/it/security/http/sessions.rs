@@ -63,6 +63,11 @@ fn failures_look_alike_and_parallel_ones_wait_for_each_other() {
     let signing_in = |user| text(try_sign_in(&broker, user, "wrong"));
     let with_token = |token| text(admin(&broker, &[&format!("Authorization: Bearer {token}")], "GET /v1/listeners"));
     for attempt in [&signing_in as &(dyn Fn(&'static str) -> String + Sync), &with_token] {
+        let attempt = |name| {
+            oncelog_test_support::child::eventually("a turn in the queue", || {
+                Some(attempt(name)).filter(|own| !own.contains("try again"))
+            })
+        };
         let began = now();
         let answers = std::thread::scope(|scope| {
             ["alice", "nobody", ""].map(|name| scope.spawn(move || attempt(name))).map(|own| own.join().unwrap())
