@@ -1,0 +1,29 @@
+"""The loads of bench/compare, as arguments of txbench."""
+
+SATURATED = {
+    "tx-1": "-producers 1 tx",
+    "tx-16": "-producers 16 tx",
+    "tx-64": "-producers 64 tx",
+    "etl-10": "-producers 2 -records 10 etl",
+    "etl-500": "-producers 2 -records 500 etl",
+    "visible": "visible",
+    "bulk": "-readers 1 produce",
+    "small-records": "-producers 4 -size 100 produce",
+}
+OF_FLOOR = ("tx-1", "tx-16", "tx-64")
+
+_ORDERS = "-producers 16 -rate 200 -records 4 -size 500 -span 2 -readers 1"
+STEADY = {
+    "orders": f"{_ORDERS} -partitions 12 steady",
+    "many-partitions": f"{_ORDERS} -partitions 2000 steady",
+    "many-readers": "-producers 8 -rate 50 -records 4 -size 500 -span 2 -readers 40 -partitions 12 steady",
+    "wide": "-producers 4 -rate 40 -records 400 -size 200 -span 100 -readers 1 -partitions 400 steady",
+    "beside-bulk": f"{_ORDERS} -partitions 12 steady",
+    "beside-keyed": f"{_ORDERS} -partitions 12 steady",
+}
+NEIGHBORS = {
+    "beside-bulk": "-rate 30 -partitions 4 flow",
+    "beside-keyed": "-rate 20 -partitions 100 flow",
+}
+
+LOADS = SATURATED | STEADY

@@ -1,0 +1,118 @@
+"""The samples of bench/compare, and the tables of their medians."""
+
+import statistics
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from loads import SATURATED, STEADY
+
+Figures = dict[str, float]
+
+_PRODUCERS = {"tx-1": "1 producer", "tx-16": "16 producers", "tx-64": "64 producers"}
+# Each row has a title, a load and a figure.
+SATURATED_ROWS = [
+    *((f"transactions/s, {who}", load, "tx_per_s") for load, who in _PRODUCERS.items()),
+    ("p50 of a commit, 1 producer, ms", "tx-1", "commit_p50_ms"),
+    *((f"p99 of a commit, {who}, ms", load, "commit_p99_ms") for load, who in _PRODUCERS.items()),
+    *((f"CPU per transaction, {who}, µs", load, "cpu_per_tx_us") for load, who in _PRODUCERS.items()),
+    ("consume-process-produce, 10 records per transaction, records/s", "etl-10", "records_per_s"),
+    ("consume-process-produce, 500 records per transaction, records/s", "etl-500", "records_per_s"),
+    ("p50 from a commit until a consumer has it, ms", "visible", "seen_p50_ms"),
+    ("p99 from a commit until a consumer has it, ms", "visible", "seen_p99_ms"),
+    ("produce 1 KiB records, 1 producer, MB/s", "bulk", "mb_per_s"),
+    ("p99 of their acknowledgement, ms", "bulk", "ack_p99_ms"),
+    ("consume 1 KiB records, MB/s", "bulk", "consume_mb_per_s"),
+    ("produce 100 B records, 4 producers, records/s", "small-records", "records_per_s"),
+]
+STEADY_COLUMNS = {
+    "p50, ms": "seen_p50_ms",
+    "p99": "seen_p99_ms",
+    "p99.9": "seen_p99.9_ms",
+    "Maximum": "seen_max_ms",
+    "CPU, % of a core": "cpu_percent",
+    "Device writes/s": "disk_writes_per_s",
+    "Device MB/s": "disk_mb_per_s",
+    "Peak memory, MiB": "peak_mib",
+    "Neighbor, MB/s": "neighbor_mb_per_s",
+}
+
+
+@dataclass
+class Sample:
+    """One round of a load. It has either figures or a failure."""
+
+    broker: str
+    load: str
+    figures: Figures = field(default_factory=dict)
+    failure: str | None = None
+
+
+@dataclass
+class Results:
+    setup: dict[str, str]
+    samples: list[Sample] = field(default_factory=list)
+
+    @property
+    def brokers(self) -> list[str]:
+        return list(dict.fromkeys(sample.broker for sample in self.samples))
+
+    @property
+    def failures(self) -> list[Sample]:
+        return [sample for sample in self.samples if sample.failure]
+
+    def rounds(self, broker: str, load: str) -> list[Sample]:
+        return [sample for sample in self.samples if sample.broker == broker and sample.load == load]
+
+    def median(self, broker: str, load: str, figure: str) -> float | None:
+        values = [sample.figures[figure] for sample in self.rounds(broker, load) if figure in sample.figures]
+        return statistics.median(values) if values else None
+
+    def cell(self, broker: str, load: str, figure: str) -> str:
+        has_failed = any(sample.failure for sample in self.rounds(broker, load))
+        return _number(self.median(broker, load, figure)) + ("†" if has_failed else "")
+
+
+def _number(value: float | None) -> str:
+    if value is None:
+        return ""
+    if value < 1:
+        return f"{value:.2f}"
+    return f"{value:.1f}" if value < 10 else f"{value:,.0f}"
+
+
+def _table(labels: Sequence[str], columns: Sequence[str], rows: list[list[str]]) -> str:
+    """Leaves out the rows that have no figures."""
+    rows = [row for row in rows if any(row[len(labels) :])]
+    if not rows:
+        return ""
+    lines = [f"| {' | '.join(row)} |" for row in [[*labels, *columns], *rows]]
+    lines.insert(1, "|" + "---|" * len(labels) + "--:|" * len(columns))
+    return "\n".join(lines)
+
+
+def _saturated(results: Results) -> str:
+    rows = []
+    for title, load, figure in SATURATED_ROWS:
+        rows.append([title, *(results.cell(broker, load, figure) for broker in results.brokers)])
+    memory = ["peak memory under these loads, MiB"]
+    for broker in results.brokers:
+        peaks = [peak for load in SATURATED if (peak := results.median(broker, load, "peak_mib"))]
+        memory.append(_number(max(peaks, default=None)))
+    return _table(["Load"], results.brokers, [*rows, memory])
+
+
+def _steady(results: Results) -> str:
+    rows = []
+    for load in STEADY:
+        for broker in results.brokers:
+            cells = [results.cell(broker, load, figure) for figure in STEADY_COLUMNS.values()]
+            rows.append([f"`{load}`", broker, *cells])
+    return _table(["Load", "Broker"], list(STEADY_COLUMNS), rows)
+
+
+def markdown(results: Results) -> str:
+    setup = "\n".join(f"* {name}: {text}" for name, text in results.setup.items())
+    parts = [setup, _saturated(results), _steady(results)]
+    for sample in results.failures:
+        parts.append(f"† The medians leave out a failed round of `{sample.load}` on {sample.broker}: {sample.failure}")
+    return "\n\n".join(part for part in parts if part) + "\n"

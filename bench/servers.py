@@ -1,0 +1,149 @@
+"""Builds the programs that the benchmarks need, and runs the brokers of bench/compare."""
+
+import contextlib
+import os
+import socket
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+BENCH = Path(__file__).resolve().parent
+CONFORMANCE = BENCH.parent / "conformance"
+if TYPE_CHECKING:
+    from conformance.lib.checks import CheckFailed as CheckFailed
+    from conformance.lib.checks import until
+    from conformance.lib.launch import Broker, Process, reserve_port
+    from conformance.observe.database import Database
+else:
+    sys.path += [str(CONFORMANCE / "lib"), str(CONFORMANCE / "observe")]
+    from checks import CheckFailed as CheckFailed
+    from checks import until
+    from database import Database
+    from launch import Broker, Process, reserve_port
+
+# Otherwise Kafka would remove the files of one load a minute later, in the measured time of another.
+PROMPT_DELETION = ("log.segment.delete.delay.ms=500", "log.initial.task.delay.ms=500")
+
+
+@dataclass(frozen=True)
+class Server:
+    port: int
+    pid: int
+    data: Path
+
+    def reset_peak(self) -> None:
+        Path(f"/proc/{self.pid}/clear_refs").write_text("5")
+
+    def peak_mib(self) -> float:
+        _, found, rest = Path(f"/proc/{self.pid}/status").read_text().partition("VmHWM:")
+        if not found:
+            raise CheckFailed("the broker has ended")
+        return int(rest.split()[0]) / 1024
+
+    def await_removal(self, topic: str) -> None:
+        until("Kafka has removed the files of a load", lambda: not any(self.data.glob(f"{topic}-*")))
+
+
+def _shell(library: str, script: str) -> str:
+    command = ["bash", "-c", f'set -e; . "$0"; {script}', str(CONFORMANCE / "lib" / library)]
+    return subprocess.check_output(command, text=True).strip()
+
+
+def find_oncelog() -> Path:
+    """Returns $ONCELOG_BINARY, or else makes a release build."""
+    return Path(_shell("launch.sh", 'find_broker release; echo "$broker"'))
+
+
+def install_kafka() -> str:
+    """Returns its version."""
+    jars = Path(_shell("jvm/build.sh", 'kafka_jars >&2; echo "$kafka"'))
+    return next(jars.glob("kafka-clients-*.jar")).stem.removeprefix("kafka-clients-")
+
+
+def install_postgres() -> None:
+    _shell("install.sh", "compgen -G '/usr/lib/postgresql/*/bin/initdb' || program_from initdb postgresql")
+
+
+def build_txbench(folder: Path) -> Path:
+    subprocess.run(["go", "build", "-C", BENCH / "txbench", "-buildvcs=false", "-o", folder / "txbench"], check=True)
+    return folder / "txbench"
+
+
+def build_floor(folder: Path) -> Path:
+    subprocess.run(["cc", "-O2", "-march=native", "-pthread", BENCH / "floor.c", "-o", folder / "floor"], check=True)
+    return folder / "floor"
+
+
+def is_listening(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+def is_free(port: int) -> bool:
+    with contextlib.suppress(OSError), socket.socket() as probe:
+        probe.bind(("127.0.0.1", port))
+        return True
+    return False
+
+
+def _await_port(process: Process, port: int) -> None:
+    def is_up() -> bool:
+        process.check_alive()
+        return is_listening(port)
+
+    until(f"{process.name} listens", is_up)
+
+
+@contextlib.contextmanager
+def scratch(parent: str | None = None) -> Iterator[Path]:
+    with tempfile.TemporaryDirectory(prefix="oncelog-bench.", dir=parent) as folder:
+        yield Path(folder)
+
+
+@contextlib.contextmanager
+def oncelog(program: Path, settings: Sequence[str], log: Path, parent: str | None = None) -> Iterator[Server]:
+    with scratch(parent) as folder:
+        broker = Broker([program, "serve"], folder / "data", log, settings)
+        # The broker would load an oncelog.toml of the caller's folder.
+        broker.cwd = folder
+        try:
+            broker.start()
+            yield Server(broker.port, broker.pid, broker.data)
+        finally:
+            broker.end()
+
+
+@contextlib.contextmanager
+def cluster(program: Path, settings: Sequence[str], log: Path) -> Iterator[Server]:
+    """Runs one broker. Its cache and bucket are in memory, so that PostgreSQL has the disk to itself."""
+    with (
+        scratch("/dev/shm") as bucket,
+        Database(log.with_name("postgres.log")) as database,
+        oncelog(program, [*database.settings(bucket), *settings], log, "/dev/shm") as server,
+    ):
+        yield server
+
+
+@contextlib.contextmanager
+def floor(program: Path, log: Path) -> Iterator[Server]:
+    port = reserve_port()
+    with scratch() as data, Process([program, str(port), data], log) as process:
+        _await_port(process, port)
+        yield Server(port, process.pid, data)
+
+
+@contextlib.contextmanager
+def kafka(settings: Sequence[str], log: Path) -> Iterator[Server]:
+    port = reserve_port()
+    while not is_free(port + 1):
+        port = reserve_port()
+    with (
+        scratch() as data,
+        Process([BENCH / "kafka", "1", str(port), data, *PROMPT_DELETION, *settings], log, os.environ) as process,
+    ):
+        _await_port(process, port)
+        yield Server(port, int((data / "0/pid").read_text()), data / "0/log")
