@@ -17,7 +17,7 @@ use tempfile::TempDir;
 
 use crate::child::{Server, Wait, now};
 use crate::figures::{figure, heading, mib, ms, peak_kib};
-use crate::load::{Load, Pace, Producer, measure_on};
+use crate::load::{Producer, transactions_per_second};
 use crate::only::chosen;
 use crate::raw::batch::Batch;
 use crate::restart::TOPIC;
@@ -173,11 +173,7 @@ impl Bench<'_> {
         heading(&format!("cluster mode against {name}, in turns"));
         let (&Plan { rounds, time, .. }, bulk) = (self.plan, Bulk::new());
         for producers in [1, 16, 64] {
-            let load = Load { durability: "strict", producers, partitions: 6, pace: Pace::Unthrottled, bulk: None };
-            let rate = |server: Server| {
-                let measured = measure_on(&server, load, time);
-                measured.transactions.len() as f64 / measured.seconds
-            };
+            let rate = |server: Server| transactions_per_second(&server, producers, time);
             let round = |_| {
                 self.servers.database.recycle_log();
                 (rate(self.cluster(&[])), rate(other(&[])))

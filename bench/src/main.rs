@@ -8,7 +8,6 @@ mod abuse;
 mod cluster;
 mod compaction;
 mod console;
-mod costs;
 mod counts;
 mod figures;
 mod fill;
@@ -47,7 +46,7 @@ fn main() {
         partitions: number(&mut words, "--partitions", partitions),
         transactional_percent: number(&mut words, "--transactional", 25),
     };
-    let (rounds, seconds) = if matches!(mode, Some(Mode::Costs | Mode::Cluster)) { (2, 2.0) } else { (20, 75.0) };
+    let (rounds, seconds) = if matches!(mode, Some(Mode::Cluster)) { (2, 2.0) } else { (20, 75.0) };
     let seconds = if matches!(mode, Some(Mode::Compaction)) { 60.0 } else { seconds };
     let rounds = number(&mut words, "--rounds", rounds);
     let only = option::<String>(&mut words, "--only");
@@ -71,7 +70,7 @@ fn main() {
     }
     figures::heading(&format!("{} {}", program.display(), figures::machine()));
     match mode {
-        Some(Mode::Costs) => return costs::run(&costs::Plan { program: &program, rounds, time }, only.as_deref()),
+        Some(Mode::Counts) => return counts::print(&program),
         Some(Mode::Cluster) => {
             return cluster::run(
                 &cluster::Plan { program: &program, before: before.as_deref(), rounds, time, gigabytes, minutes },
@@ -93,16 +92,12 @@ fn main() {
     }
     starts::empty(&program);
     starts::with_partitions(&program, 1_000);
-    transactions::visibility(&program);
-    for producers in [1, 16] {
-        transactions::rate(&program, producers);
-    }
 }
 
-/// The benchmark to run instead of the quick default set.
+/// The benchmark to run instead of that of startup.
 #[derive(Debug, Clone, Copy)]
 enum Mode {
-    Costs,
+    Counts,
     Budget,
     Cluster,
     Recovery,
@@ -120,7 +115,7 @@ enum Mode {
 impl Mode {
     fn of(word: &str) -> Option<Self> {
         match word {
-            "costs" => Some(Self::Costs),
+            "counts" => Some(Self::Counts),
             "cluster" => Some(Self::Cluster),
             "budget" => Some(Self::Budget),
             "recovery" => Some(Self::Recovery),

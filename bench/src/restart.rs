@@ -40,18 +40,18 @@ pub(crate) fn settle(server: &Server) {
 
 impl Broker {
     pub(crate) fn of(program: &std::path::Path) -> Self {
-        let broker = Self::with(program, &[]);
+        let broker = Self::quiet(program);
         figure("directory", &broker.server.dir().display().to_string());
         broker
     }
 
-    /// Starts a broker with these settings and prints nothing.
-    pub(crate) fn with(program: &std::path::Path, settings: &[&str]) -> Self {
+    /// Starts a broker and prints nothing.
+    pub(crate) fn quiet(program: &std::path::Path) -> Self {
         static HOOK: Once = Once::new();
         HOOK.call_once(Self::clear_up_on_panic);
         let admin = free_port();
         let bind = format!("admin.bind=127.0.0.1:{admin}");
-        let broker = Self { server: Server::of(program, &[&[bind.as_str()], settings].concat()), admin };
+        let broker = Self { server: Server::of(program, &[bind.as_str()]), admin };
         broker.remember();
         broker
     }

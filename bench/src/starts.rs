@@ -36,7 +36,7 @@ fn first_produce(server: &Server, topic: &str, began: Instant) -> Duration {
 /// Measures startup on an empty data directory.
 pub(crate) fn empty(program: &Path) {
     heading("empty start");
-    let mut broker = Broker::with(program, &[]);
+    let mut broker = Broker::quiet(program);
     first_produce(&broker.server, "first", now());
     let (mut open, mut acknowledged) = (Vec::new(), Vec::new());
     for _ in 0..EMPTY_TIMES {
