@@ -73,6 +73,13 @@ pub struct MemberClaim {
     pub instance: Option<InstanceId>,
 }
 
+impl MemberClaim {
+    /// Admin clients, and consumers that assign their partitions themselves, claim none.
+    pub fn has_generation(&self) -> bool {
+        self.generation >= 0
+    }
+}
+
 macro_rules! text_id {
     ($(#[$doc:meta] $name:ident),+ $(,)?) => {$(
         #[$doc]

@@ -114,6 +114,7 @@ fn each_event_updates_its_series() {
         (|m| m.set_owed_letters(1), "oncelog_share_dead_letters_waiting"),
         (|m| m.set_group_types(&[0, 0, 1]), "oncelog_groups_by_type{type=\"share\"}"),
         (Metrics::duplicate_batch, "oncelog_producer_duplicate_batches_total"),
+        (Metrics::transaction_overtaken, "oncelog_transactions_overtaken_total"),
         (Metrics::round_ran, "oncelog_rounds_total"),
         (Metrics::round_stalled, "oncelog_round_stalls_total"),
         (Metrics::coordinator_turned, "oncelog_coordinator_turns_total"),

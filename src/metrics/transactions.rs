@@ -48,6 +48,7 @@ pub(super) struct Producers {
     verified: Counters<Verified>,
     verification: Histogram,
     unguarded_offsets: IntCounter,
+    overtaken: IntCounter,
     producer_ids: IntGauge,
     transactional_ids: IntGauge,
     exhausted_soon: IntGauge,
@@ -110,6 +111,10 @@ impl Metrics {
     /// Counts a transactional offset commit without a generation for a group that is in use.
     pub fn unguarded_offsets(&self) {
         self.producers.unguarded_offsets.inc();
+    }
+
+    pub fn transaction_overtaken(&self) {
+        self.producers.overtaken.inc();
     }
 
     /// Counts a batch rejected because of its sequence, epoch or transaction state.
@@ -302,6 +307,10 @@ impl Producers {
                 BUCKETS,
             )?,
             unguarded_offsets: registrar.counter("unguarded_transactional_offset_commits_total", unguarded)?,
+            overtaken: registrar.counter(
+                "transactions_overtaken_total",
+                "Times a group member's plain offset commit passed input whose transaction had not committed yet",
+            )?,
             producer_ids: registrar.int_gauge(
                 "producer_ids",
                 "Producers whose sequence numbers are kept, counted once in each partition",

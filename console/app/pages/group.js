@@ -5,7 +5,7 @@ import { may, needs } from '../rights.js';
 import { go, Link } from '../router.js';
 import { Failed, lagCell, Notice, Waiting } from '../ui/bits.js';
 import { Confirm } from '../ui/dialog.js';
-import { GroupLink, WaitedFor } from '../ui/names.js';
+import { GroupLink, Owner, WaitedFor } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
 import { ago, count, counted, countOrUnknown, GROUP_STATES, GROUP_TYPES, isLong, left, place, shortClient } from '../words.js';
@@ -36,6 +36,13 @@ function NotReady({ why: { reason, detail } }) {
   return html`<${Notice} kind="bad"><div><p><strong>The group is not ready: ${cause}.</strong> Its members get no tasks.</p>
     <p>${detail === null ? 'To see the details, you need the Describe permission on all topics of the group.' : html`<${Raw} text=${detail} />`}</p><p>${cure}</p></div></${Notice}>`;
 }
+
+/** @param {{ transactional_id: string | null }} of */
+const transactionOf = (of) => (of.transactional_id === null ? 'a transaction that you may not see' : html`the transaction of <${Owner} of=${of} />`);
+
+/** @param {{ last: T.Overtaken }} props */
+const Overtaken = ({ last }) => html`<${Notice} kind="bad"><div><p><strong>This group can lose input.</strong> A member committed offset ${count(last.committed_offset)} of ${place(last)} before ${transactionOf(last)} had committed the results. That was ${ago(now() - last.at_unix_ms)}. If such a transaction aborts, nobody reads its input again.</p>
+  <p>Set <code>enable.auto.commit=false</code>, and commit offsets only in the transaction.</p></div></${Notice}>`;
 
 /** Explains why the group lags. @param {{ group: T.GroupDetail }} props */
 function Why({ group }) {
@@ -134,7 +141,7 @@ export function Group({ id, tab = '' }) {
     <nav class="tabs" aria-label="Parts of the group">${TABS.map(([key, text]) => html`<${Link} to=${['groups', id, key].filter(Boolean)} aria-current=${tab === key ? 'page' : undefined}>${text}</${Link}>`)}</nav>
     ${!group && !problem && html`<${Waiting} />`}
     ${tab === 'settings' && (group || absent) && html`<${Settings} path=${path} group=${group} />`}
-    ${tab === '' && group && html`<${Why} group=${group} />
+    ${tab === '' && group && html`${group.overtaken && html`<${Overtaken} last=${group.overtaken} />`}<${Why} group=${group} />
       ${group.streams && html`<${Tasks} id=${id} tasks=${group.streams.tasks} />`}
       <h2 class="section">Offsets</h2>${group.offsets.length > 0 ? html`<${Table} stack caption="Offsets of ${id}" columns=${group.share ? STARTS : OFFSETS} items=${group.offsets} keyOf=${place} />` : html`<p class="dim">The group has no offsets yet.</p>`}
       ${group.share && html`<${Queue} group=${group} queue=${group.share} />`}

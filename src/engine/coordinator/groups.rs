@@ -205,6 +205,7 @@ impl CoordinatorState {
             self.remove_window(OffsetKey { group: id.clone(), part });
         }
         self.groups.remove(id.clone());
+        self.overtakings.of_groups.remove(id);
         self.rows.put(RowKey::Group(id.clone()), None);
     }
 

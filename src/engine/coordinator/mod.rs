@@ -14,7 +14,9 @@ mod group_configs;
 pub mod groups;
 pub mod invariants;
 pub mod memory;
+mod notes;
 pub mod offsets;
+pub mod overtaking;
 pub mod quotas;
 pub mod recover;
 pub mod reset;
@@ -72,6 +74,7 @@ pub(crate) const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | Share groups | [`share_groups`], [`share_fetches`], [`dead_letters`], `share_ranges`, `share_wakeups` |
 /// | Configs of groups | `group_configs` |
 /// | Committed offsets | [`offsets`] |
+/// | Plain commits that overtake a transaction | [`overtaking`] |
 /// | Topics and partition rows | [`topics`] |
 /// | ACLs and users | `access` |
 /// | Quotas, and subscriptions to client metrics | [`quotas`], `subscriptions` |
@@ -102,6 +105,7 @@ pub struct CoordinatorState {
     /// The keys of the committed `offsets` and `windows`, by partition.
     by_part: SortedSet<(PartitionId, GroupId)>,
     masks: Layered<OffsetKey, OffsetMask>,
+    overtakings: overtaking::Overtakings,
     pub groups: Layered<GroupId, AnyGroup>,
     group_configs: Layered<GroupId, Arc<GroupOverrides>>,
     windows: Layered<OffsetKey, Window>,

@@ -6,6 +6,7 @@
 use super::CoordinatorState;
 use super::expiry::Sweep;
 use super::groups::GroupTopics;
+use super::overtaking::Overtaking;
 use super::rows::{RowKey, RowValue};
 use super::share_groups::ShareProgress;
 use crate::group::share::Window;
@@ -80,6 +81,7 @@ pub struct GroupProgress {
     pub offsets: SortedMap<PartitionId, VisibleOffset>,
     /// The open transactions that have staged newer offsets.
     pub pending: SortedMap<PartitionId, TransactionalId>,
+    pub overtaking: Option<Overtaking>,
 }
 
 /// An operator's request to replace one committed offset.
@@ -129,7 +131,11 @@ impl CoordinatorState {
         }
         let expires = retention_ms.map(|retention| now.wall_ms.saturating_add(retention));
         for (part, position) in offsets {
-            self.commit_offset(OffsetKey { group: id.clone(), part: *part }, position.clone(), expires, now);
+            let key = OffsetKey { group: id.clone(), part: *part };
+            if claim.has_generation() {
+                self.note_plain_commit(&key, position.offset, claim.generation);
+            }
+            self.commit_offset(key, position.clone(), expires, now);
         }
         Ok(())
     }
@@ -277,6 +283,7 @@ impl CoordinatorState {
                     .filter(|(part, _)| self.has_part(*part))
                     .collect(),
                 pending: pending.remove(id).unwrap_or_default(),
+                overtaking: self.last_overtaking(id, now).cloned(),
             })
         };
         ids.iter().filter_map(progress).collect()

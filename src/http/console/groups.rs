@@ -106,6 +106,7 @@ struct GroupDetail<'a> {
     #[serde(flatten)]
     group: GroupJson<Vec<Value>>,
     offsets: Vec<OffsetJson<'a>>,
+    overtaken: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
     share: Option<QueueJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -222,6 +223,7 @@ impl Console {
         self.reply(GroupDetail {
             group: summary(&group, &lags, &catalog, members, is_dropping),
             offsets,
+            overtaken: overtaking_of(&group, &catalog, caller),
             share: details.as_ref().map(|details| self.describe_queue(id, details, &catalog, caller)),
             streams: group.streams.as_ref().map(|own| streams_groups::describe(own, &lag_of, &catalog, caller)),
             denied: caller.denied(ResourceType::Group, id),
@@ -305,6 +307,18 @@ impl Console {
             ..lag
         })
     }
+}
+
+fn overtaking_of(group: &GroupProgress, catalog: &Catalog, caller: &Caller) -> Option<Value> {
+    let last = group.overtaking.as_ref()?;
+    let (topic, partition) = catalog.part(last.key.part).filter(|(topic, _)| caller.sees_topic(topic.name.as_str()))?;
+    Some(json!({
+        "topic": topic.name.as_str(),
+        "partition": partition,
+        "committed_offset": last.committed,
+        "transactional_id": Some(last.id.as_str()).filter(|id| caller.sees_transaction(id)),
+        "at_unix_ms": last.now.wall_ms,
+    }))
 }
 
 /// Returns the members, and the client id that owns each partition. The members of a share group own none: each reads all

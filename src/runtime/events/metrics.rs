@@ -99,6 +99,7 @@ pub(super) fn record(metrics: &Metrics, timers: &PhaseTimers, event: &Event<'_>)
         }
         Event::StaleCoordinator { .. } => metrics.fenced(FencingReason::StaleCoordinatorEpoch),
         Event::UnguardedOffsets { .. } => metrics.unguarded_offsets(),
+        Event::Overtaken { .. } => metrics.transaction_overtaken(),
         Event::IdExpired { .. } => metrics.fenced(FencingReason::IdExpired),
         _ => {}
     }

@@ -21,7 +21,9 @@ use parking_lot::Mutex;
 
 use oncelog_config::Durability;
 use oncelog_engine::batch::Header;
+use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::coordinator::dead_letters::Buried;
+use oncelog_engine::coordinator::overtaking::Overtaking;
 use oncelog_engine::coordinator::unfinished::Numbered;
 use oncelog_engine::group::share::letters::Origin;
 use oncelog_engine::group::share::{Cause, DeadRun, Tally};
@@ -96,6 +98,14 @@ pub enum Event<'a> {
     StaleCoordinator { producer: Producer, part: PartitionId, coordinator_epoch: i32 },
     /// A transaction staged offsets for a group with members, without the group's generation.
     UnguardedOffsets { id: TransactionalId, group: GroupId },
+    /// A member's plain commit has overtaken the transaction of `client`. Only a group's first one is logged.
+    Overtaken {
+        overtaking: &'a Overtaking,
+        topic: &'a TopicName,
+        index: i32,
+        client: Option<&'a TxnClient>,
+        is_first: bool,
+    },
     /// An idle transactional id was removed.
     IdExpired { id: TransactionalId },
     /// A member left its group or was removed from it.
@@ -294,6 +304,17 @@ impl Events {
                 tracing::info!(producer_id, epoch, part, coordinator_epoch, "marker of an earlier coordinator refused");
             }
             Event::UnguardedOffsets { id, group } => self.log_unguarded(id, group),
+            Event::Overtaken { overtaking, topic, index, client, is_first: true } => tracing::warn!(
+                group = overtaking.key.group.as_str(),
+                transactional_id = overtaking.id.as_str(),
+                client_id = client.and_then(|client| client.client_id.as_deref()),
+                topic = topic.as_str(),
+                partition = index,
+                committed_offset = overtaking.committed,
+                transaction_offset = overtaking.sent,
+                "a plain offset commit overtook a transaction, so an abort or a crash loses input; set \
+                 enable.auto.commit=false, and commit offsets only in the transaction"
+            ),
             Event::IdExpired { id } => {
                 tracing::info!(transactional_id = id.as_str(), "idle transactional id expired");
             }

@@ -44,7 +44,10 @@ impl Coordinator {
             Command::ConsumerHeartbeat(id, request) => self.consumer_heartbeat(to, id, request, now, effects),
             Command::StreamsHeartbeat(id, request) => self.streams_heartbeat(to, id, request, now, effects),
             Command::Share(command) => self.share(to, command, now, effects),
-            Command::CommitOffsets(commit) => effects.reply_result(to, self.commit_offsets(commit, now)),
+            Command::CommitOffsets(commit) => {
+                let committed = self.commit_offsets(commit, now, effects);
+                effects.reply_result(to, committed);
+            }
             Command::FetchOffsets { group, member, parts, require_stable } => {
                 effects.reply(to, self.fetch_offsets(group, member.as_ref(), parts.as_deref(), *require_stable));
             }

@@ -1,5 +1,6 @@
 //! What the steps of a turn do besides changing rows. It is collected while they run, and carried out after their commit.
 
+use oncelog_engine::coordinator::overtaking::Overtaking;
 use oncelog_engine::coordinator::reset::ResetSummary;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::txn::end::Resolution;
@@ -96,6 +97,7 @@ pub(super) enum AfterCommit {
         replies: Vec<Outgoing>,
     },
     Fenced(Box<Fencing>),
+    Overtaken(Box<Overtaking>),
     Emit(Event<'static>),
 }
 
@@ -149,6 +151,7 @@ impl Coordinator {
                 let previous = self.events.previous_client(&fencing);
                 self.events.emit(&Event::Fenced { fencing: &fencing, previous });
             }
+            AfterCommit::Overtaken(overtaking) => self.on_overtaken(&overtaking),
             AfterCommit::Emit(event) => self.events.emit(&event),
         }
     }

@@ -2,6 +2,7 @@
 
 use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::groups::GroupEffects;
+use oncelog_engine::coordinator::overtaking::Overtaking;
 use oncelog_engine::group::GroupReply;
 use oncelog_engine::group::consumer::HeartbeatRequest;
 use oncelog_engine::group::streams::StreamsRequest;
@@ -40,14 +41,31 @@ impl Coordinator {
         effects.reply_group(others);
     }
 
-    pub(super) fn commit_offsets(&mut self, commit: &CommitOffsets, now: Now) -> Result<(), Refusal> {
+    pub(super) fn commit_offsets(
+        &mut self,
+        commit: &CommitOffsets,
+        now: Now,
+        effects: &mut Effects,
+    ) -> Result<(), Refusal> {
         let CommitOffsets { group, claim, offsets, retention_ms, knows_member_epochs } = commit;
         if *knows_member_epochs {
             self.state.may_commit_with_epochs(group, claim, now)?;
         } else {
             self.state.may_commit_without_epochs(group, claim)?;
         }
-        self.state.commit_offsets(group, claim, offsets, *retention_ms, now)
+        let overtaken = self.state.overtaken_by_commit(group, claim, offsets, now);
+        self.state.commit_offsets(group, claim, offsets, *retention_ms, now)?;
+        for overtaking in overtaken {
+            effects.after_commit.push(AfterCommit::Overtaken(Box::new(overtaking)));
+        }
+        Ok(())
+    }
+
+    pub(super) fn on_overtaken(&mut self, overtaking: &Overtaking) {
+        let is_first = self.state.note_overtaking(overtaking);
+        let Some((topic, index)) = self.state.catalog().part(overtaking.key.part) else { return };
+        let client = self.state.client_of(&overtaking.id).map(|last| &*last.client);
+        self.events.emit(&Event::Overtaken { overtaking, topic: &topic.name, index, client, is_first });
     }
 
     pub(super) fn fetch_offsets(

@@ -17,7 +17,7 @@ use oncelog_engine::{Now, PartitionId, Producer, Refusal, ReplyTo, Transactional
 use oncelog_metrics::FencingReason;
 
 use super::end_txn::EndRequest;
-use super::{Coordinator, CoordinatorTurn, Effects, FlushLevel};
+use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects, FlushLevel};
 use crate::events::Event;
 use crate::events::fencing::Fencing;
 use crate::messages::{Command, CoordinatorMessage, Outgoing, PartitionMessage, Reply, StageOffsets};
@@ -218,6 +218,11 @@ impl Coordinator {
                 effects.emit(Event::UnguardedOffsets { id: id.clone(), group: group.clone() });
             }
             Ok(()) => {}
+        }
+        if staged.is_ok()
+            && let Some(overtaking) = self.state.overtaken_before_staging(id, group, claim, offsets, now)
+        {
+            effects.after_commit.push(AfterCommit::Overtaken(Box::new(overtaking)));
         }
         if staged.is_ok() && self.events.has_history() {
             let addition = Addition::Group(group.clone());

@@ -1,0 +1,148 @@
+//! Notices when a member's plain commit *overtakes* a transaction (T-625): the group's offset passes input whose results
+//! are not committed yet, so an abort or a crash loses that input.
+
+use super::notes::Notes;
+use super::{CoordinatorState, OffsetKey};
+use crate::txn::ConsumerOffset;
+use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, SortedMap, TransactionalId};
+
+/// A group counts as mended after this long without an overtaking.
+const REMEMBERED_MS: i64 = 86_400_000;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Overtaking {
+    pub key: OffsetKey,
+    pub id: TransactionalId,
+    /// The transaction's number.
+    pub number: u64,
+    /// The offset in the transaction.
+    pub sent: Offset,
+    /// The offset of the plain commit.
+    pub committed: Offset,
+    pub now: Now,
+}
+
+/// A member's plain commit that has changed an offset.
+#[derive(Debug, Clone, Copy)]
+struct PlainMove {
+    /// `None` for the partition's first commit.
+    from: Option<Offset>,
+    generation: i32,
+    /// The move counts only while the stored offset has this order, so a later or a discarded write needs no cleanup.
+    order: u64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Overtakings {
+    moves: Notes<OffsetKey, PlainMove>,
+    pub(super) of_groups: Notes<GroupId, Overtaking>,
+    /// The number of each id's last transaction that was overtaken.
+    pub(super) of_ids: Notes<TransactionalId, u64>,
+}
+
+impl CoordinatorState {
+    /// Returns the offset that the group has, or will have once all markers are written. A missing one counts as 0.
+    pub fn reached_offset(&self, key: &OffsetKey) -> Offset {
+        self.offsets.get(key).map_or(0, |stored| stored.position.offset.max(0))
+    }
+
+    /// Returns the open transactions that an OffsetCommit is about to overtake.
+    pub fn overtaken_by_commit(
+        &self,
+        group: &GroupId,
+        claim: &MemberClaim,
+        offsets: &[(PartitionId, ConsumerOffset)],
+        now: Now,
+    ) -> Vec<Overtaking> {
+        let mut moved = SortedMap::new();
+        for (part, position) in offsets {
+            let key = OffsetKey { group: group.clone(), part: *part };
+            if self.is_pending(&key) && position.offset > self.reached_offset(&key) {
+                moved.insert(key, position.offset);
+            }
+        }
+        let mut found = Vec::new();
+        if moved.is_empty() || !claim.has_generation() {
+            return found;
+        }
+        for (id, _, open) in self.open_transactions() {
+            for (key, staged) in open.staged.iter() {
+                let Some(&committed) = moved.get(key) else { continue };
+                let sent = staged.position.offset;
+                if self.reached_offset(key) < sent && sent <= committed {
+                    found.push(Overtaking {
+                        key: key.clone(),
+                        id: id.clone(),
+                        number: open.number,
+                        sent,
+                        committed,
+                        now,
+                    });
+                    break;
+                }
+            }
+        }
+        found
+    }
+
+    /// Tells whether a plain commit had overtaken the id's open transaction before it sent these offsets.
+    pub fn overtaken_before_staging(
+        &self,
+        id: &TransactionalId,
+        group: &GroupId,
+        claim: &MemberClaim,
+        offsets: &[(PartitionId, ConsumerOffset)],
+        now: Now,
+    ) -> Option<Overtaking> {
+        let mut found = None;
+        for (part, position) in offsets {
+            let key = OffsetKey { group: group.clone(), part: *part };
+            let sent = position.offset;
+            let committed = self.reached_offset(&key);
+            if sent > committed {
+                return None;
+            }
+            // Spring makes a partition's first commit when it is assigned.
+            let Some(PlainMove { from: Some(from), generation, .. }) = self.plain_move(&key) else { continue };
+            // A later member may go back on purpose to input that an earlier application has committed.
+            let is_same_member = !claim.has_generation() || claim.generation == generation;
+            if from < sent && is_same_member && found.is_none() {
+                let number = self.txns.get(id)?.ongoing()?.number;
+                found = Some(Overtaking { key, id: id.clone(), number, sent, committed, now });
+            }
+        }
+        found
+    }
+
+    /// Remembers an overtaking whose turn is stored. Returns whether it is its group's first.
+    pub fn note_overtaking(&mut self, overtaking: &Overtaking) -> bool {
+        let Overtaking { key: OffsetKey { group, .. }, id, number, now, .. } = overtaking;
+        let is_first = self.last_overtaking(group, *now).is_none();
+        let name_bytes = group.as_str().len().saturating_mul(2).saturating_add(id.as_str().len());
+        self.overtakings.of_groups.put(group.clone(), overtaking.clone(), name_bytes);
+        self.overtakings.of_ids.put(id.clone(), *number, id.as_str().len());
+        is_first
+    }
+
+    pub(super) fn last_overtaking(&self, group: &GroupId, now: Now) -> Option<&Overtaking> {
+        let last = self.overtakings.of_groups.get(group);
+        last.filter(|last| now.mono_ms.saturating_sub(last.now.mono_ms) < REMEMBERED_MS)
+    }
+
+    /// Must directly precede the write of a member's plain commit, which takes the next order.
+    pub(super) fn note_plain_commit(&mut self, key: &OffsetKey, offset: Offset, generation: i32) {
+        let mut from = self.offsets.get(key).map(|stored| stored.position.offset);
+        if from == Some(offset) {
+            // Java's automatic commits repeat an unchanged offset.
+            let Some(earlier) = self.plain_move(key) else { return };
+            from = earlier.from;
+        }
+        let moved = PlainMove { from, generation, order: self.next_order };
+        self.overtakings.moves.put(key.clone(), moved, key.group.as_str().len());
+    }
+
+    fn plain_move(&self, key: &OffsetKey) -> Option<PlainMove> {
+        let moved = *self.overtakings.moves.get(key)?;
+        (self.offsets.get(key)?.order == moved.order).then_some(moved)
+    }
+}
