@@ -121,9 +121,14 @@ impl CoordinatorState {
     ) {
         let Some(open) = before.ongoing().filter(|_| replayed_by(id).is_none()) else { return };
         let parts = open.parts.iter().map(|part| (*part, records(*part)));
-        let mut offsets = Vec::with_capacity(open.staged.len());
-        for (key, staged) in open.staged.iter() {
-            offsets.push(AbortedOffset { key: key.clone(), offset: staged.position.offset, order: staged.order });
+        let number = self.next_order();
+        let mut offsets = Vec::new();
+        // The group has skipped the input of an overtaken transaction, so no later commit shows a repetition.
+        if self.overtakings.of_ids.get(id) != Some(&open.number) {
+            offsets.reserve_exact(open.staged.len());
+            for (key, staged) in open.staged.iter() {
+                offsets.push(AbortedOffset { key: key.clone(), offset: staged.position.offset, order: number });
+            }
         }
         let txn = UnfinishedTxn {
             id: id.clone(),
@@ -136,7 +141,6 @@ impl CoordinatorState {
             stage,
         };
         if !txn.parts.is_empty() && self.make_room_for(&txn) {
-            let number = self.next_order();
             self.put_unfinished(number, txn);
         }
     }
@@ -172,11 +176,16 @@ impl CoordinatorState {
     }
 
     /// Whether the application has done the work of a timed-out transaction again (T-624). Its groups must have reached all
-    /// of its offsets, and have committed one of them since. The others may be those of partitions without new input.
+    /// of its offsets, and have committed one of them since the abort. The others may be those of partitions without new input.
     pub fn is_repeated(&self, txn: &UnfinishedTxn) -> bool {
         let mut has_later_commit = false;
         for aborted in &txn.offsets {
             match self.offsets.get(&aborted.key) {
+                Some(stored)
+                    if stored.order > aborted.order && self.was_passed_plainly(&aborted.key, aborted.offset) =>
+                {
+                    return false;
+                }
                 Some(stored) if stored.position.offset >= aborted.offset => {
                     has_later_commit |= stored.order > aborted.order;
                 }

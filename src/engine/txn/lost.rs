@@ -41,7 +41,7 @@ pub enum TxnRecords {
 pub struct AbortedOffset {
     pub key: OffsetKey,
     pub offset: Offset,
-    /// Its position in the order of all offset writes.
+    /// The position of the abort in the order of all offset writes. Release 0.4.0 stored that of the offset.
     pub order: u64,
 }
 
@@ -54,7 +54,8 @@ pub struct UnfinishedTxn {
     pub started_wall_ms: i64,
     pub aborted_wall_ms: i64,
     pub has_offsets: bool,
-    /// It can be empty despite `has_offsets`: the producer had only added the group, or release 0.3.0 wrote the row.
+    /// It can be empty despite `has_offsets`: the producer had only added the group, a plain commit had overtaken
+    /// the transaction, or release 0.3.0 wrote the row.
     pub offsets: Vec<AbortedOffset>,
     /// The partitions in which it has or may have records.
     pub parts: Vec<(PartitionId, TxnRecords)>,
