@@ -11,7 +11,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use oncelog_config::{Flags, HostPort};
 use oncelog_http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
-use oncelog_http::v1::{Action, ActionReport, BlockedPartition, Client, Page, TopicPartition, Transaction};
+use oncelog_http::v1::{AbortCause, Action, ActionReport, BlockedPartition, Client, Page, TopicPartition, Transaction};
 
 use super::table::{escape, table, time};
 use super::{Credentials, settings, values};
@@ -267,6 +267,7 @@ fn describe(txn: &Transaction) -> String {
         ("left", time(txn.time_left_ms)),
         ("partitions", parts.join(" ")),
         ("groups", txn.groups.iter().map(|group| escape(group)).collect::<Vec<_>>().join(" ")),
+        ("last abort", last_abort(txn)),
     ];
     table(&rows.map(|(name, value)| vec![name.to_owned(), value]))
 }
@@ -282,6 +283,17 @@ fn partition_name(place: &TopicPartition) -> String {
 
 fn producer(id: i64, epoch: i16) -> String {
     format!("{id}/{epoch}")
+}
+
+fn last_abort(txn: &Transaction) -> String {
+    let Some(abort) = &txn.last_abort else { return "-".to_owned() };
+    let cause = match abort.cause {
+        AbortCause::Client => "its producer aborted it",
+        AbortCause::Fenced => "a producer initialized the id again",
+        AbortCause::Timeout => "it timed out",
+        AbortCause::Admin => "an operator aborted it",
+    };
+    format!("{} ago: {cause} after {}", time(Some(abort.ago_ms)), time(Some(abort.open_ms)))
 }
 
 /// Formats the client that had the id before the last takeover.

@@ -30,6 +30,9 @@ pub struct Transaction {
     /// The last time that another client took the id; `null` if none has.
     #[serde(default)]
     pub taken_over: Option<TakenOver>,
+    /// `null` if the broker remembers no abort of this id. A restart forgets them.
+    #[serde(default)]
+    pub last_abort: Option<PastAbort>,
     /// The start of the transaction, or `null` if none was started.
     pub started_unix_ms: Option<i64>,
     /// How long the transaction has been open, or `null` if it is not open.
@@ -133,6 +136,23 @@ pub struct Client {
     pub address: String,
     /// When the client last initialized the id, or added a partition or a group to its transaction.
     pub last_joined_unix_ms: i64,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct PastAbort {
+    pub cause: AbortCause,
+    /// How long the transaction had been open.
+    pub open_ms: i64,
+    pub ago_ms: i64,
+}
+
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AbortCause {
+    Client,
+    Fenced,
+    Timeout,
+    Admin,
 }
 
 /// The takeover of a transactional id. The `from_` fields describe the previous client.

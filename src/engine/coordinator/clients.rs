@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::CoordinatorState;
 use super::rows::{RowKey, RowValue};
+use crate::txn::end::EndCause;
 use crate::{Now, TransactionalId};
 
 /// Longer client ids are truncated to this many characters.
@@ -26,7 +27,7 @@ pub struct LastClient {
     pub seen_wall_ms: i64,
     /// False once a timeout or an operator has fenced the client.
     pub owns_id: bool,
-    /// The last time that the id passed to a client with another client id or host.
+    /// The last time that the id passed from a client that was still connected, or had another client id or host.
     pub takeover: Option<Arc<IdTakeover>>,
     pub row_state: ClientRowState,
 }
@@ -42,6 +43,13 @@ pub enum ClientRowState {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IdTakeover {
     pub from: TxnClient,
+    pub at_wall_ms: i64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LastAbort {
+    pub cause: EndCause,
+    pub open_ms: i64,
     pub at_wall_ms: i64,
 }
 
@@ -79,9 +87,17 @@ impl CoordinatorState {
     }
 
     /// Records that `client` initialized the id. Returns the previous client, unless it is the same connection.
-    pub fn record_takeover(&mut self, id: &TransactionalId, client: &Arc<TxnClient>, now: Now) -> Option<LastClient> {
+    pub fn record_takeover(
+        &mut self,
+        id: &TransactionalId,
+        client: &Arc<TxnClient>,
+        is_connected: &dyn Fn(&TxnClient) -> bool,
+        now: Now,
+    ) -> Option<LastClient> {
         let before = self.clients.get(id).filter(|known| known.client != *client).cloned();
-        let takeover = before.as_ref().filter(|before| !before.client.has_same_name_and_host(client));
+        let takeover = before.as_ref().filter(|before| {
+            !before.client.has_same_name_and_host(client) || before.owns_id && is_connected(&before.client)
+        });
         let takeover =
             takeover.map(|before| Arc::new(IdTakeover { from: (*before.client).clone(), at_wall_ms: now.wall_ms }));
         self.record_client(id, client, now);
@@ -100,6 +116,11 @@ impl CoordinatorState {
         }
     }
 
+    /// Remembers an abort that is stored.
+    pub fn note_abort(&mut self, id: &TransactionalId, abort: LastAbort) {
+        self.last_aborts.put(id.clone(), abort, id.as_str().len());
+    }
+
     /// Writes the row only if this turn has other rows to write, so it never causes a commit.
     fn put_client(&mut self, id: &TransactionalId, mut next: LastClient) {
         if next.row_state == ClientRowState::InMemory && !self.rows.is_empty() {
@@ -110,6 +131,7 @@ impl CoordinatorState {
     }
 
     pub(super) fn remove_client(&mut self, id: &TransactionalId) {
+        self.last_aborts.remove(id);
         if self.clients.get(id).is_some() {
             self.clients.remove(id.clone());
             self.rows.put(RowKey::Client(id.clone()), None);

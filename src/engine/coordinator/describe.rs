@@ -1,7 +1,7 @@
 //! Read-only views of transactions (T-801 to T-814) for admin APIs, metrics and the console.
 
 use super::CoordinatorState;
-use super::clients::LastClient;
+use super::clients::{LastAbort, LastClient};
 use crate::access::{Operation, Permissions, ResourceType};
 use crate::txn::end::MarkerState;
 use crate::txn::{Txn, TxnState};
@@ -56,6 +56,7 @@ pub struct TxnDescription {
     pub parts: Vec<PartitionId>,
     pub groups: Vec<crate::GroupId>,
     pub client: Option<LastClient>,
+    pub last_abort: Option<LastAbort>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -146,6 +147,7 @@ impl CoordinatorState {
             parts,
             groups,
             client: self.clients.get(id).cloned(),
+            last_abort: self.last_aborts.get(id).copied(),
         }
     }
 

@@ -95,6 +95,7 @@ pub struct CoordinatorState {
     /// The transactional id of each current producer id.
     owners: Layered<i64, TransactionalId>,
     clients: Layered<TransactionalId, LastClient>,
+    last_aborts: notes::Notes<TransactionalId, clients::LastAbort>,
     pub pending_markers: Layered<u64, PendingMarkers>,
     /// The decision id (the key of `pending_markers`) of each transactional id that waits for its markers.
     completing: Layered<TransactionalId, u64>,

@@ -6,8 +6,9 @@ use serde::Deserialize;
 
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::coordinator::clients::LastClient;
+use oncelog_engine::coordinator::clients::{LastAbort, LastClient};
 use oncelog_engine::coordinator::describe::{TxnDescription, TxnFilter};
+use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Now, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId};
 use oncelog_metrics::{FencingReason, OperatorAction};
 use oncelog_runtime::events::history::PastFencing;
@@ -18,8 +19,8 @@ use super::gauges::{held_ms, holds_back};
 use super::routes::{Call, Right, Route, RouteResult, get, ok, post, refused};
 use crate::response::json;
 use crate::v1::{
-    Action, ActionReport, BlockedPartition, Client, Filter, Holder, OpsError, Page, Requester, SHUTTING_DOWN,
-    TakenOver, TopicPartition, Transaction,
+    AbortCause, Action, ActionReport, BlockedPartition, Client, Filter, Holder, OpsError, Page, PastAbort, Requester,
+    SHUTTING_DOWN, TakenOver, TopicPartition, Transaction,
 };
 use crate::{ApiError, Caller, request_body, rights};
 
@@ -120,6 +121,7 @@ impl Ops {
             producer_epoch: described.producer.epoch,
             client: described.client.as_ref().map(client_of),
             taken_over: described.client.as_ref().and_then(taken_over),
+            last_abort: described.last_abort.map(|abort| past_abort(abort, now)),
             started_unix_ms: started,
             age_ms: open.and(started).map(|started| now.wall_ms.saturating_sub(started).max(0)),
             timeout_ms: described.timeout_ms,
@@ -297,6 +299,16 @@ fn client_of(last: &LastClient) -> Client {
     let client_id = known.client_id.clone();
     let address = known.address.clone();
     Client { client_id, address, last_joined_unix_ms: last.seen_wall_ms }
+}
+
+fn past_abort(abort: LastAbort, now: Now) -> PastAbort {
+    let cause = match abort.cause {
+        EndCause::Client => AbortCause::Client,
+        EndCause::NewOwner => AbortCause::Fenced,
+        EndCause::Timeout => AbortCause::Timeout,
+        EndCause::Admin => AbortCause::Admin,
+    };
+    PastAbort { cause, open_ms: abort.open_ms, ago_ms: now.wall_ms.saturating_sub(abort.at_wall_ms).max(0) }
 }
 
 fn taken_over(last: &LastClient) -> Option<TakenOver> {

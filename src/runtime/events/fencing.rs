@@ -99,7 +99,7 @@ impl ConnectedClients {
         self.addresses.lock().remove(&address);
     }
 
-    fn has(&self, client: &TxnClient) -> bool {
+    pub(crate) fn has(&self, client: &TxnClient) -> bool {
         client.address.parse().is_ok_and(|address| self.addresses.lock().contains(&address))
     }
 }

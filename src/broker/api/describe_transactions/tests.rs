@@ -22,6 +22,7 @@ fn partitions_are_grouped_by_topic() {
         parts: [7, 2, 1, 99].map(PartitionId).to_vec(),
         groups: Vec::new(),
         client: None,
+        last_abort: None,
     };
     let actual = to_response(&catalog(), described);
     assert_eq!(actual.error_code, 0, "T-802");

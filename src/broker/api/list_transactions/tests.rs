@@ -23,6 +23,7 @@ fn check(states: &[&'static str], producer_ids: &[i64], kept: &[i64], unknown: &
             parts: Vec::new(),
             groups: Vec::new(),
             client: None,
+            last_abort: None,
         },
     );
     let passed: Vec<i64> = all.iter().filter(|one| filter.keeps(one)).map(|one| one.producer.id).collect();

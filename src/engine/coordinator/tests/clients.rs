@@ -39,8 +39,10 @@ fn the_previous_client_is_kept_until_the_next_takeover() {
     let id = TransactionalId::from("a");
     bench.init("a");
     let mut take = |client: &Arc<TxnClient>, ms| {
-        let before =
-            bench.coordinator.record_takeover(&id, client, now(ms)).map(|before| before.client.address.clone());
+        let before = bench
+            .coordinator
+            .record_takeover(&id, client, &|_| false, now(ms))
+            .map(|before| before.client.address.clone());
         bench.coordinator.commit();
         let taken = bench.coordinator.client_of(&id).and_then(|known| known.takeover.clone());
         (before, taken.map(|taken| (taken.from.address.clone(), taken.at_wall_ms - now(0).wall_ms)))

@@ -1,10 +1,11 @@
 //! What the steps of a turn do besides changing rows. It is collected while they run, and carried out after their commit.
 
+use oncelog_engine::coordinator::clients::LastAbort;
 use oncelog_engine::coordinator::overtaking::Overtaking;
 use oncelog_engine::coordinator::reset::ResetSummary;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::txn::end::Resolution;
-use oncelog_engine::{Now, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
+use oncelog_engine::{Now, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
 
 use super::end_txn::SealAttempt;
 use super::waiting::WaitingRequest;
@@ -127,10 +128,17 @@ impl Coordinator {
         }
     }
 
+    fn on_aborted(&mut self, id: &TransactionalId, Decision { cause, open_ms, now, .. }: Decision) {
+        self.state.note_abort(id, LastAbort { cause, open_ms, at_wall_ms: now.wall_ms });
+    }
+
     fn act(&mut self, action: AfterCommit, now: Now, changes: &mut Option<CatalogChange>, turn: &mut CoordinatorTurn) {
         match action {
             AfterCommit::StartEnding(attempt) => self.seal_after_commit(attempt, now, turn),
             AfterCommit::Decided { id, decision, resolution, next } => {
+                if decision.outcome == Outcome::Abort {
+                    self.on_aborted(&id, decision);
+                }
                 self.on_decided(&id, decision, resolution, next, turn)
             }
             AfterCommit::Wait { id, waiting } => self.waiting.entry(id).or_default().push(waiting),

@@ -413,7 +413,7 @@ impl Coordinator {
         let old_client = self.state.client_of(id).cloned();
         match &new_client {
             // The new client will retry InitProducerId, and that retry must not count as a second takeover.
-            Some(client) => drop(self.state.record_takeover(id, client, now)),
+            Some(client) => drop(self.record_takeover(id, client, now)),
             None => self.state.record_fenced(id),
         }
         let new = self.state.txns.get(id).map_or(old, |txn| txn.producer);

@@ -247,7 +247,7 @@ impl Coordinator {
         if init.expected.is_some() {
             return self.state.record_client(id, client, now);
         }
-        let before = self.state.record_takeover(id, client, now);
+        let before = self.record_takeover(id, client, now);
         if let (Some(old), Some(before)) = (old, before) {
             let id = id.clone();
             let reason = FencingReason::InitProducerId;
@@ -255,6 +255,16 @@ impl Coordinator {
             let new_client = Some(Arc::clone(client));
             effects.fenced(Fencing { id, old, new, reason, old_client, new_client, aborts: false, now });
         }
+    }
+
+    pub(super) fn record_takeover(
+        &mut self,
+        id: &TransactionalId,
+        client: &Arc<TxnClient>,
+        now: Now,
+    ) -> Option<LastClient> {
+        let connected = self.events.connected();
+        self.state.record_takeover(id, client, &|before| connected.has(before), now)
     }
 
     /// Records the new address of a client whose transaction was open at startup.
