@@ -137,6 +137,8 @@ struct Bounds {
     ends: Offsets,
     /// The level of those ends.
     isolation: Isolation,
+    /// Those of the ends at which an open transaction begins.
+    blocked: Offsets,
 }
 
 impl Consume {
@@ -179,7 +181,11 @@ impl Consume {
         let mut look_up = async |isolation, at| {
             cluster.readable_offsets(parts, isolation, at).await.map_err(|failure| self.explain(&failure))
         };
+        // The high watermarks come first, so that records that arrive in between do not look hidden.
+        let written = look_up(Isolation::ReadUncommitted, OffsetSpec::End).await?;
         let ends = look_up(end_isolation, OffsetSpec::End).await?;
+        let mut blocked = ends.clone();
+        blocked.retain(|part, end| written.get(part).is_some_and(|written| *written > *end));
         let firsts = look_up(Isolation::ReadUncommitted, OffsetSpec::Start).await?;
         let from = self.tail.map_or(self.from, Start::Tail);
         let mut starts: Offsets = match from {
@@ -208,7 +214,7 @@ impl Consume {
             };
             starts.entry(part.clone()).or_insert(fallback);
         }
-        Ok(Bounds { starts, ends, isolation: end_isolation })
+        Ok(Bounds { starts, ends, isolation: end_isolation, blocked })
     }
 
     fn explain(&self, failure: &ClientError) -> String {

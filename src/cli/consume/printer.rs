@@ -67,6 +67,9 @@ impl<'a> Printer<'a> {
         if self.group.is_some() {
             interrupt.catch()?;
         }
+        if self.args.follow {
+            self.mention_open_transactions();
+        }
         let printed = self.print_all(&interrupt).await;
         let left = match &mut self.group {
             Some(group) => group.leave(&mut self.cluster).await,
@@ -100,6 +103,7 @@ impl<'a> Printer<'a> {
                 let open = self.transactions.still_open();
                 self.print_transactions(open).await?;
                 self.suggest_tail();
+                self.mention_open_transactions();
                 break;
             }
             if unread.is_empty() {
@@ -111,6 +115,18 @@ impl<'a> Printer<'a> {
             }
         }
         if self.damaged.is_empty() { Ok(()) } else { Err(Stop::Damaged(describe_damage(&self.damaged))) }
+    }
+
+    fn mention_open_transactions(&self) {
+        let Some((part, offset)) = self.bounds.blocked.first_key_value() else { return };
+        let others = match self.bounds.blocked.len() {
+            1 => String::new(),
+            all => format!(" ({all} partitions are blocked)"),
+        };
+        warn(&format!(
+            "an open transaction hides the records of {}-{} from offset {offset} on{others}; `oncelog txn blocked` names it",
+            part.topic, part.index
+        ));
     }
 
     /// On a transactional topic the last offset is a marker, so `--from -1` prints nothing.
