@@ -77,8 +77,9 @@ export type NotReady = { reason: 'missing_source_topics' | 'wrong_partitions' | 
 export type TaskHolder = { member_id: string, client_id: string, changelog_lag: number | null };
 export type Task = { task: string, partition: number, topics: string[], is_stateful: boolean, lag: number | null, active: TaskHolder | null, standbys: TaskHolder[] };
 export type Streams = { not_ready: NotReady | null, tasks: Task[] };
+export type PendingTxn = { transactional_id: string | null, age_ms: number, time_left_ms: number | null };
 export type Overtaken = Place & { committed_offset: number, transactional_id: string | null, at_unix_ms: number };
-export type GroupDetail = Guarded & { group_id: string, group_type: string, share?: Queue, streams?: Streams, state: string, generation: number, diagnosis: Diagnosis, members: Member[], offsets: Committed[], overtaken: Overtaken | null };
+export type GroupDetail = Guarded & { group_id: string, group_type: string, share?: Queue, streams?: Streams, state: string, generation: number, diagnosis: Diagnosis, members: Member[], offsets: Committed[], held_by: PendingTxn[], overtaken: Overtaken | null };
 export type Moved = Place & { offset: number, before: number | null };
 export type Reader = { group_id: string, partition: number, committed_offset: number | null };
 

@@ -8,6 +8,7 @@ use serde::Serialize;
 use oncelog_client::{
     ClientError, Cluster, Configured, HeldTask, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin,
 };
+use oncelog_engine::coordinator::diagnosis::{Diagnosis, GroupStatus};
 use oncelog_engine::group::GroupType;
 use oncelog_engine::group::share::letters::TOPIC_CONFIG;
 use oncelog_engine::group::streams::Role;
@@ -17,7 +18,7 @@ use super::broker::{BrokerArgs, explain};
 use super::configure::Changes;
 use super::redrive::Redrive;
 use super::reset::Reset;
-use super::table::{done, escape, json, or_dash, table, with_header};
+use super::table::{done, escape, json, or_dash, table, time, with_header};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Group {
@@ -136,6 +137,9 @@ impl Group {
             .chain(not_ready)
             .chain(own);
         let mut text = table(&facts.map(|(name, value)| vec![cell(name), cell(value)]).collect::<Vec<_>>());
+        for sentence in output.status.iter().flat_map(why_stuck) {
+            text = text + "\n" + &sentence + "\n";
+        }
         let member = |item: &MemberRow| {
             let parts: Vec<String> = item.partitions.iter().map(|item| escape(item)).collect();
             vec![cell(&item.member), cell(&item.client), cell(&item.host), cell(&parts.join(" "))]
@@ -162,6 +166,35 @@ impl Group {
     }
 }
 
+fn why_stuck(status: &GroupStatus) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for txn in &status.held_by {
+        let which = match &txn.transactional_id {
+            Some(id) => format!("the transaction of {}, which times out in {}", escape(id), time(txn.time_left_ms)),
+            None => "a transaction that you may not see".to_owned(),
+        };
+        sentences.push(format!(
+            "its offsets are pending in {which}; no consumer can start on their partitions until it ends"
+        ));
+    }
+    let cause = match status.diagnosis {
+        Diagnosis::Held if sentences.is_empty() => {
+            "it waits for records that an open transaction hides; `oncelog txn blocked` names the transaction"
+        }
+        Diagnosis::Stopped => "it has records to read, and no consumer is running",
+        Diagnosis::Rebalancing => "it keeps rebalancing; a member may be restarting, or exceed max.poll.interval.ms",
+        Diagnosis::Slow => "its consumers are falling behind, and no open transaction causes that",
+        Diagnosis::Held
+        | Diagnosis::Dropping
+        | Diagnosis::NotReady
+        | Diagnosis::Redrive
+        | Diagnosis::Idle
+        | Diagnosis::Well => return sentences,
+    };
+    sentences.push(cause.to_owned());
+    sentences
+}
+
 /// Escapes text for a table. Empty text becomes `-`.
 fn cell(text: &str) -> String {
     if text.is_empty() { "-".to_owned() } else { escape(text) }
@@ -180,6 +213,8 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
             committed_offsets(cluster, name, &group.members).await?
         }
     };
+    // This comes after the offsets, whose lookup has opened the partitions.
+    let status = if group.kind == GroupType::Share { None } else { cluster.group_status(name).await? };
     let is_own = |setting: &Setting| setting.source == SettingOrigin::Topic;
     let member = |item: oncelog_client::MemberDetails| MemberRow {
         member: item.id,
@@ -196,6 +231,7 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
         settings: settings.map(|all| all.into_iter().filter(is_own).map(SettingRow::of).collect()),
         tasks: group.streams.as_ref().map(|streams| task_rows(&streams.tasks, &offsets)),
         not_ready: group.streams.and_then(|streams| streams.not_ready),
+        status,
         offsets,
     })
 }
@@ -323,6 +359,8 @@ struct GroupOutput {
     tasks: Option<Vec<TaskRow>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     not_ready: Option<String>,
+    #[serde(flatten)]
+    status: Option<GroupStatus>,
     offsets: Vec<OffsetRow>,
 }
 

@@ -6,6 +6,7 @@ use kafka_protocol::messages::{
 };
 
 use oncelog_engine::SortedMap;
+use oncelog_engine::coordinator::diagnosis::GroupStatus;
 use oncelog_engine::group::GroupType;
 
 use super::StreamsDetails;
@@ -136,6 +137,16 @@ impl Cluster {
             kind: GroupType::Consumer,
             streams: None,
         })
+    }
+
+    /// Returns the broker's diagnosis of a group. Only oncelog has one.
+    pub async fn group_status(&mut self, group: &str) -> Result<Option<GroupStatus>, ClientError> {
+        let request = OffsetFetchRequest::default()
+            .with_group_id(text(group).into())
+            .with_topics(Some(Vec::new()))
+            .with_unknown_tagged_field(GroupStatus::TAG, bytes::Bytes::new());
+        let response = self.call(&Recipient::Group(group.to_owned()), 2..=7, &request).await?;
+        Ok(response.unknown_tagged_fields.get(&GroupStatus::TAG).and_then(|bytes| GroupStatus::decode(bytes)))
     }
 
     /// Returns all committed offsets of a group, without those pending in open transactions.

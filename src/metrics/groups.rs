@@ -45,6 +45,8 @@ impl Sum for GroupLag {
 pub struct GroupGauges {
     /// `None` while the lag is unknown.
     pub lag: Option<GroupLag>,
+    /// The lag to the last stable offset in the partitions whose offsets an old open transaction carries.
+    pub held_records: u64,
     /// Whether the group has members or has committed recently.
     pub is_active: bool,
 }
@@ -56,6 +58,7 @@ pub(super) struct Groups {
     state_bytes: Gauges<KeptState>,
     state_limit: IntGauge,
     lag: GaugeVec,
+    held: GaugeVec,
     active: GaugeVec,
     deliveries: Counters<Delivery>,
     given_up: Counters<GivenUpFate>,
@@ -77,6 +80,7 @@ pub(super) fn is_label(group: &GroupId) -> bool {
 impl Groups {
     pub(super) fn new(registrar: &Registrar, dropped: IntCounter) -> Result<Self, Error> {
         let lag = "Lag of a group in records; an assigned partition without a committed offset counts from its log start offset; a share group's finished records do not count; absent after a restart until all end offsets are known";
+        let held = "The part of a group's lag to the last stable offset that is in partitions whose offsets are pending in a transaction that has been open for a second or more";
         let active = "1 while a consumer group has members or has committed offsets in the last ten minutes";
         let deliveries = "Deliveries of records to share groups by outcome; abandoned means that the lock or the session \
                           ended, and exhausted that the record reached the delivery limit";
@@ -90,6 +94,7 @@ impl Groups {
             )?,
             state_limit: registrar.int_gauge("state_limit_bytes", "The setting memory.state_bytes")?,
             lag: registrar.open_gauges("group_lag_records", lag, &["group", "to"])?,
+            held: registrar.open_gauges("group_held_records", held, &["group"])?,
             active: registrar.open_gauges("group_active", active, &["group"])?,
             deliveries: registrar.counters("share_deliveries_total", deliveries, "outcome")?,
             given_up: registrar.counters(
@@ -129,8 +134,13 @@ impl Groups {
             }
         }
         let (kept, folded): (Vec<_>, Vec<_>) = lags.into_iter().partition(|(group, _)| labeled.contains(group));
-        let rest = GroupGauges { lag: folded.iter().map(|(_, gauges)| gauges.lag).sum(), is_active: false };
+        let rest = GroupGauges {
+            lag: folded.iter().map(|(_, gauges)| gauges.lag).sum(),
+            held_records: folded.iter().map(|(_, gauges)| gauges.held_records).sum(),
+            is_active: false,
+        };
         self.lag.reset();
+        self.held.reset();
         self.active.reset();
         self.put(OTHER, rest)?;
         for (group, gauges) in &kept {
@@ -148,9 +158,10 @@ impl Groups {
 
     // Exact up to 2^53 records.
     #[expect(clippy::cast_precision_loss, reason = "a gauge is a float")]
-    fn put(&self, group: &str, GroupGauges { lag, is_active }: GroupGauges) -> Result<(), Error> {
+    fn put(&self, group: &str, GroupGauges { lag, held_records, is_active }: GroupGauges) -> Result<(), Error> {
         self.active.get_metric_with_label_values(&[group])?.set(f64::from(u8::from(is_active)));
         let Some(lag) = lag else { return Ok(()) };
+        self.held.get_metric_with_label_values(&[group])?.set(held_records as f64);
         for (to, records) in [(LagTo::LastStableOffset, lag.to_stable), (LagTo::Watermark, lag.to_high_watermark)] {
             self.lag.get_metric_with_label_values(&[group, to.text()])?.set(records as f64);
         }

@@ -263,7 +263,7 @@ fn groups_beyond_the_cap_share_one_sum() {
     let metrics = metrics();
     let lag = |n: usize| {
         let lag = Some(GroupLag { to_stable: 1, to_high_watermark: u64::try_from(n).unwrap() });
-        GroupGauges { lag, is_active: true }
+        GroupGauges { lag, held_records: 0, is_active: true }
     };
     let many = (0..CAP + 3).map(|n| (GroupId::from(format!("g-{n}").as_str()), lag(n))).collect();
     metrics.set_group_lag(many).unwrap();
@@ -277,7 +277,8 @@ fn groups_beyond_the_cap_share_one_sum() {
 
 #[test]
 fn an_unknown_lag_is_omitted_along_with_its_sum() {
-    let known = GroupGauges { lag: Some(GroupLag { to_stable: 1, to_high_watermark: 5 }), is_active: true };
+    let known =
+        GroupGauges { lag: Some(GroupLag { to_stable: 1, to_high_watermark: 5 }), held_records: 0, is_active: true };
     for (count, other) in [(3, Some(0.0)), (CAP, None)] {
         let groups = (0..count).map(|n| (GroupId::from(format!("g-{n}").as_str()), known));
         let metrics = metrics();

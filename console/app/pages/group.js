@@ -8,7 +8,7 @@ import { Confirm } from '../ui/dialog.js';
 import { GroupLink, Owner, WaitedFor } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
-import { ago, count, counted, countOrUnknown, GROUP_STATES, GROUP_TYPES, isLong, left, place, shortClient } from '../words.js';
+import { ago, count, counted, countOrUnknown, GROUP_STATES, GROUP_TYPES, isLong, lasting, left, place, shortClient } from '../words.js';
 import { Missing } from './missing.js';
 import { Queue, QUEUED } from './queue.js';
 import { Reset } from './reset.js';
@@ -44,6 +44,9 @@ const transactionOf = (of) => (of.transactional_id === null ? 'a transaction tha
 const Overtaken = ({ last }) => html`<${Notice} kind="bad"><div><p><strong>This group can lose input.</strong> A member committed offset ${count(last.committed_offset)} of ${place(last)} before ${transactionOf(last)} had committed the results. That was ${ago(now() - last.at_unix_ms)}. If such a transaction aborts, nobody reads its input again.</p>
   <p>Set <code>enable.auto.commit=false</code>, and commit offsets only in the transaction.</p></div></${Notice}>`;
 
+/** @param {T.PendingTxn} txn */
+const pendingIn = (txn) => html`<p>Its offsets are pending in ${transactionOf(txn)}, open for ${lasting(txn.age_ms)}.${txn.time_left_ms !== null && ` The broker aborts it in ${lasting(txn.time_left_ms)} unless it ends.`}</p>`;
+
 /** Explains why the group lags. @param {{ group: T.GroupDetail }} props */
 function Why({ group }) {
   const waits = group.offsets.flatMap((each) => {
@@ -55,6 +58,7 @@ function Why({ group }) {
   if (group.streams?.not_ready) return html`<${NotReady} why=${group.streams.not_ready} />`;
   if (group.diagnosis === 'redrive') return html`<${Notice}><p><strong>This group needs no members.</strong> Its offsets record which dead-letter records of <${GroupLink} id=${group.group_id.replace(/\.redrive$/, '')} /> have been sent back${own > 0 && `; ${counted(own, 'offset has', 'offsets have')} been added since then`}.</p></${Notice}>`;
   if (group.diagnosis === 'dropping') return html`<${Notice} kind="bad"><p><strong>The group is dropping records.</strong> ${counted(group.offsets.reduce((total, each) => total + (each.dropped ?? 0), 0), 'record was', 'records were')} given up and not written to a dead-letter topic. To keep failed records from now on, name a usable dead-letter topic in the group's settings.</p>${held}</${Notice}>`;
+  if (group.held_by.length > 0) return html`<${Notice} kind="open"><div><p><strong>The group waits for a transaction.</strong> No consumer can start on a partition whose offset is pending.</p>${group.held_by.map(pendingIn)}${held}</div></${Notice}>`;
   if (group.diagnosis === 'stopped') return html`<${Notice} kind="bad"><p><strong>No consumer is running.</strong> The group has no members, and its lag is ${counted(own, 'offset')}.</p></${Notice}>`;
   if (group.diagnosis === 'rebalancing') return html`<${Notice} kind="bad"><p><strong>The group keeps rebalancing.</strong> ${group.streams ? `It has reached epoch ${group.generation}. A task does no work while it moves to another member.` : `It has reached generation ${group.generation}. Consumers do not read while their partitions are being assigned.`} Most often a member takes longer than its <code>max.poll.interval.ms</code>, or keeps restarting.</p></${Notice}>`;
   if (group.diagnosis === 'slow') return html`<${Notice} kind="open"><p><strong>The consumers are falling behind.</strong> ${counted(own, 'offset is', 'offsets are')} ready to be read. This lag is not caused by an open transaction.</p>${held}</${Notice}>`;

@@ -2,12 +2,15 @@
 
 mod response;
 
+use std::sync::Arc;
+
 use super::rights::Rights;
 use kafka_protocol::messages::{OffsetFetchRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::Catalog;
+use oncelog_engine::coordinator::diagnosis::GroupStatus;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::{GroupId, MemberClaim, PartitionId, Refusal, SortedMap, SortedSet};
 use oncelog_wire::guard::earlier::id_to_name;
@@ -52,6 +55,7 @@ struct Topic<T> {
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: OffsetFetchRequest = call.decode()?;
     let require_stable = request.require_stable;
+    let wants_status = request.unknown_tagged_fields.contains_key(&GroupStatus::TAG);
     let mut requested = SortedSet::new();
     let mut list = ListResponse::new(ctx, call);
     let mut codes = Codes::new(ctx, call);
@@ -65,7 +69,16 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
             Ok(()) => refused(query, Refusal::InvalidRequest),
         };
         if call.version < BATCHED {
-            return call.encode(&response::single_group(call.version, found, &mut codes));
+            let mut status = None;
+            if wants_status && found.topics.is_ok() {
+                let group = GroupId::from(found.group.as_str());
+                status = Box::pin(Arc::clone(&ctx.broker).group_status(group, rights.permissions())).await;
+            }
+            let mut response = response::single_group(call.version, found, &mut codes);
+            if let Some(status) = status {
+                response.unknown_tagged_fields.insert(GroupStatus::TAG, status.encode().into());
+            }
+            return call.encode(&response);
         }
         list.push(&response::batched_group(call, found, &mut codes))?;
     }

@@ -9,6 +9,7 @@ pub mod clients;
 mod consumer_groups;
 pub mod dead_letters;
 pub mod describe;
+pub mod diagnosis;
 mod expiry;
 mod group_configs;
 pub mod groups;
@@ -80,7 +81,7 @@ pub(crate) const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | Quotas, and subscriptions to client metrics | [`quotas`], `subscriptions` |
 /// | WriteTxnMarkers | [`admin_markers`] |
 /// | Wiping the broker between tests | [`reset`] |
-/// | Views for operators | [`describe`] |
+/// | Views for operators | [`describe`], [`diagnosis`] |
 /// | Which client uses an id | [`clients`] |
 /// | The memory that the state takes | [`memory`] |
 /// | Expiry of ids and offsets | `expiry` |

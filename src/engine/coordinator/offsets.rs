@@ -3,7 +3,11 @@
 //! A commit decision stores its offsets at once, but consumers see the old ones until the markers are written.
 //! Otherwise a consumer could resume from a position whose output is not visible yet.
 
+use std::cell::LazyCell;
+use std::sync::Arc;
+
 use super::CoordinatorState;
+use super::diagnosis::PendingTxn;
 use super::expiry::Sweep;
 use super::groups::GroupTopics;
 use super::overtaking::Overtaking;
@@ -14,7 +18,7 @@ use crate::group::share::letters::{REDRIVE_SUFFIX, takes_letters};
 use crate::group::streams::StreamsGroup;
 use crate::group::{AnyGroup, GroupConfig, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
 use crate::txn::ConsumerOffset;
-use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, SortedMap, SortedSet, TransactionalId};
+use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, SortedMap, SortedSet};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct OffsetKey {
@@ -79,8 +83,8 @@ pub struct GroupProgress {
     pub streams: Option<StreamsGroup>,
     /// Its committed offsets, as consumers see them.
     pub offsets: SortedMap<PartitionId, VisibleOffset>,
-    /// The open transactions that have staged newer offsets.
-    pub pending: SortedMap<PartitionId, TransactionalId>,
+    /// The open transactions that have staged newer offsets, the oldest for each partition.
+    pub pending: SortedMap<PartitionId, Arc<PendingTxn>>,
     pub overtaking: Option<Overtaking>,
 }
 
@@ -256,10 +260,20 @@ impl CoordinatorState {
 
     /// Skips groups that do not exist.
     pub fn group_progress(&self, ids: &[GroupId], broker: &GroupConfig, now: Now) -> Vec<GroupProgress> {
-        let mut pending: SortedMap<&GroupId, SortedMap<PartitionId, TransactionalId>> = SortedMap::new();
-        for (txn, _, open) in self.open_transactions() {
+        let mut pending: SortedMap<&GroupId, SortedMap<PartitionId, Arc<PendingTxn>>> = SortedMap::new();
+        for (id, txn, open) in self.open_transactions() {
+            let described = LazyCell::new(|| {
+                Arc::new(PendingTxn {
+                    age_ms: open.age_ms(now),
+                    transactional_id: Some(id.to_string()),
+                    time_left_ms: txn.deadline_mono_ms().map(|deadline| deadline.saturating_sub(now.mono_ms).max(0)),
+                })
+            });
             for OffsetKey { group, part } in open.staged.keys().filter(|OffsetKey { group, .. }| ids.contains(group)) {
-                pending.entry(group).or_default().insert(*part, txn.clone());
+                let of_group = pending.entry(group).or_default();
+                if of_group.get(part).is_none_or(|other| other.age_ms < described.age_ms) {
+                    of_group.insert(*part, Arc::clone(&described));
+                }
             }
         }
         let progress = |id: &GroupId| {

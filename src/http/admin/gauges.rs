@@ -8,6 +8,7 @@ use oncelog_metrics::{
 };
 use oncelog_runtime::messages::CoordinatorGauges;
 use oncelog_runtime::owners::partition::published::{Availability, Published};
+pub(crate) use oncelog_runtime::owners::partition::published::{held_ms, holds_back};
 
 use super::Ops;
 
@@ -195,25 +196,10 @@ impl Ops {
     }
 }
 
-/// Returns whether a transaction blocks `read_committed` consumers. This includes a partition that startup could not
-/// serve because the disk was full, since its consumers wait for the same transaction.
-pub(crate) fn holds_back(view: &Published) -> bool {
-    match view.availability {
-        Availability::Open => view.last_stable < view.high_watermark,
-        Availability::Unloaded => view.oldest_open.is_some(),
-        Availability::Damaged | Availability::Gone => false,
-    }
-}
-
 /// Returns whether a transaction has exceeded the maximum timeout and the grace period. A restart resets timeouts.
 fn is_overdue(began_wall_ms: i64, broker_started_wall_ms: i64, max_timeout_ms: i64, wall_ms: i64) -> bool {
     let timed_ms = wall_ms.saturating_sub(began_wall_ms.max(broker_started_wall_ms));
     timed_ms > max_timeout_ms.saturating_add(LATE_GRACE_MS)
-}
-
-/// Returns the age of the oldest open transaction, or 0.
-pub(crate) fn held_ms(view: &Published, wall_ms: i64) -> i64 {
-    view.oldest_open.map_or(0, |open| wall_ms.saturating_sub(open.started_wall_ms).max(0))
 }
 
 fn widen(lag: &mut StableLag, view: &Published, records: i64, wall_ms: i64) {

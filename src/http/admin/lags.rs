@@ -11,9 +11,9 @@ use tokio::task::JoinSet;
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::groups::{AssignmentMode, GroupTopics};
 use oncelog_engine::coordinator::offsets::VisibleOffset;
-use oncelog_engine::fetch::Isolation;
-use oncelog_engine::{GroupId, Offset, PartitionId, SortedMap, SortedSet, TopicName};
+use oncelog_engine::{GroupId, PartitionId, SortedMap, SortedSet, TopicName};
 use oncelog_metrics::{GroupGauges, GroupLag};
+use oncelog_runtime::broker::group_lags::{behind, lag_of};
 use oncelog_runtime::broker::log_ends::LogEnds;
 
 use super::Ops;
@@ -30,7 +30,10 @@ const OPEN_TIMEOUT: Duration = Duration::from_millis(500);
 struct GroupOffsets {
     /// The topics whose partitions all count, because the group assigns them to its members.
     topics: SortedSet<TopicName>,
+    /// They are sorted by partition.
     offsets: Vec<(PartitionId, VisibleOffset)>,
+    /// The partitions whose offsets an old open transaction carries.
+    held: SortedSet<PartitionId>,
     is_active: bool,
     assigned: AssignmentMode,
 }
@@ -94,7 +97,7 @@ impl Ops {
         for (id, reads) in self.broker.group_topics().await.ok()? {
             let GroupTopics { topics, has_members: is_active, assigned } = reads;
             let topics = if assigned == AssignmentMode::Shared { SortedSet::new() } else { topics };
-            let group = GroupOffsets { topics, offsets: Vec::new(), is_active, assigned };
+            let group = GroupOffsets { topics, is_active, assigned, ..GroupOffsets::default() };
             groups.insert(id, group);
         }
         for (OffsetKey { group: id, part }, seen) in self.broker.visible_offsets().await.ok()? {
@@ -107,6 +110,9 @@ impl Ops {
                     group.topics.insert(topic.name.clone());
                 }
             }
+        }
+        for key in self.broker.held_offsets().await.ok()? {
+            groups.entry(key.group).or_default().held.insert(key.part);
         }
         groups.retain(|_, group| !group.topics.is_empty() || !group.offsets.is_empty());
         Some(groups)
@@ -186,29 +192,33 @@ fn lags(
         });
         Some(whole.without(read.sum()))
     };
-    let to_metric = |group: &GroupOffsets| GroupGauges { lag: lag(group), is_active: group.is_active };
+    let to_metric = |group: &GroupOffsets| GroupGauges {
+        lag: lag(group),
+        held_records: held_records(catalog, ends, group),
+        is_active: group.is_active,
+    };
     groups.iter().map(|(id, group)| (id.clone(), to_metric(group))).collect()
 }
 
-/// No transaction holds back a share group that reads uncommitted records, so its two lags are the same.
-pub(crate) fn lag_of(ends: &LogEnds, seen: &VisibleOffset) -> GroupLag {
-    let Some(progress) = &seen.share else { return behind(ends, seen.offset) };
-    let readable = if progress.isolation == Isolation::ReadCommitted { ends.last_stable } else { ends.high_watermark };
-    let [to_stable, to_high_watermark] =
-        [readable, ends.high_watermark].map(|end| progress.lag(ends.log_start, end, &ends.unused).unsigned_abs());
-    GroupLag { to_stable, to_high_watermark }
-}
-
-pub(crate) fn behind(ends: &LogEnds, offset: Offset) -> GroupLag {
-    let from = offset.max(ends.log_start);
-    let to = |end: Offset| ends.unused.used_in(from..end).unsigned_abs();
-    GroupLag { to_stable: to(ends.last_stable), to_high_watermark: to(ends.high_watermark) }
+/// Returns the part of the group's lag that is in its held partitions.
+fn held_records(catalog: &Catalog, ends: &SortedMap<PartitionId, LogEnds>, group: &GroupOffsets) -> u64 {
+    let mut records = 0;
+    for part in &group.held {
+        let Some(ends) = ends.get(part) else { continue };
+        let at = group.offsets.binary_search_by_key(part, |(part, _)| *part);
+        if let Some((_, seen)) = at.ok().and_then(|at| group.offsets.get(at)) {
+            records += lag_of(ends, seen).to_stable;
+        } else if catalog.part(*part).is_some_and(|(topic, _)| group.topics.contains(&topic.name)) {
+            records += behind(ends, ends.log_start).to_stable;
+        }
+    }
+    records
 }
 
 #[cfg(test)]
 mod tests {
-    use oncelog_engine::TopicId;
     use oncelog_engine::catalog::{Topic, TopicSettings};
+    use oncelog_engine::{Offset, TopicId};
 
     use super::*;
 
@@ -230,7 +240,7 @@ mod tests {
         let topics = topics.iter().map(|name| TopicName::from(*name)).collect();
         let seen = |offset| VisibleOffset { offset, at_wall_ms: 0, share: None };
         let offsets = offsets.iter().map(|(part, offset)| (PartitionId(*part), seen(*offset))).collect();
-        GroupOffsets { topics, offsets, is_active: true, assigned }
+        GroupOffsets { topics, offsets, held: SortedSet::new(), is_active: true, assigned }
     }
 
     #[test]

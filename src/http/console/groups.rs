@@ -1,7 +1,6 @@
-//! Describes groups of all types, and diagnoses their lag.
+//! Describes groups of all types with their lag.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -9,11 +8,12 @@ use tokio::time::Instant;
 
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::{Catalog, ConfigSource, ConfigValue};
+use oncelog_engine::coordinator::diagnosis::{Diagnosis, Lag, Lags, PendingTxn};
 use oncelog_engine::coordinator::groups::AssignmentMode;
 use oncelog_engine::coordinator::offsets::GroupProgress;
 use oncelog_engine::group::GroupType;
-use oncelog_engine::group::share::letters::REDRIVE_SUFFIX;
 use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, SortedSet};
+use oncelog_runtime::broker::group_lags::READ_BUDGET;
 use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::messages::ShareDetails;
 
@@ -23,18 +23,10 @@ use super::share_groups::{Queue, QueueJson};
 use super::streams_groups::{self, StreamsJson};
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
-use crate::admin::lags::{behind, lag_of};
-use crate::admin::transactions::is_visible;
 use crate::v1::{Holder, Page};
 
 /// Groups that the coordinator describes in one turn.
 const GROUPS_AT_ONCE: usize = 64;
-/// Within this many offsets of the last stable offset, lag is counted in records.
-const COUNTED_LAG: u16 = 1_000;
-/// How long a request reads batch headers. After that, lag is given in offsets only.
-const READ_BUDGET: Duration = Duration::from_millis(500);
-/// A group is slow if its next readable record is older than this.
-const SLOW_MS: i64 = 60_000;
 
 pub(super) const READS: &[ReadRoute] = &[
     get("/v1/groups", |console, caller, _, given| read(FILTERED, console.list_groups(given.listing()?, caller))),
@@ -45,45 +37,6 @@ pub(super) const READS: &[ReadRoute] = &[
         read(caller.needs(Operation::DescribeConfigs, ResourceType::Group, id), console.get_group_settings(id))
     }),
 ];
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-enum Diagnosis {
-    Dropping,
-    /// A streams group has members and no tasks.
-    #[serde(rename = "not_ready")]
-    NotReady,
-    /// The group only keeps the position of a redrive.
-    Redrive,
-    Stopped,
-    Rebalancing,
-    Held,
-    Slow,
-    Idle,
-    Well,
-}
-
-/// Unknown values are `None`.
-#[derive(Clone, Copy, Default, Serialize)]
-struct Lag {
-    lag_stable: Option<u64>,
-    lag_high_watermark: Option<u64>,
-    /// `lag_stable` without markers and aborted records.
-    left_records: Option<u64>,
-    #[serde(skip)]
-    next_age_ms: Option<i64>,
-    /// Whether a transaction has held the partition's readers back for long enough to say so.
-    #[serde(skip)]
-    is_held: bool,
-}
-
-impl Lag {
-    fn readable(&self) -> Option<u64> {
-        self.left_records.or(self.lag_stable)
-    }
-}
-
-type Lags = SortedMap<PartitionId, (Option<LogEnds>, Lag)>;
 
 #[derive(Serialize)]
 struct GroupJson<Members> {
@@ -106,6 +59,7 @@ struct GroupDetail<'a> {
     #[serde(flatten)]
     group: GroupJson<Vec<Value>>,
     offsets: Vec<OffsetJson<'a>>,
+    held_by: Vec<PendingTxn>,
     overtaken: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
     share: Option<QueueJson>,
@@ -145,7 +99,7 @@ impl Console {
         for chunk in ids.chunks(GROUPS_AT_ONCE) {
             let mut groups = self.broker.group_progress(chunk.to_vec()).await?;
             let catalog = self.broker.catalog();
-            groups.iter_mut().for_each(|group| redact(group, caller, &catalog));
+            groups.iter_mut().for_each(|group| group.redact(&caller.permissions, &catalog));
             let ends = self.ends_for(&groups, &catalog).await;
             let mut dropping = SortedSet::new();
             for group in groups.iter().filter(|group| group.group_type == GroupType::Share) {
@@ -184,21 +138,22 @@ impl Console {
     async fn get_group(self: &Arc<Self>, id: &str, caller: &Caller) -> ApiResult {
         let mut group = self.group(id).await?;
         let catalog = self.broker.catalog();
-        redact(&mut group, caller, &catalog);
+        group.redact(&caller.permissions, &catalog);
         let details =
             if group.group_type == GroupType::Share { Some(self.broker.share_details(id.into()).await?) } else { None };
         let ends = self.ends_for(std::slice::from_ref(&group), &catalog).await;
         let blocked = self.ops.blocked(caller).await?.items;
         let reader = caller.clone();
-        let (lags, group) = self
-            .blocking(move |console| (console.lags(&group, &ends, Instant::now() + READ_BUDGET, &reader), group))
+        let (lags, group, ends) = self
+            .blocking(move |console| (console.lags(&group, &ends, Instant::now() + READ_BUDGET, &reader), group, ends))
             .await?;
         let holders: SortedMap<_, _> =
             blocked.iter().map(|entry| ((&*entry.location.topic, entry.location.partition), &entry.holder)).collect();
         let (members, owners) = members_of(&group, details.as_ref(), &catalog, caller);
         let windows: SortedMap<_, _> =
             details.iter().flat_map(|it| &it.windows).map(|(part, it)| (*part, it)).collect();
-        let offsets = lags.iter().filter_map(|(part, (ends, lag))| {
+        let offsets = lags.iter().filter_map(|(part, lag)| {
+            let ends = ends.get(part);
             let (topic, partition) = catalog.part(*part)?;
             let committed = group.offsets.get(part);
             Some(OffsetJson {
@@ -206,12 +161,12 @@ impl Console {
                 partition,
                 committed_offset: committed.map(|commit| commit.offset),
                 committed_unix_ms: committed.map(|commit| commit.at_wall_ms),
-                log_start: ends.as_ref().map(|ends| ends.log_start),
-                last_stable_offset: ends.as_ref().map(|ends| ends.last_stable),
-                high_watermark: ends.as_ref().map(|ends| ends.high_watermark),
+                log_start: ends.map(|ends| ends.log_start),
+                last_stable_offset: ends.map(|ends| ends.last_stable),
+                high_watermark: ends.map(|ends| ends.high_watermark),
                 lag: *lag,
                 owner: owners.get(part).copied(),
-                pending_txn: group.pending.get(part).map(|id| id.as_str()),
+                pending_txn: group.pending.get(part).and_then(|txn| txn.transactional_id.as_deref()),
                 holder: holders.get(&(topic.name.as_str(), partition)).and_then(|holder| holder.as_ref()),
                 queue: windows.get(part).map(|window| Queue::of(window, lag.lag_stable)),
             })
@@ -219,10 +174,11 @@ impl Console {
         let mut offsets: Vec<_> = offsets.collect();
         offsets.sort_by_key(|row| (row.topic, row.partition));
         let is_dropping = details.as_ref().is_some_and(|details| self.is_dropping(details, &catalog, caller));
-        let lag_of = |part| lags.get(&part).and_then(|(_, lag)| lag.lag_stable);
+        let lag_of = |part| lags.get(&part).and_then(|lag| lag.lag_stable);
         self.reply(GroupDetail {
             group: summary(&group, &lags, &catalog, members, is_dropping),
             offsets,
+            held_by: group.held_by(),
             overtaken: overtaking_of(&group, &catalog, caller),
             share: details.as_ref().map(|details| self.describe_queue(id, details, &catalog, caller)),
             streams: group.streams.as_ref().map(|own| streams_groups::describe(own, &lag_of, &catalog, caller)),
@@ -241,7 +197,7 @@ impl Console {
     }
 
     async fn ends_for(&self, groups: &[GroupProgress], catalog: &Catalog) -> SortedMap<PartitionId, LogEnds> {
-        let parts: SortedSet<PartitionId> = groups.iter().flat_map(|group| parts_read(group, catalog)).collect();
+        let parts: SortedSet<PartitionId> = groups.iter().flat_map(|group| group.parts_read(catalog)).collect();
         self.ops.ends_of(parts.into_iter().collect()).await
     }
 
@@ -253,59 +209,7 @@ impl Console {
         deadline: Instant,
         caller: &Caller,
     ) -> Lags {
-        let catalog = self.broker.catalog();
-        let reads = |part| {
-            catalog
-                .part(part)
-                .is_some_and(|(topic, _)| caller.may(Operation::Read, ResourceType::Topic, topic.name.as_str()))
-        };
-        let lag = |part: PartitionId| {
-            let Some(ends) = ends.get(&part) else { return (None, Lag::default()) };
-            let seen = group.offsets.get(&part);
-            let slot = self.broker.router().partitions.slot(part);
-            let from = seen.map_or(0, |commit| commit.offset).max(ends.log_start);
-            let offsets = seen.map_or_else(|| behind(ends, from), |seen| lag_of(ends, seen));
-            let lag = Lag {
-                lag_stable: Some(offsets.to_stable),
-                lag_high_watermark: Some(offsets.to_high_watermark),
-                is_held: slot.is_some_and(|slot| self.is_held_long(&slot.shared.published())),
-                ..Lag::default()
-            };
-            let counted = match offsets.to_stable {
-                0 => Some(Lag { left_records: Some(0), ..lag }),
-                _ if Instant::now() >= deadline || !reads(part) => None,
-                // Records above a start offset may be done, so only the age of the first one is of use.
-                _ if group.group_type == GroupType::Share => self
-                    .with_records(lag, part, from..ends.high_watermark)
-                    .map(|aged| Lag { left_records: None, ..aged }),
-                _ => self.with_records(lag, part, from..ends.last_stable),
-            };
-            (Some(ends.clone()), counted.unwrap_or(lag))
-        };
-        parts_read(group, &catalog).into_iter().map(|part| (part, lag(part))).collect()
-    }
-
-    /// Adds the record count and age from the unread batches' headers. Returns `None` while the partition is
-    /// unreadable.
-    fn with_records(&self, lag: Lag, part: PartitionId, unread: std::ops::Range<Offset>) -> Option<Lag> {
-        let Some(log) = self.broker.reader().readable_now(part) else {
-            self.ops.open_soon([part]);
-            return None;
-        };
-        let log = log.ok()?;
-        let is_near = log.unused().used_in(unread.clone()) <= COUNTED_LAG.into();
-        // For a large lag only the age of the next record is needed, and a few markers may precede that record.
-        let mut heads =
-            self.broker.reader().batch_heads(&log, &unread, if is_near { COUNTED_LAG.into() } else { 32 }).ok()?;
-        let last = heads.last()?.header;
-        let aborted = self.broker.reader().aborted_in(&log, &(unread.start..last.next_offset())).ok()?;
-        heads.retain(|head| !head.header.is_control() && !head.is_among(&aborted));
-        let next = heads.first().map(|head| head.header).or((!is_near).then_some(last));
-        Some(Lag {
-            left_records: is_near.then(|| heads.iter().map(|head| head.records_in(&unread).unsigned_abs()).sum()),
-            next_age_ms: next.filter(|next| next.max_timestamp >= 0).map(|next| self.now_ms() - next.max_timestamp),
-            ..lag
-        })
+        self.broker.group_lags(group, ends, deadline, &caller.permissions, &|part| self.ops.open_soon([part]))
     }
 }
 
@@ -356,26 +260,6 @@ fn members_of<'a>(
     (members, owners)
 }
 
-/// Removes the entries that the caller may not describe (T-914). This must precede any sum or diagnosis.
-fn redact(group: &mut GroupProgress, caller: &Caller, catalog: &Catalog) {
-    let sees = |part: &PartitionId| is_visible(&caller.permissions, catalog, *part);
-    group.offsets.retain(|part, _| sees(part));
-    group.pending.retain(|part, id| sees(part) && caller.sees_transaction(id.as_str()));
-    group.reads.topics.retain(|topic| caller.sees_topic(topic.as_str()));
-}
-
-/// As in the metrics, subscribers read all partitions of a topic, and other consumers those that they commit offsets
-/// for.
-fn parts_read(group: &GroupProgress, catalog: &Catalog) -> SortedSet<PartitionId> {
-    let mut parts: SortedSet<PartitionId> = group.offsets.keys().chain(group.pending.keys()).copied().collect();
-    if group.reads.assigned == AssignmentMode::ByGroup {
-        let committed = parts.iter().filter_map(|part| Some(&catalog.part(*part)?.0.name));
-        let topics: SortedSet<_> = committed.chain(&group.reads.topics).collect();
-        parts.extend(topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|topic| &topic.parts));
-    }
-    parts
-}
-
 fn summary<Members>(
     group: &GroupProgress,
     lags: &Lags,
@@ -383,7 +267,7 @@ fn summary<Members>(
     members: Members,
     is_dropping: bool,
 ) -> GroupJson<Members> {
-    let sum = |of: fn(&Lag) -> Option<u64>| lags.values().map(|(_, lag)| of(lag)).sum();
+    let sum = |of: fn(&Lag) -> Option<u64>| lags.values().map(of).sum();
     GroupJson {
         group_id: group.id.to_string(),
         state: group.description.state,
@@ -391,7 +275,7 @@ fn summary<Members>(
         protocol: group.description.protocol_type.clone(),
         assignor: group.description.protocol.clone(),
         generation: group.generation,
-        diagnosis: if is_dropping { Diagnosis::Dropping } else { diagnose(group, lags) },
+        diagnosis: if is_dropping { Diagnosis::Dropping } else { group.diagnose(lags) },
         members,
         topics: lags.keys().filter_map(|part| Some(catalog.part(*part)?.0.name.to_string())).collect(),
         lag: Lag {
@@ -400,32 +284,5 @@ fn summary<Members>(
             left_records: sum(|lag| lag.left_records),
             ..Lag::default()
         },
-    }
-}
-
-fn diagnose(group: &GroupProgress, lags: &Lags) -> Diagnosis {
-    let any = |applies: fn(&Lag) -> bool| lags.values().any(|(_, lag)| applies(lag));
-    // A group that has committed beyond the last stable offset reads uncommitted, and waits for no transaction.
-    let waits = |(part, (ends, lag)): (&PartitionId, &(Option<LogEnds>, Lag))| {
-        let is_beyond =
-            group.offsets.get(part).map(|commit| commit.offset) > ends.as_ref().map(|ends| ends.last_stable);
-        !is_beyond && lag.is_held && lag.readable() == Some(0) && lag.lag_high_watermark > lag.lag_stable
-    };
-    if group.streams.as_ref().is_some_and(|own| own.not_ready().is_some()) {
-        Diagnosis::NotReady
-    } else if !group.reads.has_members && group.id.as_str().ends_with(REDRIVE_SUFFIX) {
-        Diagnosis::Redrive
-    } else if !group.reads.has_members && any(|lag| lag.readable() > Some(0)) {
-        Diagnosis::Stopped
-    } else if group.keeps_rebalancing {
-        Diagnosis::Rebalancing
-    } else if lags.iter().any(waits) {
-        Diagnosis::Held
-    } else if any(|lag| lag.next_age_ms > Some(SLOW_MS)) {
-        Diagnosis::Slow
-    } else if group.reads.has_members {
-        Diagnosis::Well
-    } else {
-        Diagnosis::Idle
     }
 }

@@ -50,12 +50,9 @@ use oncelog_runtime::owners::partition::published::Published;
 
 use super::ApiError;
 use super::admin::Ops;
-use super::admin::gauges::{held_ms, holds_back};
 pub use port::serve;
 
 const HISTORY_BYTES: usize = 5 << 20;
-/// Every healthy transaction holds readers back for a moment. From this age on, the console says so.
-const LONG_HELD_MS: i64 = 1_000;
 
 type ApiResult = Result<ApiReply, ApiError>;
 
@@ -152,7 +149,7 @@ impl Console {
     }
 
     fn is_held_long(&self, view: &Published) -> bool {
-        holds_back(view) && held_ms(view, self.now_ms()) >= LONG_HELD_MS
+        view.is_held_long(self.now_ms())
     }
 
     fn topic(&self, name: &str) -> Result<Arc<Topic>, ApiError> {

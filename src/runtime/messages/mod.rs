@@ -32,7 +32,8 @@ use oncelog_engine::quota::QuotaError;
 use oncelog_engine::txn::lost::TxnRecords;
 use oncelog_engine::txn::{Addition, ConsumerOffset};
 use oncelog_engine::{
-    GroupId, MemberClaim, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName, TransactionalId,
+    GroupId, MemberClaim, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedSet, TopicId, TopicName,
+    TransactionalId,
 };
 
 use crate::audit::{AuditLines, Author};
@@ -313,6 +314,8 @@ pub enum StateQuery {
     GroupConfigs(GroupId, Vec<String>),
     /// The groups that have configs.
     ConfiguredGroups,
+    /// The offsets that old open transactions carry.
+    HeldOffsets,
     Gauges,
 }
 
@@ -368,6 +371,7 @@ pub enum Reply {
     Share(Box<ShareReply>),
     Configs(Vec<ConfigEntry>),
     GroupIds(Vec<GroupId>),
+    OffsetKeys(SortedSet<OffsetKey>),
     /// OffsetFetch.
     Offsets(Vec<(PartitionId, OffsetLookup)>),
     /// DescribeGroups, in request order, with `None` unless it is a classic group.

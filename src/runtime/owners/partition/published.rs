@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering}
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use oncelog_engine::coordinator::diagnosis::LONG_HELD_MS;
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_engine::{Offset, Producer};
 use oncelog_store::log::LogReader;
@@ -57,6 +58,21 @@ pub struct OldestOpen {
     pub started_wall_ms: i64,
 }
 
+/// Returns whether a transaction blocks `read_committed` consumers. This includes a partition that startup could not
+/// serve because the disk was full, since its consumers wait for the same transaction.
+pub fn holds_back(view: &Published) -> bool {
+    match view.availability {
+        Availability::Open => view.last_stable < view.high_watermark,
+        Availability::Unloaded => view.oldest_open.is_some(),
+        Availability::Damaged | Availability::Gone => false,
+    }
+}
+
+/// Returns the age of the oldest open transaction, or 0.
+pub fn held_ms(view: &Published, wall_ms: i64) -> i64 {
+    view.oldest_open.map_or(0, |open| wall_ms.saturating_sub(open.started_wall_ms).max(0))
+}
+
 impl Published {
     pub fn open(
         log_start: Offset,
@@ -65,6 +81,10 @@ impl Published {
         oldest_open: Option<OldestOpen>,
     ) -> Self {
         Self { availability: Availability::Open, log_start, high_watermark, last_stable, oldest_open }
+    }
+
+    pub fn is_held_long(&self, wall_ms: i64) -> bool {
+        holds_back(self) && held_ms(self, wall_ms) >= LONG_HELD_MS
     }
 
     /// Moves both ends back over the hidden gaps of restores, so that readers can reach them (T-756).

@@ -1,0 +1,192 @@
+//! Says why a group does not get on. The console, `oncelog group show` and the metrics all take the answer from here.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::groups::AssignmentMode;
+use super::offsets::GroupProgress;
+use super::{CoordinatorState, OffsetKey};
+use crate::access::{Operation, Permissions, ResourceType};
+use crate::catalog::Catalog;
+use crate::fields::{Reader, Writer};
+use crate::group::share::letters::REDRIVE_SUFFIX;
+use crate::{Now, PartitionId, SortedMap, SortedSet};
+
+/// Every healthy transaction holds readers back for a moment. From this age on, it is named as a cause.
+pub const LONG_HELD_MS: i64 = 1_000;
+/// A group is slow if its next readable record is older than this.
+const SLOW_MS: i64 = 60_000;
+/// The most transactions that are named for one group.
+const MAX_NAMED: usize = 10;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Diagnosis {
+    Dropping,
+    /// A streams group has members and no tasks.
+    NotReady,
+    /// The group only keeps the position of a redrive.
+    Redrive,
+    Stopped,
+    Rebalancing,
+    /// An open transaction carries the group's offsets, or hides all records that it has left to read.
+    Held,
+    Slow,
+    Idle,
+    Well,
+}
+
+impl Diagnosis {
+    /// [`GroupStatus`] sends the position in this list, so a new one goes at the end, here and in the enum.
+    const ALL: [Self; 9] = [
+        Self::Dropping,
+        Self::NotReady,
+        Self::Redrive,
+        Self::Stopped,
+        Self::Rebalancing,
+        Self::Held,
+        Self::Slow,
+        Self::Idle,
+        Self::Well,
+    ];
+}
+
+/// Unknown values are `None`.
+#[derive(Debug, Clone, Copy, Default, Serialize)]
+pub struct Lag {
+    pub lag_stable: Option<u64>,
+    pub lag_high_watermark: Option<u64>,
+    /// `lag_stable` without markers and aborted records.
+    pub left_records: Option<u64>,
+    #[serde(skip)]
+    pub next_age_ms: Option<i64>,
+    /// Whether a transaction has hidden records from the group for long enough to say so.
+    #[serde(skip)]
+    pub is_held: bool,
+}
+
+impl Lag {
+    fn readable(&self) -> Option<u64> {
+        self.left_records.or(self.lag_stable)
+    }
+}
+
+pub type Lags = SortedMap<PartitionId, Lag>;
+
+/// An open transaction that carries offsets of a group. No consumer can start on their partitions until it ends (T-821).
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct PendingTxn {
+    pub age_ms: i64,
+    /// These two are `None` for a caller who may not describe the id.
+    pub transactional_id: Option<String>,
+    pub time_left_ms: Option<i64>,
+}
+
+impl GroupProgress {
+    /// Removes what the caller may not describe (T-914). This must precede any sum or diagnosis.
+    pub fn redact(&mut self, permissions: &Permissions, catalog: &Catalog) {
+        let sees_topic = |name: &str| permissions.allows(Operation::Describe, ResourceType::Topic, name);
+        let sees = |part: &PartitionId| catalog.part(*part).is_some_and(|(topic, _)| sees_topic(topic.name.as_str()));
+        self.offsets.retain(|part, _| sees(part));
+        self.pending.retain(|part, _| sees(part));
+        self.reads.topics.retain(|topic| sees_topic(topic.as_str()));
+        for txn in self.pending.values_mut() {
+            let id = txn.transactional_id.as_deref().unwrap_or_default();
+            if !permissions.allows(Operation::Describe, ResourceType::TransactionalId, id) {
+                *txn = Arc::new(PendingTxn { age_ms: txn.age_ms, transactional_id: None, time_left_ms: None });
+            }
+        }
+    }
+
+    /// As in the metrics, subscribers read all partitions of a topic, and other consumers those that they commit offsets
+    /// for.
+    pub fn parts_read(&self, catalog: &Catalog) -> SortedSet<PartitionId> {
+        let mut parts: SortedSet<PartitionId> = self.offsets.keys().chain(self.pending.keys()).copied().collect();
+        if self.reads.assigned == AssignmentMode::ByGroup {
+            let committed = parts.iter().filter_map(|part| Some(&catalog.part(*part)?.0.name));
+            let topics: SortedSet<_> = committed.chain(&self.reads.topics).collect();
+            parts.extend(
+                topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|topic| &topic.parts),
+            );
+        }
+        parts
+    }
+
+    /// Returns the old transactions that carry its offsets, the oldest first.
+    pub fn held_by(&self) -> Vec<PendingTxn> {
+        let mut old: Vec<&PendingTxn> =
+            self.pending.values().map(Arc::as_ref).filter(|txn| txn.age_ms >= LONG_HELD_MS).collect();
+        old.sort_unstable();
+        old.dedup();
+        old.into_iter().rev().take(MAX_NAMED).cloned().collect()
+    }
+
+    pub fn diagnose(&self, lags: &Lags) -> Diagnosis {
+        let any = |applies: fn(&Lag) -> bool| lags.values().any(applies);
+        if self.streams.as_ref().is_some_and(|own| own.not_ready().is_some()) {
+            Diagnosis::NotReady
+        } else if !self.reads.has_members && self.id.as_str().ends_with(REDRIVE_SUFFIX) {
+            Diagnosis::Redrive
+        } else if !self.held_by().is_empty() {
+            // Consumers that cannot start often give up or restart, so this cause comes before those symptoms.
+            Diagnosis::Held
+        } else if !self.reads.has_members && any(|lag| lag.readable() > Some(0)) {
+            Diagnosis::Stopped
+        } else if self.keeps_rebalancing {
+            Diagnosis::Rebalancing
+        } else if any(|lag| lag.is_held && lag.readable() == Some(0) && lag.lag_high_watermark > lag.lag_stable) {
+            Diagnosis::Held
+        } else if any(|lag| lag.next_age_ms > Some(SLOW_MS)) {
+            Diagnosis::Slow
+        } else if self.reads.has_members {
+            Diagnosis::Well
+        } else {
+            Diagnosis::Idle
+        }
+    }
+}
+
+impl CoordinatorState {
+    /// Returns the offsets of all groups that old transactions carry.
+    pub fn held_offsets(&self, now: Now) -> SortedSet<OffsetKey> {
+        let old = self.open_transactions().filter(|(_, _, open)| open.age_ms(now) >= LONG_HELD_MS);
+        old.flat_map(|(_, _, open)| open.staged.keys().cloned()).collect()
+    }
+}
+
+/// The diagnosis as oncelog's commands get it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct GroupStatus {
+    pub diagnosis: Diagnosis,
+    pub held_by: Vec<PendingTxn>,
+}
+
+impl GroupStatus {
+    /// The tagged field with which they ask OffsetFetch for it, and in which they get it.
+    pub const TAG: i32 = 0x6F6E;
+    const VERSION: u8 = 1;
+
+    pub fn encode(&self) -> Vec<u8> {
+        let mut out = Writer::versioned(Self::VERSION);
+        out.u8(self.diagnosis as u8);
+        for txn in &self.held_by {
+            out.i64(txn.age_ms).optional_text(txn.transactional_id.as_deref()).i64(txn.time_left_ms.unwrap_or(-1));
+        }
+        out.finish()
+    }
+
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let mut from = Reader::versioned(bytes, Self::VERSION)?;
+        let diagnosis = *Diagnosis::ALL.get(usize::from(from.u8()?))?;
+        let mut held_by = Vec::new();
+        while !from.is_empty() {
+            held_by.push(PendingTxn {
+                age_ms: from.i64()?,
+                transactional_id: from.optional_text()?.map(str::to_owned),
+                time_left_ms: Some(from.i64()?).filter(|ms| *ms >= 0),
+            });
+        }
+        Some(Self { diagnosis, held_by })
+    }
+}
