@@ -113,13 +113,7 @@ fn run() -> Result<ExitCode, Failure> {
             }
             print(txn::run(&args, &admin, &operator, &flags))
         }
-        Command::Fault(args) => {
-            let (admin, operator) = admin(args.admin.as_ref(), &args.credentials, &flags)?;
-            if !matches!(args.subcommand, None | Some(fault::FaultCommand::List)) {
-                announce(args.admin.as_ref(), &admin);
-            }
-            print(fault::run(&args, &admin, &operator))
-        }
+        Command::Fault(args) => return run_fault(&args, &flags),
         Command::ClientMetrics(args) => {
             let (admin, _) = admin(args.admin.as_ref(), &args.credentials, &flags)?;
             print(cli::client_metrics::run(&args, &admin))
@@ -180,6 +174,21 @@ fn check_config(loaded: &LoadedConfig) -> Result<(), Failure> {
 /// Returns the directory that the command names, or else the configured one.
 fn data_dir(named: Option<&Path>, flags: &Flags) -> Result<PathBuf, ConfigError> {
     named.map_or_else(|| Ok(load(flags)?.config.data_dir), |dir| Ok(dir.to_path_buf()))
+}
+
+fn run_fault(args: &fault::Fault, flags: &Flags) -> Result<ExitCode, Failure> {
+    let (admin, operator) = admin(args.admin.as_ref(), &args.credentials, flags)?;
+    if args.subcommand == Some(fault::FaultCommand::Verdicts) {
+        let (output, code) = fault::verdicts(args, &admin).map_err(Failure::System)?;
+        return match print(Ok(output)) {
+            Err(failure) if !failure.is_reader_gone() => Err(failure),
+            Ok(()) | Err(_) => Ok(code),
+        };
+    }
+    if !matches!(args.subcommand, None | Some(fault::FaultCommand::List)) {
+        announce(args.admin.as_ref(), &admin);
+    }
+    print(fault::run(args, &admin, &operator)).map(|()| ExitCode::SUCCESS)
 }
 
 fn run_cluster(args: &cli::cluster::Cluster, flags: &Flags) -> Result<(), Failure> {
@@ -311,6 +320,7 @@ fn serve_temporarily(args: &Run, flags: Flags) -> Result<ExitCode, Failure> {
     };
     let running = runtime.block_on(oncelog_server::start(config.clone(), dependencies))?;
     let status = args.lend(&config, &running, &mut cleanup);
+    let status = status.map(|status| runtime.block_on(args.conclude(&running, status)));
     // The data is removed anyway, so this failure must not replace the result of the tests.
     if let Err(error) = runtime.block_on(running.stop()) {
         tracing::warn!(%error, "the temporary broker did not stop cleanly");

@@ -1,5 +1,6 @@
 //! `oncelog fault`: injects faults through `/v1/faults`.
 
+use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -7,6 +8,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use oncelog_config::HostPort;
 use oncelog_http::admin::faults::{FaultResponse, FaultView};
+use oncelog_http::admin::verdicts::ProbeReport;
 use oncelog_http::admin_client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_http::v1::Page;
 
@@ -82,6 +84,10 @@ pub(crate) enum FaultCommand {
         #[arg(long, alias = "for", value_name = "N", value_parser = values::milliseconds)]
         for_ms: Option<u64>,
     },
+    /// Make each group abort one transaction, to check that its application repeats the aborted work
+    Probe,
+    /// Print what the probe has found, and fail if an application can lose input
+    Verdicts,
     /// Delete all topics, records, groups, offsets and transactions
     Reset,
     /// End one fault, or all faults
@@ -122,8 +128,17 @@ pub(crate) fn run(fault: &Fault, admin: &AdminPort, operator: &str) -> Result<St
     Ok(if path.is_none() { list(&parse_body(&body)?) } else { summary(&parse_body(&body)?) })
 }
 
+/// Returns the output of `fault verdicts`, and its exit code.
+pub(crate) fn verdicts(fault: &Fault, admin: &AdminPort) -> Result<(String, ExitCode), String> {
+    let request = AdminRequest { method: "GET", path: "/v1/faults/probe", operator: None };
+    let body = call_admin(admin, &request, ACTION_TIMEOUT).map_err(|why| why.to_string())?.success()?;
+    let report: ProbeReport = parse_body(&body)?;
+    let output = if fault.json { body } else { report.lines().into_iter().map(|line| escape(line) + "\n").collect() };
+    Ok((output, if report.failed { ExitCode::FAILURE } else { ExitCode::SUCCESS }))
+}
+
 impl FaultCommand {
-    /// Returns the path and query to POST to, or `None` for `list`.
+    /// Returns the path and query to POST to, or `None` for a command that changes nothing.
     pub(super) fn path(&self) -> Option<String> {
         let number = |number: &Option<u64>| number.map(|number| number.to_string());
         let of = |filter: &RequestFilter| {
@@ -131,7 +146,8 @@ impl FaultCommand {
             [("transactional_id", transactional_id), ("client_id", client_id), ("count", number(&count))]
         };
         let (name, parameters) = match self {
-            Self::List => return None,
+            Self::List | Self::Verdicts => return None,
+            Self::Probe => ("probe", Vec::new()),
             Self::Timeout { id } => ("timeout", vec![("transactional_id", Some(id.clone()))]),
             Self::Fence { id } => ("fence", vec![("transactional_id", Some(id.clone()))]),
             Self::HoldMarkers { transactional_id, for_ms } => {
@@ -168,6 +184,7 @@ fn summary(done: &FaultResponse) -> String {
             let FaultView { number, fault, ends_in_ms, .. } = fault;
             format!("{fault} is number {number}; it ends in {} at the latest\n", time(Some(*ends_in_ms)))
         }
+        FaultResponse::Armed(_) => "the probe is armed; run the tests, and then `oncelog fault verdicts`\n".to_owned(),
         FaultResponse::Lifted(page) => format!("{} lifted\n", page.total),
         FaultResponse::Emptied(emptied) => format!(
             "empty after {:.1} ms: {} topics, {} groups and {} open transactions are gone\n",

@@ -281,6 +281,7 @@ labels! {
         DiskFull = "disk_full",
         FailMarkers = "fail_markers",
         Reset = "reset",
+        Probe = "probe",
     }
 
     /// A group's state, under Kafka's names.

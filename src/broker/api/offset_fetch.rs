@@ -72,7 +72,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
             let mut status = None;
             if wants_status && found.topics.is_ok() {
                 let group = GroupId::from(found.group.as_str());
-                status = Box::pin(Arc::clone(&ctx.broker).group_status(group, rights.permissions())).await;
+                status = Box::pin(Arc::clone(&ctx.broker).group_status(group, rights.permissions().clone())).await;
             }
             let mut response = response::single_group(call.version, found, &mut codes);
             if let Some(status) = status {

@@ -67,10 +67,6 @@ impl Rights<'_> {
         self.permissions.is_unrestricted()
     }
 
-    pub(super) fn permissions(self) -> Permissions {
-        self.permissions.clone()
-    }
-
     pub(super) fn allow(self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         self.permissions.allows(operation, resource_type, name)
     }

@@ -15,6 +15,7 @@ use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithRawSiginfo;
 
 use oncelog_config::Config;
+use oncelog_http::admin::verdicts::ProbeReport;
 use oncelog_server::Running;
 
 use super::warn;
@@ -32,6 +33,9 @@ type Signals = SignalsInfo<WithRawSiginfo>;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Run {
+    /// Make each group abort one transaction, and fail if an application can lose input
+    #[arg(long)]
+    chaos: bool,
     /// The command to run. It finds the broker at ONCELOG_CLIENT_BOOTSTRAP and its admin port at ONCELOG_ADMIN__BIND.
     /// Without a command, the addresses are printed as JSON, and the broker runs until standard input closes
     #[arg(value_name = "COMMAND", trailing_var_arg = true)]
@@ -73,6 +77,9 @@ impl Run {
     /// Hands the broker to the test suite, and returns when the suite needs it no more.
     pub(crate) fn lend(&self, config: &Config, running: &Running, cleanup: &mut Cleanup) -> io::Result<ExitStatus> {
         let addresses = Addresses::of(config, running).ok_or_else(|| io::Error::other("the broker has no listener"))?;
+        if self.chaos {
+            running.broker.faults().ok_or_else(|| io::Error::other("--chaos needs faults.enabled"))?.arm_probe();
+        }
         let mut signals = catch_signals()?;
         let Some((program, arguments)) = self.command.split_first() else {
             writeln!(io::stdout(), "{}", serde_json::to_string(&addresses)?)?;
@@ -91,6 +98,21 @@ impl Run {
         let status = wait_for_command(&mut child, &mut signals)?;
         cleanup.watch(None);
         Ok(status)
+    }
+
+    /// Says on standard error what the broker has seen, and returns the status of the whole run.
+    pub(crate) async fn conclude(&self, running: &Running, status: ExitStatus) -> ExitStatus {
+        if !self.chaos {
+            return status;
+        }
+        let has_failed = if let Ok(report) = ProbeReport::of(&running.broker).await {
+            report.lines().into_iter().for_each(warn);
+            report.failed
+        } else {
+            warn("the probe has no verdicts, because the broker has stopped");
+            true
+        };
+        if has_failed && status.success() { ExitStatus::from_raw(1 << 8) } else { status }
     }
 }
 

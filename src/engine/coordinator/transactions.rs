@@ -16,7 +16,7 @@ use super::memory::{StateKind, id_bytes, open_bytes, staged_bytes};
 use super::offsets::{OffsetKey, OffsetMask, StoredOffset};
 use super::rows::{IdCounters, RowKey, RowValue};
 use super::{CoordinatorState, LimitKind, PRODUCER_ID_BLOCK};
-use crate::group::commit_to_unknown;
+use crate::group::{Group, commit_to_unknown};
 use crate::partition::TxnProtocol;
 use crate::txn::end::{
     EndCheck, MarkerState, PendingMarker, PendingMarkers, Resolution, check_end, check_end_by_epoch, end,
@@ -201,18 +201,28 @@ impl CoordinatorState {
         offsets: Vec<(PartitionId, ConsumerOffset)>,
         now: Now,
     ) -> Result<(), Refusal> {
-        self.may_stage(claimed, group_id)?;
-        let new = match self.groups.get(group_id) {
-            Some(group) => {
-                group.may_stage(claim, offsets.iter().map(|(part, _)| *part), self.catalog()).map(|()| None)?
-            }
-            None => Some(commit_to_unknown(claim, false, now)?),
-        };
+        let new = self.check_staging(claimed, group_id, claim, &offsets, now)?;
         let staged = offsets.iter().map(|(_, position)| staged_bytes(claimed.id, group_id, position));
         self.admit_open(claimed.id, staged.fold(0, usize::saturating_add))?;
         self.admit_offsets(group_id, &offsets)?;
         new.map_or(Ok(()), |group| self.create_group(group_id, group))?;
         self.stage_offsets(claimed, group_id, offsets, now)
+    }
+
+    /// Checks the transaction and the member of a TxnOffsetCommit. Returns the group to create, if it does not exist.
+    pub fn check_staging(
+        &self,
+        claimed: TxnClaim<'_>,
+        group_id: &GroupId,
+        claim: &MemberClaim,
+        offsets: &[(PartitionId, ConsumerOffset)],
+        now: Now,
+    ) -> Result<Option<Group>, Refusal> {
+        self.may_stage(claimed, group_id)?;
+        match self.groups.get(group_id) {
+            Some(group) => group.may_stage(claim, offsets.iter().map(|(part, _)| *part), self.catalog()).map(|()| None),
+            None => commit_to_unknown(claim, false, now).map(Some),
+        }
     }
 
     /// Checks that `group` was added to the producer's open transaction (T-242). The errors are those of

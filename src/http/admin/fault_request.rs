@@ -15,6 +15,8 @@ pub(super) enum FaultRequest {
     Fence(String),
     /// Deletes all topics, groups and open transactions.
     Reset,
+    /// Arms the probe.
+    Probe,
     /// Activates a fault until it has triggered `count` times or `lasts_ms` has passed.
     Inject { fault: Fault, count: u32, lasts_ms: i64 },
     /// Removes the fault with this number, or all faults.
@@ -32,6 +34,7 @@ const LOSE_RESPONSE: &str = "lose-answer";
 const ERROR: &str = "error";
 const DISK_FULL: &str = "disk-full";
 const FAIL_MARKERS: &str = "fail-markers";
+const PROBE: &str = "probe";
 const RESET: &str = "reset";
 const LIFT: &str = "lift";
 
@@ -44,6 +47,7 @@ const FAULTS: &[(&str, &[&str])] = &[
     (ERROR, &["api", "error", "transactional_id", "client_id", "count"]),
     (DISK_FULL, &["for_ms"]),
     (FAIL_MARKERS, &["for_ms"]),
+    (PROBE, &[]),
     (RESET, &[]),
     (LIFT, &["number"]),
 ];
@@ -55,6 +59,7 @@ impl FaultRequest {
             Self::TimeOut(_) => TIMEOUT,
             Self::Fence(_) => FENCE,
             Self::Reset => RESET,
+            Self::Probe => PROBE,
             Self::Inject { fault, .. } => fault.name(),
             Self::Lift(_) => LIFT,
         }
@@ -71,6 +76,7 @@ impl FaultRequest {
             TIMEOUT => Self::TimeOut(params.required("transactional_id")?),
             FENCE => Self::Fence(params.required("transactional_id")?),
             RESET => Self::Reset,
+            PROBE => Self::Probe,
             LIFT => Self::Lift(params.number("number", u64::MAX)?),
             HOLD_MARKERS => {
                 let id = params.query.take("transactional_id")?.map(|id| TransactionalId::from(id.as_str()));

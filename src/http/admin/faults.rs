@@ -12,6 +12,7 @@ use oncelog_wire::{Api, codes};
 use super::fault_request::FaultRequest;
 use super::routes::{Call, Right, Route, RouteResult, get, ok, post, refused};
 use super::transactions::unavailable;
+use super::verdicts::ProbeReport;
 use super::{Ops, State};
 use crate::ApiError;
 use crate::v1::{ActionReport, OpsError, Page, Requester};
@@ -19,6 +20,7 @@ use crate::v1::{ActionReport, OpsError, Page, Requester};
 /// Kafka has no such requests, so faults need Alter on the cluster, which can grant all other rights.
 pub(super) const ROUTES: &[Route] = &[
     get("/v1/faults", Right::OnCluster(Operation::Alter), |call| Box::pin(list(call))),
+    get("/v1/faults/probe", Right::OnCluster(Operation::Alter), |call| Box::pin(verdicts(call))),
     post("/v1/faults/{name..}", Right::OnCluster(Operation::Alter), |call| Box::pin(inject(call))),
 ];
 
@@ -35,6 +37,7 @@ pub enum FaultResponse {
     Lifted(Page<FaultView>),
     /// The broker was reset.
     Emptied(ResetReport),
+    Armed(ProbeReport),
 }
 
 /// The counts of what a reset deleted.
@@ -103,6 +106,11 @@ async fn list(call: Call) -> RouteResult {
     ok(&Page::whole(active(&call.state)?))
 }
 
+async fn verdicts(call: Call) -> RouteResult {
+    active(&call.state)?;
+    ok(&ProbeReport::of(&call.ops()?.broker).await.map_err(refused)?)
+}
+
 async fn inject(call: Call) -> RouteResult {
     active(&call.state)?;
     let requester = call.requester()?;
@@ -140,7 +148,7 @@ impl Ops {
                 target: "oncelog::audit", fault, transactional_id = acted.transaction.transactional_id, operator,
                 "the fault has taken effect"
             ),
-            Ok(FaultResponse::Emptied(_) | FaultResponse::Lifted(_)) => {
+            Ok(FaultResponse::Emptied(_) | FaultResponse::Lifted(_) | FaultResponse::Armed(_)) => {
                 tracing::warn!(target: "oncelog::audit", fault, operator, "done");
             }
             Err(why) => tracing::warn!(target: "oncelog::audit", fault, operator, ?why, "the fault is refused"),
@@ -163,6 +171,10 @@ impl Ops {
                 let acted = self.run_action(&id, "fence", fencing).await?;
                 metrics.fault(FaultKind::Fence);
                 Ok(FaultResponse::Acted(Box::new(acted)))
+            }
+            FaultRequest::Probe => {
+                self.broker.faults().ok_or_else(|| OpsError::Forbidden(DISABLED.to_owned()))?.arm_probe();
+                ProbeReport::of(&self.broker).await.map(FaultResponse::Armed)
             }
             FaultRequest::Reset => self.reset_broker().await.map(FaultResponse::Emptied),
             FaultRequest::Inject { fault, count, lasts_ms } => {

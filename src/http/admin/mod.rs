@@ -17,6 +17,7 @@ pub(crate) mod lost_commits;
 mod ops;
 mod routes;
 pub(super) mod transactions;
+pub mod verdicts;
 mod watchdog;
 pub(super) mod whole;
 

@@ -6,18 +6,27 @@ use crate::messages::{Command, Reply};
 use crate::owners::faults::ActiveFault;
 use crate::owners::faults::Faults;
 use oncelog_engine::catalog::TopicPlan;
+use oncelog_engine::coordinator::diagnosis::Lag;
 use oncelog_engine::coordinator::reset::ResetSummary;
-use oncelog_engine::{Refusal, TransactionalId};
+use oncelog_engine::{Offset, PartitionId, Refusal, TransactionalId};
 use std::sync::Arc;
 
 impl Broker {
     /// Returns `None` unless fault injection is enabled.
     pub fn faults(&self) -> Option<&Arc<Faults>> {
-        self.faults.as_ref()
+        self.reader.faults.as_ref()
     }
 
     pub(crate) fn simulates_full_disk(&self) -> bool {
-        self.faults.as_ref().is_some_and(|faults| faults.is_disk_full(self.clock().now()))
+        self.faults().is_some_and(|faults| faults.is_disk_full(self.clock().now()))
+    }
+
+    /// Whether this is the offset of the partition's last visible record. This function blocks on disk reads.
+    pub fn is_last_record(&self, part: PartitionId, offset: Offset) -> bool {
+        let Some(Ok(log)) = self.reader().readable_now(part) else { return false };
+        let Some(ends) = self.served_ends(part).filter(|ends| offset < ends.last_stable) else { return false };
+        let records_until = |end| self.with_records(Lag::default(), &log, offset..end)?.left_records;
+        records_until(offset + 1) == Some(1) && records_until(ends.last_stable) == Some(1)
     }
 
     /// Aborts an open transaction as its timeout would. Waits and fails like [`Broker::abort_txn`].
@@ -27,7 +36,7 @@ impl Broker {
 
     /// Removes one fault, or all for `None`, and releases the markers that they held back.
     pub async fn remove_faults(&self, number: Option<u64>) -> Result<Vec<ActiveFault>, Refusal> {
-        let Some(faults) = &self.faults else { return Ok(Vec::new()) };
+        let Some(faults) = self.faults() else { return Ok(Vec::new()) };
         let removed = faults.remove(number, self.clock().now());
         let held: Vec<u64> = removed.iter().filter_map(|active| active.held).collect();
         if !held.is_empty() {

@@ -74,7 +74,6 @@ pub struct Broker {
     connected: Arc<ConnectedClients>,
     aborts: Aborts,
     settings: SettingsCache,
-    faults: Option<Arc<Faults>>,
 }
 
 #[derive(Debug, Clone)]
@@ -106,13 +105,13 @@ impl Broker {
             connected: Arc::default(),
             aborts: Aborts::default(),
             settings: SettingsCache::default(),
-            faults: None,
         }
     }
 
     #[must_use]
-    pub fn with_faults(self, faults: Option<Arc<Faults>>) -> Self {
-        Self { faults, ..self }
+    pub fn with_faults(mut self, faults: Option<Arc<Faults>>) -> Self {
+        self.reader.faults = faults;
+        self
     }
 
     /// Sets the registry of open connections that the fencing log reads.

@@ -18,11 +18,13 @@ use oncelog_clock::Clock;
 use oncelog_config::Config;
 use oncelog_engine::access::{Access, Permissions, Policy, Principal};
 use oncelog_engine::catalog::Catalog;
+use oncelog_engine::{Offset, TopicKey};
 use oncelog_metrics::Metrics;
 
 use crate::audit::Consumers;
 use crate::cluster::{FollowedLogs, Leadership, Membership, transfers};
 use crate::messages::Command;
+use crate::owners::faults::Faults;
 use crate::policy::policy_of;
 use crate::scheduler::router::Router;
 use aborted_reads::AbortedReads;
@@ -50,6 +52,8 @@ pub struct FetchReader {
     throttling: Throttling,
     consumers: Consumers,
     aborted_reads: Arc<AbortedReads>,
+    /// `None` on a follower, and unless fault injection is enabled.
+    pub(crate) faults: Option<Arc<Faults>>,
     stopping: watch::Sender<bool>,
 }
 
@@ -82,6 +86,7 @@ impl FetchReader {
             denials: Denials::default(),
             throttling: Throttling::new(config.net.quota_burst_ms()),
             consumers: Consumers::default(),
+            faults: None,
             stopping: watch::Sender::new(false),
         }
     }
@@ -167,6 +172,26 @@ impl FetchReader {
 
     pub fn consumers(&self) -> &Consumers {
         &self.consumers
+    }
+
+    pub fn is_probing(&self) -> bool {
+        self.faults.as_ref().is_some_and(|faults| faults.probe().is_some())
+    }
+
+    /// Shows the probe the topic, partition and fetch offset of all partitions in a session, because a rewind can be
+    /// absent from an incremental request. The iterator is not used unless the probe is armed.
+    pub fn probe_fetch<'a>(&self, positions: impl Iterator<Item = (&'a TopicKey, i32, Offset)>) {
+        let Some(mut probe) = self.faults.as_ref().and_then(|faults| faults.probe()) else { return };
+        let catalog = self.catalog();
+        for (key, index, offset) in positions {
+            let topic = match key {
+                TopicKey::Name(name) => catalog.topic(name.as_str()),
+                TopicKey::Id(id) => catalog.topic_by_id(*id),
+            };
+            if let Some(part) = topic.and_then(|topic| topic.part(index)) {
+                probe.note_fetch(part, offset);
+            }
+        }
     }
 
     /// Wakes all tasks that wait in [`stopping`](Self::stopping).

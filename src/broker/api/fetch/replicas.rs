@@ -26,6 +26,10 @@ pub(super) fn nodes_for(ctx: &FetchCtx<'_>, call: &Call, rack: &str) -> Vec<i32>
     let leadership =
         ctx.reader.leadership().filter(|_| call.version >= REPLICA_VERSION && (spreads || !rack.is_empty()));
     let Some(membership) = leadership.map(|leadership| &leadership.membership) else { return Vec::new() };
+    // The probe would not see a rewind on a follower.
+    if ctx.reader.is_probing() {
+        return Vec::new();
+    }
     let view = membership.view();
     let settings = membership.settings();
     let listener = call.peer.listener.as_str();

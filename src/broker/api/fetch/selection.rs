@@ -26,6 +26,13 @@ impl<'a> Wanted<'a> {
         }
     }
 
+    pub(super) fn all(self) -> Box<dyn Iterator<Item = &'a PartitionFetch> + 'a> {
+        match self {
+            Self::Listed(listed) => Box::new(listed.iter()),
+            Self::InSession(session) => Box::new(session.partitions()),
+        }
+    }
+
     pub(super) fn get(self, order: u64) -> Option<&'a PartitionFetch> {
         match self {
             Self::Listed(listed) => listed.get(usize::try_from(order).ok()?),

@@ -1,11 +1,14 @@
 //! What the steps of a turn do besides changing rows. It is collected while they run, and carried out after their commit.
 
-use oncelog_engine::coordinator::clients::LastAbort;
+use std::sync::Arc;
+
+use oncelog_engine::coordinator::clients::{LastAbort, TxnClient};
 use oncelog_engine::coordinator::overtaking::Overtaking;
 use oncelog_engine::coordinator::reset::ResetSummary;
 use oncelog_engine::coordinator::rows::PartitionRow;
+use oncelog_engine::probe::Observation;
 use oncelog_engine::txn::end::Resolution;
-use oncelog_engine::{Now, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
+use oncelog_engine::{GroupId, Now, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
 
 use super::end_txn::SealAttempt;
 use super::waiting::WaitingRequest;
@@ -99,6 +102,12 @@ pub(super) enum AfterCommit {
     },
     Fenced(Box<Fencing>),
     Overtaken(Box<Overtaking>),
+    /// Tells the probe, if it is armed.
+    Observed {
+        group: GroupId,
+        client: Option<Arc<TxnClient>>,
+        observation: Observation,
+    },
     Emit(Event<'static>),
 }
 
@@ -146,6 +155,9 @@ impl Coordinator {
             AfterCommit::Retired(part, decision_id) => self.on_retired(part, decision_id, turn),
             AfterCommit::Catalog(_) => {
                 let Some(all) = changes.take() else { return };
+                if let Some(mut probe) = self.probe() {
+                    probe.note_deleted(&all.deleted);
+                }
                 turn.held.extend(self.cancel_markers(&all.deleted));
                 turn.held.push(self.catalog_update(all));
             }
@@ -160,6 +172,7 @@ impl Coordinator {
                 self.events.emit(&Event::Fenced { fencing: &fencing, previous });
             }
             AfterCommit::Overtaken(overtaking) => self.on_overtaken(&overtaking),
+            AfterCommit::Observed { group, client, observation } => self.on_observed(&group, client, observation),
             AfterCommit::Emit(event) => self.events.emit(&event),
         }
     }

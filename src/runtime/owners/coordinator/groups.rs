@@ -7,6 +7,7 @@ use oncelog_engine::group::GroupReply;
 use oncelog_engine::group::consumer::HeartbeatRequest;
 use oncelog_engine::group::streams::StreamsRequest;
 use oncelog_engine::group::{AnyGroup, Group};
+use oncelog_engine::probe::{Observation, SentOffset};
 use oncelog_engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo};
 
 use super::{AfterCommit, Coordinator, Effects, ROWS_PER_TURN};
@@ -54,7 +55,13 @@ impl Coordinator {
             self.state.may_commit_without_epochs(group, claim)?;
         }
         let overtaken = self.state.overtaken_by_commit(group, claim, offsets, now);
+        let probed = self.probed_offsets(group, offsets);
         self.state.commit_offsets(group, claim, offsets, *retention_ms, now)?;
+        if let Some(sent) = probed
+            && claim.has_generation()
+        {
+            effects.observe(group, None, Observation::Committed(sent));
+        }
         for overtaking in overtaken {
             effects.after_commit.push(AfterCommit::Overtaken(Box::new(overtaking)));
         }
@@ -64,8 +71,17 @@ impl Coordinator {
     pub(super) fn on_overtaken(&mut self, overtaking: &Overtaking) {
         let is_first = self.state.note_overtaking(overtaking);
         let Some((topic, index)) = self.state.catalog().part(overtaking.key.part) else { return };
-        let client = self.state.client_of(&overtaking.id).map(|last| &*last.client);
-        self.events.emit(&Event::Overtaken { overtaking, topic: &topic.name, index, client, is_first });
+        let client = self.state.client_of(&overtaking.id).map(|last| last.client.clone());
+        self.events.emit(&Event::Overtaken {
+            overtaking,
+            topic: &topic.name,
+            index,
+            client: client.as_deref(),
+            is_first,
+        });
+        let Overtaking { ref key, committed, sent: offset, .. } = *overtaking;
+        let sent = SentOffset { part: key.part, topic: topic.name.clone(), index, committed, offset };
+        self.on_observed(&key.group, client, Observation::Overtaken(sent));
     }
 
     pub(super) fn fetch_offsets(
@@ -115,6 +131,7 @@ impl Coordinator {
     fn delete_group(&mut self, id: &GroupId, effects: &mut Effects) -> Result<(), Refusal> {
         let before = self.offsets_in(id, self.state.parts_read_by(id));
         self.state.delete_group(id)?;
+        effects.observe(id, None, Observation::Deleted);
         let moved = moved_offsets(self.state.catalog(), &self.moved_since(id, before));
         effects.audit(|| Some(format!("group deleted: {:?}, offsets [{moved}]", id.as_str())));
         Ok(())

@@ -28,6 +28,7 @@ mod end_txn;
 mod groups;
 mod open_txn;
 mod operator;
+mod probing;
 mod share;
 mod waiting;
 
@@ -92,6 +93,7 @@ impl CoordinatorSettings {
 /// - `waiting.rs`: the requests that wait until a decision is complete.
 /// - `operator.rs`: aborts by an operator, WriteTxnMarkers and injected faults. Aborts continue in `end_txn.rs`.
 /// - `groups.rs`: group membership and committed offsets.
+/// - `probing.rs`: the probe, which tests applications.
 /// - `share.rs`: share groups.
 /// - `admin.rs`: topics, log starts, ACLs, credentials and read-only queries.
 /// - `audit.rs`: the log lines about changes by admin requests.

@@ -211,7 +211,7 @@ impl Coordinator {
                 self.add(command, claimed, &Addition::Group(group.clone()), now, effects).map(drop)
             }
         });
-        let staged = added.and_then(|()| self.state.stage_for_group(claimed, group, claim, offsets.clone(), now));
+        let staged = added.and_then(|()| self.stage_unless_probed(stage, now, effects));
         match staged {
             Err(refusal) => self.report_stale_producer(command, claimed, refusal, now, effects),
             Ok(()) if self.state.is_unguarded(group, claim) => {

@@ -1,17 +1,18 @@
 //! Fault injection, for testing how an application handles failures.
 //!
 //! A fault changes what clients see and when, but breaks no guarantee. A lost response was true, delayed markers are
-//! written eventually, and a request that gets an injected error is not executed. Every fault expires. Unless fault
-//! injection is enabled, the broker has no [`Faults`] and checks for none.
+//! written eventually, and a request that gets an injected error is not executed. Every fault but the probe
+//! expires. Unless fault injection is enabled, the broker has no [`Faults`] and checks for none.
 
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
+use oncelog_engine::probe::Probe;
 use oncelog_engine::{Now, TransactionalId};
 use oncelog_metrics::{FaultKind, Metrics};
 
@@ -121,6 +122,7 @@ pub struct Faults {
     /// The length of the list, so that callers can skip the lock while it is empty.
     count: AtomicUsize,
     state: Mutex<FaultList>,
+    probe: OnceLock<Mutex<Probe>>,
 }
 
 #[derive(Default)]
@@ -131,7 +133,17 @@ struct FaultList {
 
 impl Faults {
     pub fn new(metrics: Arc<Metrics>) -> Self {
-        Self { metrics, count: AtomicUsize::new(0), state: Mutex::default() }
+        Self { metrics, count: AtomicUsize::new(0), state: Mutex::default(), probe: OnceLock::new() }
+    }
+
+    /// Arms the probe for all groups, and forgets its earlier verdicts.
+    pub fn arm_probe(&self) {
+        *self.probe.get_or_init(Mutex::default).lock() = Probe::default();
+    }
+
+    /// Locks the probe, if it is armed.
+    pub fn probe(&self) -> Option<MutexGuard<'_, Probe>> {
+        self.probe.get().map(Mutex::lock)
     }
 
     /// Adds a fault. Returns `None` if there are already [`MAX_FAULTS`].

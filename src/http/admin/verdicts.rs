@@ -1,0 +1,181 @@
+//! Puts what the probe has found into JSON and sentences, for `/v1/faults/probe` and `oncelog run --chaos`.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use oncelog_engine::GroupId;
+use oncelog_engine::group::GroupType;
+use oncelog_engine::probe::{Probe, SentOffset, Trial, Verdict};
+use oncelog_runtime::broker::Broker;
+use oncelog_runtime::waiting::futures::blocking;
+
+use super::transactions::unavailable;
+use crate::v1::{OpsError, SHUTTING_DOWN};
+
+const NOT_ARMED: &str = "the probe is not armed: run `oncelog fault probe` before the tests";
+/// A sentence names at most this many partitions.
+const MAX_NAMED: usize = 4;
+
+#[derive(Debug, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent fields of the JSON response")]
+pub struct ProbeReport {
+    /// Whether a group has skipped input, or a plain commit has overtaken a transaction.
+    pub failed: bool,
+    /// False if the probe has reached its memory limit.
+    pub is_complete: bool,
+    pub findings: Vec<Finding>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Finding {
+    pub kind: FindingKind,
+    pub group_id: String,
+    pub client_id: Option<String>,
+    pub offsets: Vec<FoundOffset>,
+    /// The finding and its remedy, for people.
+    pub message: String,
+}
+
+/// The four verdicts, the warning and the two hints.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FindingKind {
+    Retried,
+    Skipped,
+    Stopped,
+    Untested,
+    Overtaken,
+    AutomaticCommits,
+    MissingPlusOne,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct FoundOffset {
+    pub topic: String,
+    pub partition: i32,
+    /// The offset that the client has sent.
+    pub offset: i64,
+    /// The group's offset at that time.
+    pub committed_offset: i64,
+}
+
+impl ProbeReport {
+    pub async fn of(broker: &Arc<Broker>) -> Result<Self, OpsError> {
+        let groups = broker.list_groups().await.map_err(unavailable)?;
+        let probe = broker.faults().and_then(|faults| faults.probe().as_deref().cloned());
+        let mut probe = probe.ok_or_else(|| OpsError::Conflict(NOT_ARMED.to_owned()))?;
+        let broker = Arc::clone(broker);
+        let judge = move || {
+            for (id, listing) in groups {
+                if listing.group_type != GroupType::Share && probe.closed.iter().all(|(closed, _)| *closed != id) {
+                    probe.open.entry(id).or_default();
+                }
+            }
+            Self::judge(&broker, probe)
+        };
+        blocking(judge).await.map_err(|_| OpsError::Unavailable(SHUTTING_DOWN.to_owned()))
+    }
+
+    /// This function blocks on disk reads.
+    fn judge(broker: &Broker, probe: Probe) -> Self {
+        let is_complete = !probe.is_full();
+        let mut findings = Vec::new();
+        for (group, trial) in probe.closed.into_iter().chain(probe.open) {
+            let mut add = |kind, offsets: &[SentOffset]| findings.push(Finding::new(kind, &group, &trial, offsets));
+            let verdict = match trial.verdict() {
+                Verdict::Retried => FindingKind::Retried,
+                Verdict::Skipped => FindingKind::Skipped,
+                Verdict::Stopped => FindingKind::Stopped,
+                Verdict::Untested => FindingKind::Untested,
+            };
+            add(verdict, &trial.aborted_work());
+            if trial.overtaken.is_some() {
+                add(FindingKind::Overtaken, trial.overtaken.as_slice());
+            } else if trial.echoed.is_some() {
+                add(FindingKind::AutomaticCommits, trial.echoed.as_slice());
+            }
+            let staged: Vec<SentOffset> = trial.staged.values().cloned().collect();
+            if !staged.is_empty() && staged.iter().all(|sent| broker.is_last_record(sent.part, sent.offset)) {
+                add(FindingKind::MissingPlusOne, &staged);
+            }
+        }
+        let failed = findings.iter().any(|found| matches!(found.kind, FindingKind::Skipped | FindingKind::Overtaken));
+        Self { failed, is_complete, findings }
+    }
+
+    pub fn lines(&self) -> Vec<&str> {
+        let mut lines: Vec<&str> = self.findings.iter().map(|found| found.message.as_str()).collect();
+        if lines.is_empty() {
+            lines.push("untested: no group sent offsets in a transaction.");
+        }
+        if !self.is_complete {
+            lines.push("untested: the probe reached its memory limit, and left later groups and partitions alone.");
+        }
+        lines
+    }
+}
+
+impl Finding {
+    fn new(kind: FindingKind, group: &GroupId, trial: &Trial, offsets: &[SentOffset]) -> Self {
+        let client_id = trial.client.as_ref().and_then(|client| client.client_id.clone());
+        let who = match &client_id {
+            Some(client_id) => format!("group {group:?} (client {client_id:?})"),
+            None => format!("group {group:?}"),
+        };
+        let found = |sent: &SentOffset| FoundOffset {
+            topic: sent.topic.to_string(),
+            partition: sent.index,
+            offset: sent.offset,
+            committed_offset: sent.committed,
+        };
+        let message = message(kind, &who, offsets);
+        Self { kind, group_id: group.to_string(), client_id, offsets: offsets.iter().map(found).collect(), message }
+    }
+}
+
+fn message(kind: FindingKind, who: &str, offsets: &[SentOffset]) -> String {
+    let at = places(offsets, |sent| format!("offset {}", sent.offset));
+    let input = places(offsets, |sent| match sent.offset.saturating_sub(1) {
+        last if last == sent.committed => format!("offset {last}"),
+        last => format!("offsets {} to {last}", sent.committed),
+    });
+    match kind {
+        FindingKind::Retried => format!("retried: {who} went back to the input of an aborted transaction: {input}."),
+        FindingKind::Skipped => format!(
+            "skipped: {who} went on without the input of an aborted transaction: {input}. After an abort, seek back to \
+             the committed offsets."
+        ),
+        FindingKind::Stopped => format!(
+            "stopped: {who} did not go on after an aborted transaction: {input}. That is safe if something restarts \
+             the program; otherwise, seek back to the committed offsets after an abort."
+        ),
+        FindingKind::Untested => format!(
+            "untested: {who} moved no offset in a transaction. If it writes results to Kafka, send its offsets in \
+             their transaction."
+        ),
+        FindingKind::Overtaken => format!(
+            "warning: in {who}, a plain commit overtook the transaction with {at}, so a crash would have lost input. \
+             Set enable.auto.commit=false, and commit offsets only in the transaction."
+        ),
+        FindingKind::AutomaticCommits => format!(
+            "hint: automatic commits seem to be on in {who}, which committed {at} again outside its transaction. Set \
+             enable.auto.commit=false."
+        ),
+        FindingKind::MissingPlusOne => format!(
+            "hint: the +1 seems to be missing in {who}, which would read its last records again: {at}. Send the \
+             offset of the last processed record plus one."
+        ),
+    }
+}
+
+fn places(offsets: &[SentOffset], words: fn(&SentOffset) -> String) -> String {
+    let mut named = Vec::new();
+    for sent in offsets.iter().take(MAX_NAMED) {
+        named.push(format!("{} of {}-{}", words(sent), sent.topic, sent.index));
+    }
+    if offsets.len() > MAX_NAMED {
+        named.push(format!("and {} more", offsets.len() - MAX_NAMED));
+    }
+    named.join(", ")
+}
