@@ -1,6 +1,7 @@
 //! `oncelog run`: a temporary broker for one test suite. It runs in this process, so it cannot outlive it.
 
 pub(crate) mod cleanup;
+mod mishaps;
 
 use std::ffi::{OsString, c_int};
 use std::io::{self, Write};
@@ -102,6 +103,7 @@ impl Run {
 
     /// Says on standard error what the broker has seen, and returns the status of the whole run.
     pub(crate) async fn conclude(&self, running: &Running, status: ExitStatus) -> ExitStatus {
+        mishaps::report(running).await;
         if !self.chaos {
             return status;
         }

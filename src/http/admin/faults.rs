@@ -73,7 +73,7 @@ pub struct FaultView {
 }
 
 impl FaultView {
-    fn of(active: ActiveFault, now: Now) -> Self {
+    pub fn of(active: ActiveFault, now: Now) -> Self {
         let ActiveFault { number, fault, left, until_mono_ms, operator, .. } = active;
         let name = fault.name();
         let (requests, code) = match fault {

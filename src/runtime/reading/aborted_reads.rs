@@ -22,7 +22,7 @@ use crate::reading::FetchReader;
 const MAX_READERS: usize = 1_000;
 /// At that limit, a new pair takes the place of those that have read no aborted record for this long.
 const IDLE_MS: i64 = 3_600_000;
-const COUNTING_THREADS: usize = 4;
+const COUNTING_THREADS: u8 = 4;
 const HEADS_PER_READ: usize = 1_024;
 
 /// Decided offsets that a consumer was sent.
@@ -51,13 +51,19 @@ pub struct AbortedReads {
 
 impl AbortedReads {
     pub(super) fn new(metrics: Arc<Metrics>) -> Self {
-        Self { readers: Mutex::default(), threads: Arc::new(Semaphore::new(COUNTING_THREADS)), metrics }
+        Self { readers: Mutex::default(), threads: Arc::new(Semaphore::new(COUNTING_THREADS.into())), metrics }
     }
 
     pub fn readers_of(&self, topic: TopicId) -> Vec<AbortedReader> {
         let readers = self.readers.lock();
         let of_topic = readers.range((topic, String::new())..).take_while(|((id, _), _)| *id == topic);
         of_topic.map(|(_, reader)| reader.clone()).collect()
+    }
+
+    /// Waits for the counts that have begun, and returns the readers of all topics, including deleted ones.
+    pub async fn all_readers(&self) -> Vec<AbortedReader> {
+        drop(self.threads.acquire_many(COUNTING_THREADS.into()).await);
+        self.readers.lock().values().cloned().collect()
     }
 
     fn add(&self, sent: &SentOffsets, client: &Arc<TxnClient>, records: u64, wall_ms: i64) {

@@ -7,8 +7,9 @@ use oncelog_engine::coordinator::overtaking::Overtaking;
 use oncelog_engine::coordinator::reset::ResetSummary;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::probe::Observation;
-use oncelog_engine::txn::end::Resolution;
+use oncelog_engine::txn::end::{EndCause, Resolution};
 use oncelog_engine::{GroupId, Now, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
+use oncelog_metrics::{FencingReason, PreviousClient};
 
 use super::end_txn::SealAttempt;
 use super::waiting::WaitingRequest;
@@ -139,6 +140,30 @@ impl Coordinator {
 
     fn on_aborted(&mut self, id: &TransactionalId, Decision { cause, open_ms, now, .. }: Decision) {
         self.state.note_abort(id, LastAbort { cause, open_ms, at_wall_ms: now.wall_ms });
+        // A timeout that a test has injected comes early, and is no mishap.
+        if let Some(faults) = &self.faults
+            && cause == EndCause::Timeout
+            && let Some(txn) = self.state.txns.get(id)
+            && open_ms >= i64::from(txn.timeout_ms)
+        {
+            faults.mishaps().add_timeout(id, txn.timeout_ms);
+        }
+    }
+
+    fn on_fenced(&self, fencing: &Fencing) {
+        let previous = self.events.previous_client(fencing);
+        self.events.emit(&Event::Fenced { fencing, previous });
+        let Some(faults) = &self.faults else { return };
+        let Fencing { id, old_client: Some(old), new_client: Some(new), .. } = fencing else { return };
+        // A right program may replace its producer before it has closed the old one, so that must have been at work.
+        let was_at_work = if fencing.reason == FencingReason::StaleEpoch {
+            old.client != *new && self.state.client_of(id).is_some_and(|last| last.takeover.is_some())
+        } else {
+            fencing.aborts && previous == Some(PreviousClient::Connected)
+        };
+        if was_at_work {
+            faults.mishaps().add_takeover(id, &old.client, new);
+        }
     }
 
     fn act(&mut self, action: AfterCommit, now: Now, changes: &mut Option<CatalogChange>, turn: &mut CoordinatorTurn) {
@@ -167,10 +192,7 @@ impl Coordinator {
                 turn.held.push(Outgoing::Audit(lines));
                 turn.held.extend(replies);
             }
-            AfterCommit::Fenced(fencing) => {
-                let previous = self.events.previous_client(&fencing);
-                self.events.emit(&Event::Fenced { fencing: &fencing, previous });
-            }
+            AfterCommit::Fenced(fencing) => self.on_fenced(&fencing),
             AfterCommit::Overtaken(overtaking) => self.on_overtaken(&overtaking),
             AfterCommit::Observed { group, client, observation } => self.on_observed(&group, client, observation),
             AfterCommit::Emit(event) => self.events.emit(&event),

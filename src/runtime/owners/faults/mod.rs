@@ -4,6 +4,7 @@
 //! written eventually, and a request that gets an injected error is not executed. Every fault but the probe
 //! expires. Unless fault injection is enabled, the broker has no [`Faults`] and checks for none.
 
+pub mod mishaps;
 #[cfg(test)]
 mod tests;
 
@@ -15,6 +16,8 @@ use parking_lot::{Mutex, MutexGuard};
 use oncelog_engine::probe::Probe;
 use oncelog_engine::{Now, TransactionalId};
 use oncelog_metrics::{FaultKind, Metrics};
+
+use mishaps::Mishaps;
 
 /// The limit on active faults.
 pub const MAX_FAULTS: usize = 100;
@@ -123,6 +126,7 @@ pub struct Faults {
     count: AtomicUsize,
     state: Mutex<FaultList>,
     probe: OnceLock<Mutex<Probe>>,
+    mishaps: Mutex<Mishaps>,
 }
 
 #[derive(Default)]
@@ -133,7 +137,17 @@ struct FaultList {
 
 impl Faults {
     pub fn new(metrics: Arc<Metrics>) -> Self {
-        Self { metrics, count: AtomicUsize::new(0), state: Mutex::default(), probe: OnceLock::new() }
+        Self {
+            metrics,
+            count: AtomicUsize::new(0),
+            state: Mutex::default(),
+            probe: OnceLock::new(),
+            mishaps: Mutex::default(),
+        }
+    }
+
+    pub fn mishaps(&self) -> MutexGuard<'_, Mishaps> {
+        self.mishaps.lock()
     }
 
     /// Arms the probe for all groups, and forgets its earlier verdicts.
@@ -159,6 +173,8 @@ impl Faults {
             let added = ActiveFault { number: state.last, fault, left, until_mono_ms, operator, held: None };
             if matches!(added.fault, Fault::DiskFull | Fault::FailMarkers) {
                 self.report(&added);
+            } else if self.mishaps().unfired.len() < MAX_FAULTS {
+                self.mishaps().unfired.push(added.clone());
             }
             state.active.push(added.clone());
             Some(added)
@@ -280,6 +296,7 @@ impl Faults {
     }
 
     fn report(&self, active: &ActiveFault) {
+        self.mishaps().unfired.retain(|unfired| unfired.number != active.number);
         self.metrics.fault(active.fault.kind());
         let ActiveFault { number, left, operator, .. } = active;
         let fault = active.fault.name();

@@ -1,0 +1,45 @@
+//! Ends a run with what went wrong. Clients report these things badly or not at all.
+
+use oncelog_engine::coordinator::clients::TxnClient;
+use oncelog_http::admin::faults::FaultView;
+use oncelog_server::Running;
+
+use crate::cli::table::{time, warn};
+
+pub(super) async fn report(running: &Running) {
+    let broker = &running.broker;
+    let mishaps = broker.faults().map(|faults| faults.mishaps().clone()).unwrap_or_default();
+    for (id, timeout_ms) in mishaps.timeouts {
+        warn(&format!(
+            "a transaction of {id:?} timed out after {}, which fenced its producer. End it sooner, or raise \
+             transaction.timeout.ms.",
+            time(Some(timeout_ms.into()))
+        ));
+    }
+    for (id, [old, new]) in mishaps.takeovers {
+        warn(&format!(
+            "{} fenced {}, which was still at work. Both use the transactional.id {id:?}; give each its own, or \
+             close the old producer first.",
+            named(&new),
+            named(&old)
+        ));
+    }
+    for reader in broker.reader().aborted_reads().all_readers().await {
+        warn(&format!(
+            "{} read aborted records of topic {:?} ({} in all). Set isolation.level=read_committed.",
+            named(&reader.client),
+            reader.topic,
+            reader.records
+        ));
+    }
+    for unfired in mishaps.unfired {
+        let view = FaultView::of(unfired, broker.clock().now());
+        let words = [Some(view.fault), view.api, view.error, view.transactional_id, view.client_id];
+        let words: Vec<String> = words.into_iter().flatten().collect();
+        warn(&format!("fault {} ({}) never fired, because no request matched it.", view.number, words.join(" ")));
+    }
+}
+
+fn named(client: &TxnClient) -> String {
+    format!("client {:?} at {}", client.client_id.as_deref().unwrap_or_default(), client.address)
+}

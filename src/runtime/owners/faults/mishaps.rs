@@ -1,0 +1,35 @@
+//! What has gone wrong on a broker for tests, which `oncelog run` reports at its end.
+
+use std::sync::Arc;
+
+use oncelog_engine::coordinator::clients::TxnClient;
+use oncelog_engine::{SortedMap, TransactionalId};
+
+use super::ActiveFault;
+
+/// The first ones are enough to find the cause. An id has at most 32 KiB, so a list takes less than 1 MiB.
+const MAX_IDS: usize = 20;
+
+#[derive(Debug, Clone, Default)]
+pub struct Mishaps {
+    /// The ids whose transaction has timed out, each with its timeout in milliseconds.
+    pub timeouts: SortedMap<TransactionalId, i32>,
+    /// The ids that were taken from a working producer, each with the old and the new client.
+    pub takeovers: SortedMap<TransactionalId, [Arc<TxnClient>; 2]>,
+    /// The faults that have not been triggered, including those that have ended. They have the limit of active faults.
+    pub unfired: Vec<ActiveFault>,
+}
+
+impl Mishaps {
+    pub(crate) fn add_timeout(&mut self, id: &TransactionalId, timeout_ms: i32) {
+        if self.timeouts.len() < MAX_IDS {
+            self.timeouts.insert(id.clone(), timeout_ms);
+        }
+    }
+
+    pub(crate) fn add_takeover(&mut self, id: &TransactionalId, old: &Arc<TxnClient>, new: &Arc<TxnClient>) {
+        if self.takeovers.len() < MAX_IDS {
+            self.takeovers.insert(id.clone(), [old, new].map(Arc::clone));
+        }
+    }
+}
