@@ -19,7 +19,7 @@ use crate::raw::groups::reads;
 use crate::raw::txn::Member;
 
 /// Runs a command against the broker at this address.
-fn ask(at: impl ToString, line: &str) -> Said {
+pub(crate) fn ask(at: impl ToString, line: &str) -> Said {
     let dir = TempDir::new().unwrap();
     run(oncelog(dir.path()).args(line.split(' ')).args(["--bootstrap", &at.to_string()]))
 }

@@ -40,7 +40,7 @@ fn declaring(name: &str, partitions: i32) -> TestBroker {
 }
 
 /// Starts a broker with a manual clock.
-fn by_hand() -> (TestBroker, Clock) {
+pub(crate) fn by_hand() -> (TestBroker, Clock) {
     let clock = Clock::manual(1_700_000_000_000);
     let hand = clock.clone();
     (TestBroker::on(|config| config.faults.enabled = true, |parts| parts.clock = hand), clock)
@@ -62,7 +62,7 @@ fn post(broker: &TestBroker, fault: &str, headers: &str) -> (u16, Value) {
 }
 
 /// Requests a fault and asserts success.
-fn cause(broker: &TestBroker, fault: &str) -> Value {
+pub(crate) fn cause(broker: &TestBroker, fault: &str) -> Value {
     let (status, said) = ask(broker, fault);
     assert_eq!(status, 200, "{fault}: {said}");
     said

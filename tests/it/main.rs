@@ -9,6 +9,7 @@ mod broker;
 mod abandoned_requests;
 mod acks_one;
 mod admin;
+mod applications;
 mod audit;
 mod backup;
 mod bad_batches;

@@ -12,6 +12,10 @@ use tempfile::{TempDir, tempdir};
 
 use super::child::{eventually, page, run, until};
 use super::{PROGRAM, oncelog, serve};
+use crate::console::open;
+use crate::raw::Client;
+use crate::raw::data::Isolation::ReadUncommitted;
+use crate::raw::txn::Member;
 
 fn command(dir: &TempDir, words: &[&str]) -> Command {
     let mut command = oncelog(dir.path());
@@ -37,7 +41,9 @@ fn exit_code(child: &mut Child) -> Option<i32> {
 
 #[test]
 fn the_exit_code_is_that_of_the_command() {
-    let rows: [(&[&str], i32, &str); 9] = [
+    let rows: [(&[&str], i32, &str); 11] = [
+        (&["--chaos", "--", "true"], 0, "untested: no group"),
+        (&["--chaos", "--set", "faults.enabled=false", "--", "true"], 1, "--chaos needs faults.enabled"),
         (&["--", PROGRAM, "cluster", "status"], 2, "could only reach a real cluster"),
         (&["--", "true"], 0, ""),
         (&["sh", "-c", "echo $0 >&2; exit 7", "--set"], 7, "--set"),
@@ -164,4 +170,52 @@ fn only_a_lasting_broker_warns_of_faults_on_loopback() {
     assert!(said.code == Some(0) && !said.stderr.contains("faults.enabled"), "{said:?}");
     let server = serve(&["faults.enabled=true"]);
     until("the warning", || server.log().contains("faults.enabled: any client"));
+}
+
+#[test]
+fn a_run_ends_with_what_went_wrong() {
+    let script = r#"{ "$PROGRAM" fault error Heartbeat 16; "$PROGRAM" fault lift; "$PROGRAM" fault hold-markers --for-ms 1
+        } >/dev/null 2>&1; echo "$ONCELOG_CLIENT_BOOTSTRAP"; cat; exit $0"#;
+    for (flag, own_code, code) in [("--", "0", 0), ("--chaos", "0", 1), ("--chaos", "7", 7)] {
+        let dir = tempdir().unwrap();
+        let mut command = command(&dir, &[flag, "sh", "-c", script, own_code]);
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let address = BufReader::new(child.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
+        let address = address.replace("localhost", "127.0.0.1");
+        let [mut old, mut new] = ["old", "new"].map(|name| Client::connect(address.parse().unwrap()).named(Some(name)));
+        assert_eq!(old.create_topic("t", 1), 0);
+        let [_, zombie] = ["replaced", "zombie"].map(|id| [old.owner(id), new.owner(id)][0]);
+        assert_ne!(old.add_partitions("zombie", zombie, &[("t", 0)]), [0]);
+        open(&mut old, "twin", 2);
+        let owner = open(&mut new, "twin", 1);
+        assert_eq!(new.add_offsets("twin", owner, "g"), 0);
+        for offset in [1, 2] {
+            new.txn_offset_commit("twin", owner, "g", &Member::default(), ("t", 0, offset));
+        }
+        new.end_txn_surely("twin", owner, true);
+        assert_eq!(old.fetch("t", 0, 1, ReadUncommitted).code, 0);
+        let (_, slow) = new.init_producer(Some("slow"), 1);
+        assert_eq!(new.add_partitions("slow", slow, &[("t", 0)]), [0]);
+        until("the timeout", || new.state_of("slow").is_ok_and(|state| state == "CompleteAbort"));
+
+        let output = child.wait_with_output().unwrap();
+        let errors = String::from_utf8(output.stderr).unwrap();
+        let lines: Vec<&str> = errors.lines().filter(|line| line.starts_with("oncelog: ")).collect();
+        let mut expected = vec![
+            r#"a transaction of "slow" timed out after 1 ms"#,
+            r#"fenced client "old""#,
+            r#"Both use the transactional.id "zombie""#,
+            r#"read aborted records of topic "t" (1 in all)"#,
+            "fault 1 (error Heartbeat NOT_COORDINATOR) never fired",
+        ];
+        if flag == "--chaos" {
+            expected.push(r#"skipped: group "g" (client "new")"#);
+        }
+        assert_eq!(
+            (output.status.code(), output.stdout.len(), lines.len()),
+            (Some(code), 0, expected.len()),
+            "{errors}"
+        );
+        assert!(lines.iter().zip(expected).all(|(line, words)| line.contains(words)), "{errors}");
+    }
 }

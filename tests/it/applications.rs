@@ -1,0 +1,230 @@
+//! What the broker tells an application about its own mistakes (T-624 to T-626).
+
+use oncelog_test_support::error_codes::{ILLEGAL_GENERATION, PRODUCER_FENCED, UNKNOWN_MEMBER_ID};
+use serde_json::{Value, json};
+
+use crate::broker::TestBroker;
+use crate::commands::{ask, told, told_json};
+use crate::console::{fields, open};
+use crate::faults::{by_hand, cause};
+use crate::operators::series;
+use crate::raw::Client;
+use crate::raw::batch::{Batch, Pid};
+use crate::raw::data::Isolation::ReadCommitted;
+use crate::raw::groups::reads;
+use crate::raw::http::request;
+use crate::raw::txn::{Member, txn_offset_commit_request};
+use Step::{Abort, Commit, DeleteGroup, Fault, Fetch, Operator, Plain, Refused, Rejoin, Sent, Stranger};
+
+#[derive(Debug, Clone, Copy)]
+enum Step {
+    /// A TxnOffsetCommit with these partitions and offsets succeeds.
+    Sent(&'static [(i32, i64)]),
+    /// The probe refuses it, and the application aborts.
+    Refused(&'static [(i32, i64)]),
+    /// It comes from an unknown member.
+    Stranger,
+    Commit,
+    Abort,
+    /// The member commits this offset of partition 0.
+    Plain(i64),
+    /// The member leaves, and an operator commits it.
+    Operator(i64),
+    Rejoin,
+    DeleteGroup,
+    Fetch(i32, i64),
+    Fault(&'static str),
+}
+
+/// The only member of group `g`, with the transactional id `app`. Its input `in` has 30 records in each of two partitions.
+struct Application<'a> {
+    broker: &'a TestBroker,
+    client: Client,
+    member: Member,
+    owner: Pid,
+}
+
+impl<'a> Application<'a> {
+    fn start(broker: &'a TestBroker) -> Self {
+        let mut client = broker.connect();
+        assert_eq!([client.create_topic("in", 2), client.create_topic("t", 1)], [0, 0]);
+        for part in 0..2 {
+            assert_eq!(client.produce("in", part, None, &Batch::plain(30)).code, 0);
+        }
+        let member = join(&mut client);
+        let owner = open(&mut client, "app", 1);
+        Self { broker, client, member, owner }
+    }
+
+    fn send(&mut self, member: &Member, offsets: &[(i32, i64)]) -> i16 {
+        assert_eq!(self.client.add_offsets("app", self.owner, "g"), 0);
+        let one = |&(part, offset): &(i32, i64)| {
+            txn_offset_commit_request("app", self.owner, "g", member, ("in", part, offset))
+        };
+        let request = one(&offsets[0]).with_topics(offsets.iter().flat_map(|offset| one(offset).topics).collect());
+        self.client.call(3, &request).topics[0].partitions[0].error_code
+    }
+
+    fn play(&mut self, what: &str, steps: &[Step]) {
+        for step in steps {
+            let member = self.member.clone();
+            match *step {
+                Sent(offsets) => assert_eq!(self.send(&member, offsets), 0, "{what}: {step:?}"),
+                Refused(offsets) => {
+                    assert_eq!(self.send(&member, offsets), ILLEGAL_GENERATION, "{what}: {step:?}");
+                    self.play(what, &[Abort]);
+                }
+                Stranger => assert_eq!(self.send(&Member { id: "x".to_owned(), ..member }, TEN), UNKNOWN_MEMBER_ID),
+                Commit => self.client.end_txn_surely("app", self.owner, true),
+                Abort => self.client.end_txn_surely("app", self.owner, false),
+                Plain(offset) => assert_eq!(self.client.offset_commit("g", &member, "in", 0, offset), 0),
+                Operator(offset) => {
+                    self.client.leave("g", &member);
+                    assert_eq!(self.client.offset_commit("g", &Member::default(), "in", 0, offset), 0);
+                }
+                Rejoin => {
+                    self.client.leave("g", &member);
+                    self.member = join(&mut self.client);
+                }
+                DeleteGroup => {
+                    self.client.leave("g", &member);
+                    assert_eq!(self.client.delete_groups(1, &["g"])[0].1, 0);
+                }
+                Fetch(part, offset) => assert_eq!(self.client.fetch("in", part, offset, ReadCommitted).code, 0),
+                Fault(fault) => drop(cause(self.broker, fault)),
+            }
+        }
+    }
+}
+
+fn join(client: &mut Client) -> Member {
+    let member = client.join("g", "consumer", &reads("in"));
+    assert_eq!(client.sync("g", &member, &[]), 0);
+    member
+}
+
+fn admin_json(broker: &TestBroker, path: &str) -> Value {
+    request(broker.admin(), &format!("GET /v1/{path}"), &["Host: localhost"], "").json()
+}
+
+const TEN: &[(i32, i64)] = &[(0, 10)];
+const TWENTY: &[(i32, i64)] = &[(0, 20)];
+const BOTH: &[(i32, i64)] = &[(0, 10), (1, 10)];
+
+#[test]
+fn the_probe_judges_what_follows_its_refusal() {
+    let rows: &[(&str, &[Step], &str)] = &[
+        ("a rewind", &[Refused(TEN), Fetch(0, 0), Sent(TWENTY), Commit], "retried"),
+        ("from memory", &[Refused(TEN), Sent(TEN), Commit, Sent(TWENTY)], "retried"),
+        ("carried over", &[Refused(TEN), Refused(TWENTY), Sent(TWENTY)], "retried"),
+        ("no rewind", &[Refused(TEN), Fetch(0, 10), Refused(TWENTY), Fetch(0, 10)], "skipped"),
+        ("on to another partition", &[Refused(TEN), Sent(&[(1, 10)])], "skipped"),
+        ("with all positions", &[Refused(TEN), Refused(BOTH)], "skipped"),
+        ("one of two is rewound", &[Refused(BOTH), Fetch(0, 0), Sent(TWENTY)], "skipped"),
+        ("half of a retry", &[Refused(BOTH), Sent(TEN)], "stopped"),
+        ("an exit", &[Fault("lift"), Refused(TEN)], "stopped"),
+        ("nothing moves", &[Sent(&[(0, 0)]), Commit, Plain(10)], "untested"),
+        ("a request that fails anyway", &[Stranger], "untested"),
+        ("a reset", &[Refused(TEN), Refused(TWENTY), Fault("reset")], "skipped"),
+        ("a new group", &[Refused(TEN), DeleteGroup, Rejoin, Refused(TEN), Fetch(0, 0)], "stopped retried"),
+        ("an echo", &[Refused(TEN), Sent(TEN), Commit, Plain(10)], "retried automatic_commits"),
+        ("overtaken", &[Refused(TEN), Sent(TEN), Plain(10)], "retried overtaken"),
+        ("no +1", &[Refused(TEN), Fetch(0, 0), Sent(&[(0, 29), (1, 29)]), Commit], "retried missing_plus_one"),
+        ("one is at its end", &[Refused(TEN), Fetch(0, 0), Sent(&[(0, 29), (1, 30)]), Commit], "retried"),
+    ];
+    let (broker, _) = by_hand();
+    for (what, steps, expected) in rows {
+        cause(&broker, "reset");
+        cause(&broker, "probe");
+        Application::start(&broker).play(what, steps);
+        let report = admin_json(&broker, "faults/probe");
+        let kinds = report["findings"].as_array().unwrap().iter().map(|found| found["kind"].as_str().unwrap());
+        assert_eq!(kinds.collect::<Vec<_>>().join(" "), *expected, "T-626: {what}");
+        assert_eq!(report["failed"], expected.contains("skipped") || expected.contains("overtaken"), "{what}");
+    }
+    cause(&broker, "reset");
+    Application::start(&broker).play("a reset arms it again", &[Refused(TEN)]);
+}
+
+#[test]
+fn only_a_members_commit_of_uncommitted_work_is_reported() {
+    let rows: &[(&str, &[Step], bool)] = &[
+        ("to the offset", &[Sent(TEN), Plain(10), Plain(10)], true),
+        ("past it", &[Sent(TEN), Plain(20)], true),
+        ("before the offsets", &[Plain(0), Plain(10), Plain(10), Sent(TEN)], true),
+        ("short of it", &[Sent(TEN), Plain(9)], false),
+        ("after the transaction", &[Sent(TEN), Commit, Plain(10), Sent(TEN)], false),
+        ("the transaction moves nothing", &[Sent(TEN), Commit, Sent(TEN), Plain(20)], false),
+        ("a first commit", &[Plain(10), Sent(TEN)], false),
+        ("a filter", &[Plain(0), Plain(10), Sent(BOTH), Commit, Sent(TEN)], false),
+        ("a later member goes back", &[Plain(0), Plain(20), Rejoin, Sent(TEN)], false),
+        ("an operator", &[Sent(TEN), Operator(20)], false),
+    ];
+    let (broker, _) = by_hand();
+    let counted = || series(&broker, "oncelog_transactions_overtaken_total");
+    for (what, steps, warns) in rows {
+        cause(&broker, "reset");
+        let before = counted();
+        Application::start(&broker).play(what, steps);
+        assert_eq!(counted() - before, f64::from(*warns), "T-625: {what}");
+        assert_eq!(broker.get("groups/g")["overtaken"]["transactional_id"] == "app", *warns, "{what}");
+    }
+}
+
+#[test]
+fn a_plain_commit_does_not_end_a_lost_commit() {
+    let rows: &[(&str, &[Step], &[Step], u64)] = &[
+        ("a repetition", &[], &[Sent(TEN), Commit, Plain(11)], 0),
+        ("overtaken", &[Plain(10)], &[Sent(TWENTY), Commit], 1),
+        ("the consumer commits as it closes", &[], &[Plain(10)], 1),
+        ("any commit before the abort", &[Operator(10)], &[], 1),
+    ];
+    let (broker, _) = by_hand();
+    for (what, before, after, listed) in rows {
+        cause(&broker, "reset");
+        let mut app = Application::start(&broker);
+        app.play(what, &[&[Sent(TEN)], *before, &[Fault("timeout?transactional_id=app")]].concat());
+        assert_eq!(app.client.end_txn("app", app.owner, true), PRODUCER_FENCED);
+        app.owner = app.client.owner("app");
+        app.play(what, after);
+        assert_eq!(broker.get("lost-commits")["total"], *listed, "T-624: {what}");
+    }
+}
+
+#[test]
+fn the_console_the_command_and_the_metric_agree_on_pending_offsets() {
+    let (broker, clock) = by_hand();
+    let mut app = Application::start(&broker);
+    let check = |diagnosis: &str, held_records: f64| {
+        let shown = fields(&broker.get("groups/g"), "diagnosis held_by");
+        assert_eq!(shown, fields(&told_json(&broker, "group show g"), "diagnosis held_by"));
+        assert_eq!(shown[0], diagnosis);
+        assert_eq!(series(&broker, "oncelog_group_held_records{group=\"g\"}"), held_records);
+        shown
+    };
+    app.play("", &[Plain(4), Sent(BOTH)]);
+    check("well", 0.0);
+    clock.advance(1_000);
+    let left = &admin_json(&broker, "transactions/app")["time_left_ms"];
+    assert_eq!(check("held", 56.0)[1], json!([{"transactional_id": "app", "age_ms": 1_000, "time_left_ms": left}]));
+    assert!(told(&broker, "group show g").contains("pending in the transaction of app, which times out in "));
+    assert!(ask(broker.address(), "consume t").stderr.contains("hides the records of t-0 from offset 0 on"));
+    app.play("", &[Abort]);
+    check("well", 0.0);
+    assert_eq!(told(&broker, "consume t"), "");
+}
+
+#[test]
+fn an_id_shows_its_last_abort_and_a_connected_twin() {
+    let (broker, _) = by_hand();
+    let mut app = Application::start(&broker);
+    let shown = || admin_json(&broker, "transactions/app");
+    assert_eq!(fields(&shown(), "last_abort taken_over"), json!([null, null]));
+    app.play("", &[Abort, Sent(TEN), Commit, Sent(TWENTY)]);
+    assert_eq!(shown()["last_abort"]["cause"], "client");
+    open(&mut broker.connect(), "app", 1);
+    assert_eq!(shown()["last_abort"]["cause"], "fenced");
+    assert_eq!(shown()["taken_over"]["from_address"], app.client.own_address().to_string());
+    cause(&broker, "timeout?transactional_id=app");
+    assert_eq!(shown()["last_abort"]["cause"], "timeout");
+}
