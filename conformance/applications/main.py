@@ -1,0 +1,59 @@
+"""Runs each program as the command of `oncelog run --chaos`, through `drive.py`, and reads the run's last lines."""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+HERE = Path(__file__).parent
+CACHE, WORK = Path(os.environ["CACHE"]), Path(os.environ["WORK"])
+
+
+def java(stack: str, *words: str) -> list[str]:
+    return [*os.environ["JVM"].split(), "-cp", f"{CACHE}/applications/{stack}:{CACHE}/{stack}/lib/*", *words]
+
+
+def programs() -> dict[str, list[str]]:
+    """Returns the command of each program by its name."""
+    found = {}
+    for kind in ("right", "wrong"):
+        for protocol in ("classic", "consumer"):
+            found[f"python-{protocol}-{kind}"] = [sys.executable, str(HERE / "copier.py"), kind, protocol]
+            found[f"java-{protocol}-{kind}"] = java("streams", "conformance.Copier", kind, protocol)
+        found[f"go-{kind}"] = [str(CACHE / "applications/go"), kind]
+        found[f"js-{kind}"] = ["node", str(HERE / "copier.js"), kind]
+    for protocol in ("classic", "streams"):
+        found[f"streams-{protocol}"] = java("streams", "conformance.StreamsCopier", protocol)
+    for protocol in ("classic", "consumer"):
+        found[f"spring-{protocol}"] = java("spring", "conformance.SpringCopier", protocol)
+    found["manual-loop"] = [sys.executable, "loop.py"]
+    found["manual-balances"] = [sys.executable, "balances.py"]
+    found["manual-java"] = java("streams", "Loop.java")
+    found["ledger"] = [os.environ["LEDGER"]]
+    return found
+
+
+def passes(name: str, command: list[str], version: int) -> bool:
+    folder = WORK / f"{name}-{version}"
+    folder.mkdir()
+    broker = [os.environ["BROKER_BIN"], "run", "--chaos", "--set", f"transactions.version={version}"]
+    driver = [sys.executable, str(HERE / "drive.py"), name]
+    ended = subprocess.run([*broker, "--", *driver, *command], cwd=folder, capture_output=True, text=True, check=False)
+    (folder / "run.log").write_text(ended.stdout + ended.stderr)
+    findings = re.findall(r"^oncelog: (\w+): ", ended.stderr, re.M)
+    expected = (1, ["skipped"]) if name.endswith("wrong") else (0, ["retried"])
+    is_right = (ended.returncode, findings) == expected and ended.stdout == "done\n"
+    print("pass" if is_right else "FAIL", f"{name}, transaction version {version}:", *findings, flush=True)
+    return is_right
+
+
+def main(prefixes: tuple[str, ...]) -> None:
+    chosen = {name: command for name, command in programs().items() if name.startswith(prefixes or "")}
+    if not chosen:
+        sys.exit(f"the programs are {', '.join(programs())}")
+    results = [passes(name, command, version) for name, command in chosen.items() for version in (1, 2)]
+    sys.exit(not all(results))
+
+
+main(tuple(sys.argv[1:]))
