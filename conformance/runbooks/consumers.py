@@ -58,7 +58,39 @@ def records_dropped(stage: Stage) -> None:
     worker.close()
 
 
+def transaction_overtaken(stage: Stage) -> None:
+    """A consumer commits its position while the transaction with the results is open."""
+    service = stage.broker()
+    load.make_topic(service.address, TOPIC, 1)
+    writer = Producer({"bootstrap.servers": service.address, "linger.ms": 0, **load.QUIET})
+    results = load.producer(service.address, "billing-1", 60_000)
+    reader = load.consumer(service.address, GROUP)
+    reader.subscribe([TOPIC])
+    commits_plainly = True
+
+    def application() -> None:
+        load.write(writer, TOPIC, 1)
+        if any(not message.error() for message in reader.consume(100, 0.5)):
+            results.begin_transaction()
+            results.send_offsets_to_transaction(reader.position(reader.assignment()), reader.consumer_group_metadata())
+            if commits_plainly:
+                reader.commit(asynchronous=False)
+            results.commit_transaction()
+
+    def mend() -> None:
+        nonlocal commits_plainly
+        commits_plainly = False
+
+    working = stage.work(application, 0.5)
+    stage.fires()
+    stage.follow({"remove its own calls that commit offsets": mend})
+    stage.clears()
+    working.stop()
+    reader.close()
+
+
 SCENES = {
     "OncelogGroupFallingBehind": falling_behind,
     "OncelogShareRecordsDropped": records_dropped,
+    "OncelogTransactionOvertaken": transaction_overtaken,
 }

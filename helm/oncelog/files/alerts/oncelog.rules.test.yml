@@ -587,6 +587,36 @@ tests:
         eval_time: 1h4m
         exp_alerts: []
 
+  - name: "OncelogTransactionOvertaken: once in a is enough, for an hour; never in b"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_transactions_overtaken_total{namespace="shop",job="oncelog",instance="a"}'
+        values: '0 0 0 1x90'
+      - series: 'oncelog_transactions_overtaken_total{namespace="shop",job="oncelog",instance="b"}'
+        values: '0x93'
+    alert_rule_test:
+      - alertname: OncelogTransactionOvertaken
+        eval_time: 2m
+        exp_alerts: []
+      - alertname: OncelogTransactionOvertaken
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              namespace: shop
+              job: oncelog
+              instance: a
+            exp_annotations:
+              summary: An application commits offsets ahead of its transactions
+              description: >-
+                a: within the last hour, a consumer committed offsets before the transaction with their results had
+                committed. An abort or a crash then loses input. Number of cases: 1. The broker's log names the group.
+              dashboard: /d/oncelog-consumers
+              runbook_url: docs/runbooks/OncelogTransactionOvertaken.md
+      - alertname: OncelogTransactionOvertaken
+        eval_time: 1h4m
+        exp_alerts: []
+
   - name: "OncelogInvariantViolated: one failure in a is enough, at once, and for an hour; b has none"
     interval: 1m
     input_series:

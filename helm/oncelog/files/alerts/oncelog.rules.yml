@@ -450,6 +450,23 @@ groups:
           dashboard: /d/oncelog-consumers
           runbook_url: docs/runbooks/OncelogShareRecordsDropped.md
 
+      # As above, once is enough, also before the first scrape.
+      - alert: OncelogTransactionOvertaken
+        expr: |-
+          increase(oncelog_transactions_overtaken_total[1h]) > 0
+          or
+          oncelog_transactions_overtaken_total > 0 and time() - oncelog_start_time_seconds < 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: An application commits offsets ahead of its transactions
+          description: >-
+            {{ $labels.instance }}: within the last hour, a consumer committed offsets before the transaction with
+            their results had committed. An abort or a crash then loses input. Number of cases:
+            {{ $value | printf "%.0f" }}. The broker's log names the group.
+          dashboard: /d/oncelog-consumers
+          runbook_url: docs/runbooks/OncelogTransactionOvertaken.md
+
   - name: oncelog.broker
     rules:
       - record: deployment:oncelog_partition_damaged:current
