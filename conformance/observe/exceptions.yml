@@ -156,6 +156,9 @@ at_rest:
   - dashboard: transactions
     panel: Offset commits without group generation
     reason: the load's clients send their group generation
+  - dashboard: consumers
+    panel: Commits that overtook a transaction
+    reason: the load's consumers commit no offset ahead of a transaction
   - dashboard: transactions
     panel: "Writes to meta.db refused: disk full"
     reason: it shows a failure that the load does not cause

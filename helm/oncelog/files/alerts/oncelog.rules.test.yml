@@ -804,6 +804,13 @@ tests:
     input_series:
       - series: 'oncelog_group_lag_records{job="oncelog",instance="a",group="slow",to="last_stable_offset"}'
         values: '0+1000x60 50000-10000x4 0x60'
+      # This group waits for a transaction that carries its offsets, so its consumers are not to blame.
+      - series: 'oncelog_group_lag_records{job="oncelog",instance="a",group="held",to="last_stable_offset"}'
+        values: '0+1000x120'
+      - series: 'oncelog_group_held_records{job="oncelog",instance="a",group="held"}'
+        values: '0+1000x120'
+      - series: 'oncelog_group_active{job="oncelog",instance="a",group="held"}'
+        values: '1x120'
       - series: 'oncelog_group_active{job="oncelog",instance="a",group="slow"}'
         values: '1x120'
     alert_rule_test:

@@ -411,6 +411,14 @@ groups:
             max_over_time(oncelog_group_active[10m])
             and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
           )
+      - record: deployment:oncelog_group_held_records:min3m
+        expr: |-
+          min_over_time(oncelog_group_held_records[3m])
+          unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          or min without (instance, pod) (
+            min_over_time(oncelog_group_held_records[3m])
+            and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          )
 
       # The lowest lag of ten minutes is compared with that of the ten before, so bursts do not count. A group without
       # members that commits nothing is abandoned.
@@ -420,6 +428,7 @@ groups:
             deployment:oncelog_group_lag_records:min10m > deployment:oncelog_group_lag_records:min10m offset 10m
           )
           and deployment:oncelog_group_active:max10m > 0
+          unless deployment:oncelog_group_held_records:min3m > 0
         for: 20m
         labels:
           severity: warning

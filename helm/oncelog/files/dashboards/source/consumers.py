@@ -8,10 +8,12 @@ REQUESTS = "oncelog_requests_total"
 MEMBERSHIP = "JoinGroup|SyncGroup|LeaveGroup|Heartbeat|ConsumerGroupHeartbeat|ShareGroupHeartbeat|StreamsGroupHeartbeat"
 SELECTED = '@,group=~"$group"'
 TO_STABLE, TO_WATERMARK = (f"once({LAG}{{{SELECTED},{to}}})" for to in (STABLE, WATERMARK))
+PENDING = f"once(oncelog_group_held_records{{{SELECTED}}})"
+OWN = f"sum by (group) ({TO_STABLE}) - sum by (group) ({PENDING})"
 
 
 def held_back(by=""):
-    return f"clamp_min(sum{by} ({TO_WATERMARK}) - sum{by} ({TO_STABLE}), 0)"
+    return f"clamp_min(sum{by} ({TO_WATERMARK}) - sum{by} ({TO_STABLE}), 0) + sum{by} ({PENDING})"
 
 
 GLANCE = [
@@ -34,7 +36,7 @@ GLANCE = [
     stat(
         "Largest lag",
         "Records that the slowest group has not read yet, excluding records that open transactions block.",
-        f"max(sum by (group) ({TO_STABLE}))",
+        f"max({OWN})",
     ),
     stat(
         "Blocked by transactions",
@@ -57,7 +59,7 @@ BEHIND = [
         "Records that a read_committed consumer could read and has not read yet: the lag that the group itself "
         "causes. Commit and abort markers count as records, so a group that has read everything may show 1 per "
         "partition for a moment. The top ten groups.",
-        [(f"topk(10, sum by (group) ({TO_STABLE}))", "{{group}}")],
+        [(f"topk(10, {OWN})", "{{group}}")],
         width=8,
     ),
     series(
@@ -68,15 +70,15 @@ BEHIND = [
     ),
     series(
         "Lag caused by open transactions",
-        "Records that no read_committed consumer can read yet. If this grows, the cause is a transaction, not the "
-        "consumers: see the Transactions dashboard.",
+        "Records that a transaction hides, or that wait because it carries the group's offsets. The consumers are not "
+        "the cause: see the Transactions dashboard.",
         [(f"topk(10, {held_back(' by (group)')})", "{{group}}")],
         width=8,
     ),
     bars(
         "Groups with the largest lag",
         "Records that each group could read now and has not read yet. The top ten groups.",
-        (f"topk(10, sum by (group) ({TO_STABLE}))", "{{group}}"),
+        (f"topk(10, {OWN})", "{{group}}"),
     ),
     series(
         "Offset commits",
@@ -91,6 +93,14 @@ BEHIND = [
         "Offsets committed in a transaction that is still open. They take effect when it commits.",
         [("sum(once(oncelog_pending_transactional_offset_commits{@}))", "offsets")],
         width=6,
+    ),
+    series(
+        "Commits that overtook a transaction",
+        "Offset commits per second that passed input whose transaction had not committed yet. An abort or a crash "
+        "then loses that input. The log names the groups, which need enable.auto.commit=false.",
+        [("sum(rate(oncelog_transactions_overtaken_total{@}[~]))", "commits")],
+        unit="ops",
+        width=24,
     ),
 ]
 
