@@ -38,6 +38,18 @@ scene('every page has the lag of `oncelog group show`', async (tab) => {
   }
 });
 
+scene('a group names the transaction that carries its offsets, and a commit that overtook it', async (tab) => {
+  await clients.send('claims', ['one', 'two']);
+  const producer = await clients.begin('refunder', 'payouts', ['one']);
+  await producer.overtake('refunding', 'claims');
+  await tab.open('groups/refunding');
+  await tab.says('main', 'This group can lose input. A member committed offset 1 of claims-0');
+  await tab.says('main', /pending in the transaction of refunder, open for .* The broker aborts it in/);
+  await inspect(tab, 'pending offsets', { picture: true });
+  await producer.abort();
+  await tab.says('main', 'No consumer is running.');
+});
+
 scene('a group that reads beyond the last stable offset waits for nobody', async (tab) => {
   await clients.begin('drafter', 'drafts', times(5, String));
   await clients.commit('uncommitted', 'drafts', 3);

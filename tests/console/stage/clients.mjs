@@ -57,7 +57,9 @@ export class Clients {
       open = true;
       await this.call('send', number, topic, records.map(wire));
     };
-    return { send, commit: () => end('commit'), abort: () => end('abort') };
+    /** A member reads one record, and commits its offset both in the open transaction and outside it. @param {string} group @param {string} topic */
+    const overtake = (group, topic) => this.call('overtake', number, group, topic);
+    return { send, overtake, commit: () => end('commit'), abort: () => end('abort') };
   }
 
   /** A transaction that is left open. @param {string} id @param {string} topic @param {Outgoing[]} records */

@@ -118,6 +118,15 @@ class Clients:
         consumer.commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)
         consumer.close()
 
+    def overtake(self, number: int, group: str, topic: str) -> None:
+        consumer = self.consumer(group, {"auto.offset.reset": "earliest"})
+        consumer.subscribe([topic])
+        consumer.poll(PATIENCE_S)
+        positions = consumer.position(consumer.assignment())
+        self.producers[number].send_offsets_to_transaction(positions, consumer.consumer_group_metadata(), PATIENCE_S)
+        consumer.commit(asynchronous=False)
+        consumer.close()
+
     def committed(self, group, topic):
         consumer = self.consumer(group, {})
         (place,) = consumer.committed([TopicPartition(topic, 0)], PATIENCE_S)
