@@ -1,5 +1,6 @@
 """The faults. Each first proves that its victim is at work, by catching it there, and ends when rows flow again."""
 
+import json
 import time
 from collections.abc import Callable
 
@@ -38,6 +39,17 @@ def relay_after_commit(stage: Stage) -> None:
         check(stage.value("SELECT pg_terminate_backend(%s, 60000)", backend), "the relay's DELETE has not ended")
     stage.launch("relay")
     stage.await_flow()
+
+
+def relay_probed(stage: Stage) -> None:
+    """The relay exits when the probe refuses its offset, and its successor repeats the work."""
+    stage.broker.leader.ask("POST", "/v1/faults/probe")
+    relay = stage.current["relay"]
+    stage.wait("the relay has been restarted", lambda: stage.current["relay"] is not relay, restarts=True)
+    stage.await_flow()
+    findings = json.loads(stage.broker.leader.ask("GET", "/v1/faults/probe"))["findings"]
+    kinds = [found["kind"] for found in findings if found["group_id"] == "relay"]
+    check(kinds[0] == "retried" and "overtaken" not in kinds, f"the probe says {kinds}")
 
 
 def relay_anywhere(stage: Stage) -> None:
@@ -151,6 +163,7 @@ FAULTS: dict[str, Callable[[Stage], None]] = {
         relay_before_commit,
         relay_in_commit,
         relay_after_commit,
+        relay_probed,
         relay_anywhere,
         lost_answer,
         relay_zombie_before_commit,
