@@ -33,7 +33,7 @@ pub(crate) fn start(broker: &TestBroker, line: &str, input: &str) -> Child {
 }
 
 /// Ends the input, and returns the exit code with the output, or with the error if the command failed.
-fn finish(child: Child) -> (i32, String) {
+pub(crate) fn finish(child: Child) -> (i32, String) {
     let said = output_of(child);
     let (text, other) = if said.status.success() { (said.stdout, said.stderr) } else { (said.stderr, said.stdout) };
     let other = String::from_utf8_lossy(&other);

@@ -8,7 +8,7 @@ use crate::broker::TestBroker;
 use crate::commands::told;
 use crate::console::{fields, open};
 use crate::process::child::{eventually, output_of};
-use crate::produce_consume::{json_lines, play, start};
+use crate::produce_consume::{finish, json_lines, play, start};
 use crate::raw::batch::Batch;
 
 /// Returns whether the command has succeeded, and its standard error.
@@ -22,7 +22,9 @@ fn produce(broker: &TestBroker, arguments: &str, input: &[u8]) -> (bool, String)
 }
 
 fn stored(broker: &TestBroker, topic: &str, names: &str) -> Value {
-    json_lines(&told(broker, &format!("consume {topic} --json"))).iter().map(|record| fields(record, names)).collect()
+    let (code, text) = finish(start(broker, &format!("consume {topic} --json"), ""));
+    assert_eq!(code, 0, "{text}");
+    json_lines(&text).iter().map(|record| fields(record, names)).collect()
 }
 
 fn utf_16(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
