@@ -177,6 +177,7 @@ fn a_plain_commit_does_not_end_a_lost_commit() {
         ("a repetition", &[], &[Sent(TEN), Commit, Plain(11)], 0),
         ("overtaken", &[Plain(10)], &[Sent(TWENTY), Commit], 1),
         ("the consumer commits as it closes", &[], &[Plain(10)], 1),
+        ("the consumer goes on", &[], &[Plain(10), Plain(11), Sent(TWENTY), Commit], 1),
         ("any commit before the abort", &[Operator(10)], &[], 1),
     ];
     let (broker, _) = by_hand();

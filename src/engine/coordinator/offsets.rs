@@ -137,6 +137,7 @@ impl CoordinatorState {
         for (part, position) in offsets {
             let key = OffsetKey { group: id.clone(), part: *part };
             if claim.has_generation() {
+                self.overtake_unfinished(&key, position.offset);
                 self.note_plain_commit(&key, position.offset, claim.generation);
             }
             self.commit_offset(key, position.clone(), expires, now);

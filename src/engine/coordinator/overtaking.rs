@@ -141,11 +141,6 @@ impl CoordinatorState {
         self.overtakings.moves.put(key.clone(), moved, key.group.as_str().len());
     }
 
-    /// Whether it was a member's plain commit that took the group to or past an offset that it has reached.
-    pub(super) fn was_passed_plainly(&self, key: &OffsetKey, offset: Offset) -> bool {
-        self.plain_move(key).is_some_and(|moved| moved.from.unwrap_or(0) < offset)
-    }
-
     fn plain_move(&self, key: &OffsetKey) -> Option<PlainMove> {
         let moved = *self.overtakings.moves.get(key)?;
         (self.offsets.get(key)?.order == moved.order).then_some(moved)

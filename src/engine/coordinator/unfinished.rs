@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use super::rows::{RowKey, RowValue};
-use super::{CoordinatorState, ReachedLimit};
+use super::{CoordinatorState, OffsetKey, ReachedLimit};
 use crate::known_bugs::{Bug, is_in};
 use crate::layered::Layered;
 use crate::txn::lost::{AbortedOffset, Stage, TxnRecords, UnfinishedTxn, replay_id, replayed_by};
@@ -26,6 +26,8 @@ pub struct Numbered {
 pub(super) struct Unfinished {
     all: Layered<u64, Arc<UnfinishedTxn>>,
     by_producer: Layered<Producer, u64>,
+    /// Each of their offsets, with their number.
+    by_offset: Layered<(OffsetKey, Offset, u64), ()>,
     bytes: Layered<(), usize>,
     /// For each rank, a number below which none has that rank, so that the search for one to evict begins there.
     evict_from: SortedMap<Rank, u64>,
@@ -38,6 +40,7 @@ impl Unfinished {
         if self.all.has_changes() {
             self.all.commit();
             self.by_producer.commit();
+            self.by_offset.commit();
             self.bytes.commit();
         }
     }
@@ -45,6 +48,7 @@ impl Unfinished {
     pub(super) fn discard(&mut self) {
         self.all.discard();
         self.by_producer.discard();
+        self.by_offset.discard();
         self.bytes.discard();
         self.evict_from.clear();
     }
@@ -57,6 +61,9 @@ impl Unfinished {
         if self.all.get(&number).is_none() {
             self.bytes.put((), self.bytes().saturating_add(txn.bytes()));
             self.by_producer.put(txn.producer, number);
+            for aborted in &txn.offsets {
+                self.by_offset.put((aborted.key.clone(), aborted.offset, number), ());
+            }
         }
         if let Some(from) = self.evict_from.get_mut(&Rank::of(&txn)) {
             *from = number.min(*from);
@@ -68,6 +75,9 @@ impl Unfinished {
         let Some(txn) = self.all.get(&number).cloned() else { return };
         self.bytes.put((), self.bytes().saturating_sub(txn.bytes()));
         self.by_producer.remove(txn.producer);
+        for aborted in &txn.offsets {
+            self.by_offset.remove((aborted.key.clone(), aborted.offset, number));
+        }
         self.all.remove(number);
     }
 
@@ -124,7 +134,8 @@ impl CoordinatorState {
         let number = self.next_order();
         let mut offsets = Vec::new();
         // The group has skipped the input of an overtaken transaction, so no later commit shows a repetition.
-        if self.overtakings.of_ids.get(id) != Some(&open.number) {
+        let has_offsets = !open.groups.is_empty() && self.overtakings.of_ids.get(id) != Some(&open.number);
+        if has_offsets {
             offsets.reserve_exact(open.staged.len());
             for (key, staged) in open.staged.iter() {
                 offsets.push(AbortedOffset { key: key.clone(), offset: staged.position.offset, order: number });
@@ -135,13 +146,26 @@ impl CoordinatorState {
             producer: before.producer,
             started_wall_ms: open.started_wall_ms,
             aborted_wall_ms: now.wall_ms,
-            has_offsets: !open.groups.is_empty(),
+            has_offsets,
             offsets,
             parts: parts.filter(|(_, records)| *records != TxnRecords::None).collect(),
             stage,
         };
         if !txn.parts.is_empty() && self.make_room_for(&txn) {
             self.put_unfinished(number, txn);
+        }
+    }
+
+    /// A member's plain commit is about to take the group to `offset`. The kept transactions whose offsets it passes lose
+    /// them, because their input is not read again.
+    pub(super) fn overtake_unfinished(&mut self, key: &OffsetKey, offset: Offset) {
+        let first = (key.clone(), self.reached_offset(key).saturating_add(1), 0);
+        let passed = self.unfinished.by_offset.range(first, |(other, sent, _)| other == key && *sent <= offset);
+        for number in passed.map(|((.., number), ())| *number).collect::<Vec<_>>() {
+            let Some(txn) = self.unfinished(number) else { continue };
+            let overtaken = UnfinishedTxn { has_offsets: false, offsets: Vec::new(), ..UnfinishedTxn::clone(txn) };
+            self.unfinished.remove(number);
+            self.put_unfinished(number, overtaken);
         }
     }
 
@@ -181,11 +205,6 @@ impl CoordinatorState {
         let mut has_later_commit = false;
         for aborted in &txn.offsets {
             match self.offsets.get(&aborted.key) {
-                Some(stored)
-                    if stored.order > aborted.order && self.was_passed_plainly(&aborted.key, aborted.offset) =>
-                {
-                    return false;
-                }
                 Some(stored) if stored.position.offset >= aborted.offset => {
                     has_later_commit |= stored.order > aborted.order;
                 }
