@@ -105,7 +105,11 @@ impl CoordinatorState {
             // Spring makes a partition's first commit when it is assigned.
             let Some(PlainMove { from: Some(from), generation, .. }) = self.plain_move(&key) else { continue };
             // A later member may go back on purpose to input that an earlier application has committed.
-            let is_same_member = !claim.has_generation() || claim.generation == generation;
+            let is_same_member = if claim.has_generation() {
+                claim.generation == generation
+            } else {
+                self.groups.get(group).is_some_and(|now| now.generation() == generation)
+            };
             if from < sent && is_same_member && found.is_none() {
                 let number = self.txns.get(id)?.ongoing()?.number;
                 found = Some(Overtaking { key, id: id.clone(), number, sent, committed, now });
