@@ -59,8 +59,9 @@ services:
     ports:
       - 127.0.0.1:${PROMETHEUS_PORT:-9090}:9090
     volumes:
-      - ./compose/prometheus.yml:/etc/prometheus/prometheus.yml:ro
-      - ./helm/oncelog/files/alerts:/etc/prometheus/alerts:ro
+      # With SELinux, a container can read a mounted file only if `z` has labelled it.
+      - ./compose/prometheus.yml:/etc/prometheus/prometheus.yml:ro,z
+      - ./helm/oncelog/files/alerts:/etc/prometheus/alerts:ro,z
       - prometheus:/prometheus
     # Prometheus looks up the brokers of the profile `cluster`. Without it, it must not find machines of your domain instead.
     dns_search: .
@@ -81,12 +82,14 @@ services:
       GF_ANALYTICS_REPORTING_ENABLED: "false"
       GF_ANALYTICS_CHECK_FOR_UPDATES: "false"
       GF_ANALYTICS_CHECK_FOR_PLUGIN_UPDATES: "false"
+      # The Prometheus data source is a plugin, which would otherwise replace itself at startup.
+      GF_PLUGINS_PREINSTALL_AUTO_UPDATE: "false"
       GF_NEWS_NEWS_FEED_ENABLED: "false"
     ports:
       - 127.0.0.1:${GRAFANA_PORT:-3000}:3000
     volumes:
-      - ./compose/grafana:/etc/grafana/provisioning:ro
-      - ./helm/oncelog/files/dashboards:/dashboards:ro
+      - ./compose/grafana:/etc/grafana/provisioning:ro,z
+      - ./helm/oncelog/files/dashboards:/dashboards:ro,z
     healthcheck:
       test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:3000/api/health"]
       interval: 2s
@@ -101,9 +104,10 @@ services:
     profiles: [demo]
     image: ${ONCELOG_IMAGE:-oncelog:dev}
     command: [demo, --bootstrap, "oncelog:29092"]
-    # The image's health check needs a broker, and this container runs none.
+    # The image's health check needs a broker, and this container runs none. Before Compose 5.0.2, `up --wait` fails
+    # if a check is disabled.
     healthcheck:
-      disable: true
+      test: [CMD, /oncelog, --version]
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]

@@ -29,6 +29,9 @@ def common(services: Services) -> Iterator[tuple[bool, str]]:
     for name, service in services.items():
         is_pinned = re.fullmatch(r"oncelog:.*|.*:v?\d+\.\d+.*", service["image"])
         yield bool(is_pinned), f"the image of {name} has a version"
+        yield "disable" not in service.get("healthcheck", {}), f"Compose 2 can wait for {name}"
+        for mount in service.get("volumes", []):
+            yield not mount.startswith(".") or mount.endswith(":ro,z"), f"{mount} can be read under SELinux"
 
 
 def member(services: Services, broker: dict[str, Any]) -> Iterator[tuple[bool, str]]:
