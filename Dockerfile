@@ -10,8 +10,8 @@
 ARG RUST_VERSION=1.95
 ARG DEBIAN=bookworm
 
+# Every RUN is POSIX shell, because Podman ignores SHELL in its default image format.
 FROM rust:${RUST_VERSION}-${DEBIAN} AS build
-SHELL ["/bin/bash", "-o", "pipefail", "-c"]
 # gnu (glibc) or musl. Both are linked statically.
 ARG LIBC=gnu
 WORKDIR /src
@@ -33,13 +33,13 @@ RUN install -D /dev/null tests/sim/src/lib.rs && install -D /dev/null tests/supp
 # The commit, reported in `oncelog_build_info` and in an image label.
 ARG REVISION=unknown
 ENV CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false RUSTFLAGS="-C target-feature=+crt-static -C strip=symbols"
-# hadolint ignore=SC3060
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
     target="$(uname -m)-unknown-linux-${LIBC}" \
-    && if [ "${PROFILE}" = dist ]; then cargo=(cargo auditable); else cargo=(cargo); fi \
-    && ONCELOG_REVISION="${REVISION}" "${cargo[@]}" build --locked --profile "${PROFILE}" --bin oncelog --target "${target}" \
-    && docker/rootfs "target/${target}/${PROFILE/#dev/debug}/oncelog" /rootfs
+    && if [ "${PROFILE}" = dist ]; then set -- cargo auditable; else set -- cargo; fi \
+    && if [ "${PROFILE}" = dev ]; then folder=debug; else folder="${PROFILE}"; fi \
+    && ONCELOG_REVISION="${REVISION}" "$@" build --locked --profile "${PROFILE}" --bin oncelog --target "${target}" \
+    && docker/rootfs "target/${target}/${folder}/oncelog" /rootfs
 
 FROM build AS build-shell
 # hadolint ignore=DL3008
