@@ -735,6 +735,23 @@ def reuse_values(chart):
     shown("consoles, also with reused values", len(CONSOLES))
 
 
+def vanished(chart: helm.Chart) -> None:
+    """OncelogDown has a namespace without any target, and asks only for labels that the scrape is known to set."""
+    own = 'absent(up{job="oncelog", namespace="shop", pod=~"(orders-oncelog-[0-9]+)?"})'
+    cases = [
+        ({"serviceMonitor": {"enabled": True}}, own),
+        ({"podMonitor": {"enabled": True}}, own),
+        ({}, 'label_replace(absent(up{job="oncelog"}), "namespace", "shop", "", "")'),
+    ]
+    for monitor, wanted in cases:
+        objects, _ = render(chart, {"metrics": monitor | {"prometheusRule": {"enabled": True}}})
+        rules = [rule for group in objects["prometheusrule.yaml"][0]["spec"]["groups"] for rule in group["rules"]]
+        expr = next(rule["expr"] for rule in rules if rule.get("alert") == "OncelogDown")
+        if not expr.endswith(wanted):
+            wrong(f"OncelogDown with {monitor} is {expr}")
+    shown("forms of OncelogDown", len(cases))
+
+
 def main():
     if sys.argv[1:] not in ([], ["--update"]):
         sys.exit("usage: conformance/run chart [--update]")
@@ -749,6 +766,7 @@ def main():
         overrides(chart)
         racks(chart)
         disks(chart)
+        vanished(chart)
         # Renders as a subchart, with the longest release name that Helm accepts.
         longest = {"global": {"a": 1}, "enabled": True, "console": PUBLISHED} | three() | outside(advertised="{pod_name}")
         for document in flat(render(chart, longest, name="a" * 53)[0]):

@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
+from typing import Any
 
 import boards
 import exposition
@@ -28,6 +29,7 @@ from database import Database
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = boards.ROOT
 RULES = ROOT / "alerts" / "oncelog.rules.yml"
+RULE_TESTS = RULES.with_suffix(".test.yml")
 RUNBOOKS = ROOT / "docs" / "runbooks"
 MONITORING = ROOT / "docs" / "reference" / "metrics.md"
 TABLE = ("<!-- metrics: written by conformance/observe/check --write -->", "<!-- end of metrics -->")
@@ -139,7 +141,7 @@ def queried_metrics_exist(families):
 
 
 def has(family, label, metric):
-    return family is None or label in ("job", "instance") or label in family.labels or (
+    return family is None or label in ("job", "namespace", "instance") or label in family.labels or (
         label == "le" and metric.endswith("_bucket")
     )
 
@@ -291,9 +293,8 @@ def runs(*command, given=None, limit_s=120):
         yield from [line for line in (ended.stdout + ended.stderr).splitlines() if line.strip()]
 
 
-def rules_pass_their_tests() -> Iterator[str]:
+def rules_pass_their_tests(suite: dict[str, Any]) -> Iterator[str]:
     """Gives each test only the rules that can have a result with its series, because some tests cover half a day."""
-    suite = yaml.safe_load(RULES.with_suffix(".test.yml").read_text())
     groups = yaml.safe_load(RULES.read_text())["groups"]
     reads = {rule["expr"]: {use.metric for use in promql.uses(promql.parse(rule["expr"]))} for rule in alerts()}
     with tempfile.TemporaryDirectory() as folder:
@@ -311,6 +312,28 @@ def rules_pass_their_tests() -> Iterator[str]:
             pathlib.Path(folder, f"{number}.test").write_text(json.dumps(alone))
         files = [f"{folder}/{number}.test" for number in range(len(suite["tests"]))]
         yield from runs("promtool", "test", "rules", *files)
+
+
+def alerts_keep_their_namespace() -> Iterator[str]:
+    """Repeats the tests in which a target's alert fires, with the label that the Prometheus operator adds."""
+    suite = yaml.safe_load(RULE_TESTS.read_text())
+    untested = {rule["alert"] for rule in alerts() if "alert" in rule}
+    tests = []
+    for test in suite["tests"]:
+        firing = [case for case in test.get("alert_rule_test", []) if case["exp_alerts"]]
+        # Without any target of ours, only the chart knows the namespace.
+        if not firing or all('job="other"' in each["series"] for each in test["input_series"]):
+            continue
+        for each in test["input_series"]:
+            if "namespace=" not in each["series"]:
+                each["series"] = each["series"].replace("{", '{namespace="added",', 1)
+        for case in firing:
+            untested.discard(case["alertname"])
+            for alert in case["exp_alerts"]:
+                alert["exp_labels"].setdefault("namespace", "added")
+        tests.append({**test, "alert_rule_test": firing, "promql_expr_test": []})
+    yield from (f"{name} fires in no test" for name in sorted(untested))
+    yield from rules_pass_their_tests({**suite, "tests": tests})
 
 
 def panels_are_right(leader: str) -> Iterator[str]:
@@ -344,7 +367,8 @@ def main():
         "runbooks are complete": runbooks_are_complete(),
         "every metric is documented": metrics_are_documented(families, given.write),
         "promtool: rules": runs("promtool", "check", "rules", "--lint=all", "--lint-fatal", str(RULES)),
-        "promtool: tests of rules": rules_pass_their_tests(),
+        "promtool: tests of rules": rules_pass_their_tests(yaml.safe_load(RULE_TESTS.read_text())),
+        "promtool: every alert keeps its namespace": alerts_keep_their_namespace(),
         "promtool: panels through a take-over": panels_are_right(cluster_text),
         "promtool: metrics": runs("promtool", "check", "metrics", given=text),
         "promtool: metrics in cluster mode": runs("promtool", "check", "metrics", given=cluster_text),

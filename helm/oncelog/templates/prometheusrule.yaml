@@ -19,6 +19,12 @@ spec:
     {{- $excluded := .excludeRules }}
     {{- $labels := .ruleLabels }}
     {{- $bases := dict "runbook_url" .runbookBase "dashboard" .dashboardBase }}
+    {{- /* A pending Pod is no target, and another release must not hide that. Only our monitors are known to set these labels. */}}
+    {{- $noBroker := `absent(up{job="oncelog"})` }}
+    {{- $noOwnBroker := printf `label_replace(%s, "namespace", %q, "", "")` $noBroker $.Release.Namespace }}
+    {{- if or $.Values.metrics.serviceMonitor.enabled $.Values.metrics.podMonitor.enabled }}
+    {{- $noOwnBroker = printf `absent(up{job="oncelog", namespace=%q, pod=~"(%s-[0-9]+)?"})` $.Release.Namespace (include "oncelog.fullname" $) }}
+    {{- end }}
     {{- range $path, $_ := $.Files.Glob "files/alerts/*.rules.yml" }}
     {{- range (fromYaml ($.Files.Get $path)).groups }}
     {{- $kept := list }}
@@ -27,7 +33,7 @@ spec:
     {{- if and .alert $labels }}
     {{- $_ := set . "labels" (merge (dict) $labels (default (dict) .labels)) }}
     {{- end }}
-    {{- $rule := . }}
+    {{- $rule := set . "expr" (replace $noBroker $noOwnBroker .expr) }}
     {{- range $name, $base := $bases }}
     {{- if and $base (hasKey (default (dict) $rule.annotations) $name) }}
     {{- $path := get $rule.annotations $name | trimPrefix "/" }}

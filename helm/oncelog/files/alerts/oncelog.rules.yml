@@ -1,6 +1,7 @@
 # Alerts for oncelog brokers scraped as job `oncelog`. docs/runbooks has a page for each alert.
 # Some rules use last_over_time(...[3m]) so that a broker restart does not briefly resolve the alert.
 # Links in annotations are relative to this repository and to Grafana. Prefix them with your own URLs.
+# Every alert keeps the label namespace, by which the Prometheus operator routes it.
 #
 # Brokers count as one cluster if their labels differ only in instance and pod. A failover moves the state and the load
 # to another instance, so alerts about those read series named deployment:…, of which a single node has its own, and a
@@ -12,19 +13,22 @@ groups:
   - name: oncelog.recording
     rules:
       - record: instance:oncelog_transactions_completed:rate5m
-        expr: sum by (job, instance) (rate(oncelog_transactions_completed_total[5m]))
+        expr: sum by (job, namespace, instance) (rate(oncelog_transactions_completed_total[5m]))
       - record: instance:oncelog_transactions_aborted:ratio_rate5m
         expr: |-
-          sum by (job, instance) (rate(oncelog_transactions_completed_total{outcome="abort"}[5m]))
+          sum by (job, namespace, instance) (rate(oncelog_transactions_completed_total{outcome="abort"}[5m]))
           /
           instance:oncelog_transactions_completed:rate5m
       - record: instance:oncelog_marker_writes_failed:ratio_rate5m
         expr: |-
-          sum by (job, instance) (rate(oncelog_transaction_marker_writes_total{result="error"}[5m]))
+          sum by (job, namespace, instance) (rate(oncelog_transaction_marker_writes_total{result="error"}[5m]))
           /
-          sum by (job, instance) (rate(oncelog_transaction_marker_writes_total[5m]))
+          sum by (job, namespace, instance) (rate(oncelog_transaction_marker_writes_total[5m]))
       - record: instance:oncelog_fsync_duration_seconds:p99_rate5m
-        expr: histogram_quantile(0.99, sum by (job, instance, file, le) (rate(oncelog_fsync_duration_seconds_bucket[5m])))
+        expr: |-
+          histogram_quantile(
+            0.99, sum by (job, namespace, instance, file, le) (rate(oncelog_fsync_duration_seconds_bucket[5m]))
+          )
       # Hours until the broker refuses records, if free space keeps falling as in the last half hour. There is no value
       # if it is not falling, or with less than half an hour of history. The rule compares the minimum of the last 15
       # minutes with that of six earlier hours, so space that retention frees periodically does not count as lost. If
@@ -105,7 +109,7 @@ groups:
           or max without (instance, pod) (oncelog_producer_ids and on (job, instance) oncelog_cluster_leader == 1)
       - record: deployment:oncelog_partition_lso_lag_seconds:max3m
         expr: |-
-          max by (job, instance, topic) (max_over_time(oncelog_partition_lso_lag_seconds[3m]))
+          max by (job, namespace, instance, topic) (max_over_time(oncelog_partition_lso_lag_seconds[3m]))
           unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
           or max without (instance, pod) (
             max_over_time(oncelog_partition_lso_lag_seconds[3m])
@@ -113,7 +117,7 @@ groups:
           )
       - record: deployment:oncelog_transaction_marker_writes:rate5m
         expr: |-
-          sum by (job, instance, type, result) (rate(oncelog_transaction_marker_writes_total[5m]))
+          sum by (job, namespace, instance, type, result) (rate(oncelog_transaction_marker_writes_total[5m]))
           unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
           or sum without (instance, pod) (
             rate(oncelog_transaction_marker_writes_total[5m])
@@ -121,7 +125,7 @@ groups:
           )
       - record: deployment:oncelog_fencing_events:rate5m
         expr: |-
-          sum by (job, instance, reason) (rate(oncelog_fencing_events_total[5m]))
+          sum by (job, namespace, instance, reason) (rate(oncelog_fencing_events_total[5m]))
           unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
           or sum without (instance, pod) (
             rate(oncelog_fencing_events_total[5m])
@@ -129,7 +133,7 @@ groups:
           )
       - record: deployment:oncelog_transactions_completed:rate5m
         expr: |-
-          sum by (job, instance, outcome, reason) (rate(oncelog_transactions_completed_total[5m]))
+          sum by (job, namespace, instance, outcome, reason) (rate(oncelog_transactions_completed_total[5m]))
           unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
           or sum without (instance, pod) (
             rate(oncelog_transactions_completed_total[5m])
@@ -137,7 +141,7 @@ groups:
           )
       - record: deployment:oncelog_transactions_timed_out:increase10m
         expr: |-
-          sum by (job, instance) (
+          sum by (job, namespace, instance) (
             increase(oncelog_transactions_completed_total{outcome="abort", reason="timeout"}[10m])
           )
           unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
@@ -359,9 +363,9 @@ groups:
       # scrape, where increase() misses them.
       - alert: OncelogInvariantViolated
         expr: |-
-          sum by (job, instance, invariant) (increase(oncelog_invariant_violations_total[1h])) > 0
+          sum by (job, namespace, instance, invariant) (increase(oncelog_invariant_violations_total[1h])) > 0
           or
-          sum by (job, instance, invariant) (oncelog_invariant_violations_total) > 0
+          sum by (job, namespace, instance, invariant) (oncelog_invariant_violations_total) > 0
           and on (job, instance) time() - oncelog_start_time_seconds < 3600
         labels:
           severity: critical
@@ -445,9 +449,9 @@ groups:
       # counted before the first scrape, where increase() misses them.
       - alert: OncelogShareRecordsDropped
         expr: |-
-          sum by (job, instance) (increase(oncelog_share_given_up_total{fate="dropped"}[1h])) > 0
+          sum by (job, namespace, instance) (increase(oncelog_share_given_up_total{fate="dropped"}[1h])) > 0
           or
-          sum by (job, instance) (oncelog_share_given_up_total{fate="dropped"}) > 0
+          sum by (job, namespace, instance) (oncelog_share_given_up_total{fate="dropped"}) > 0
           and on (job, instance) time() - oncelog_start_time_seconds < 3600
         labels:
           severity: warning
@@ -509,6 +513,7 @@ groups:
             oncelog_compaction_failed_partitions and on (job, instance) oncelog_cluster_leader == 1
           )
 
+      # The Helm chart narrows absent(…) to its own release.
       - alert: OncelogDown
         expr: up{job="oncelog"} == 0 or absent(up{job="oncelog"})
         for: 1m
@@ -519,7 +524,7 @@ groups:
           description: >-
             {{ if $labels.instance }}{{ $labels.instance }} does not respond to Prometheus: the broker is down, or its
             admin port cannot be reached.{{ else }}Prometheus has no broker to scrape: there is no target with
-            job="oncelog".{{ end }}
+            job="oncelog"{{ with $labels.namespace }} for a release in the namespace {{ . }}{{ end }}.{{ end }}
           dashboard: /d/oncelog-broker
           runbook_url: docs/runbooks/OncelogDown.md
 
@@ -921,9 +926,9 @@ groups:
       # keys and network.
       - alert: OncelogClusterBucketFailing
         expr: |-
-          sum by (job, instance, operation) (rate(oncelog_cluster_bucket_requests_total{result="failed"}[5m]))
+          sum by (job, namespace, instance, operation) (rate(oncelog_cluster_bucket_requests_total{result="failed"}[5m]))
           /
-          sum by (job, instance, operation) (rate(oncelog_cluster_bucket_requests_total[5m]))
+          sum by (job, namespace, instance, operation) (rate(oncelog_cluster_bucket_requests_total[5m]))
           > 0.25
         for: 6m
         labels:
