@@ -9,7 +9,7 @@ use super::kafka_security::{self, RequestedSecurity};
 use super::sources::{Origin, SourceEntries, entry, unquoted};
 use super::syntax::address_limits;
 use super::table::find;
-use super::{ConfigError, kafka_file, kafka_listeners};
+use super::{ConfigError, kafka_file, kafka_listeners, kafka_nodes};
 
 /// The values that are set, by the name of their variable.
 pub(super) type Vars = SortedMap<String, Given>;
@@ -76,6 +76,7 @@ pub(super) fn add(
 ) -> Result<(), ConfigError> {
     let topics = topics(vars);
     let mut given = by_property(vars);
+    kafka_nodes::warn(&given, sources);
     if let (Some(topics), Some(variable)) = (&topics, given.get_mut("create.topics")) {
         variable.value = topics;
     }

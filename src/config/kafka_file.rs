@@ -105,5 +105,18 @@ pub(super) fn unread(root: &Path) -> Vec<String> {
     notes
 }
 
+/// Returns a warning if `root` has the directory whose scripts Bitnami's image runs.
+pub(super) fn init_scripts(root: &Path) -> Option<String> {
+    let dir = root.join("docker-entrypoint-initdb.d");
+    if !dir.is_dir() {
+        return None;
+    }
+    Some(format!(
+        "the scripts in {} are not run: declare topics and their configs in ONCELOG_CREATE_TOPICS, or run the scripts in \
+         another container",
+        dir.display()
+    ))
+}
+
 #[cfg(test)]
 mod tests;

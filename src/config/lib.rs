@@ -48,6 +48,7 @@ mod kafka_env;
 mod kafka_file;
 mod kafka_listeners;
 mod kafka_names;
+mod kafka_nodes;
 mod kafka_scopes;
 mod kafka_security;
 mod kafka_stores;

@@ -41,6 +41,9 @@ pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<LoadedCon
     security::resolve(&mut config, &values, environment, &mut notes)?;
     cluster::resolve(&mut config, &values, environment)?;
     config.console.registry = registry::resolve(&values, environment)?;
+    if !config.cluster.is_enabled {
+        notes.extend(sources.single_node_note);
+    }
     notes.extend(config.groups.warnings());
     notes.extend(security::warnings(&config, &values)?);
     Ok(LoadedConfig { values: effective_values(&values)?, config, notes })

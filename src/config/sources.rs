@@ -104,6 +104,8 @@ pub(super) struct Entry {
 pub(super) struct SourceEntries {
     pub(super) entries: Vec<Entry>,
     pub(super) notes: Vec<String>,
+    /// A warning that does not apply in cluster mode.
+    pub(super) single_node_note: Option<String>,
     /// Invalid entries with their errors. Each fails startup unless a later entry overrides it.
     pub(super) invalid: Vec<(Entry, ConfigError)>,
 }
@@ -117,7 +119,8 @@ pub(super) fn collect(flags: &Flags, environment: &Environment) -> Result<Source
         SettingsFile::Toml(entries) => files.extend(entries),
         SettingsFile::Kafka(vars) => properties = vars,
     }
-    let may_miss_file = properties.is_empty() && defaults::file(environment).is_some();
+    let is_in_image = defaults::file(environment).is_some();
+    let may_miss_file = properties.is_empty() && is_in_image;
     let kafka_vars = kafka_env::merge(properties, &environment.vars);
     let mut sources = above(files.clone(), &kafka_vars, flags, environment, None)?;
     // Higher-priority sources decide whether Kafka's security variables apply, so those need a second pass.
@@ -126,6 +129,9 @@ pub(super) fn collect(flags: &Flags, environment: &Environment) -> Result<Source
     }
     if may_miss_file {
         sources.notes.extend(kafka_file::unread(Path::new("/")));
+    }
+    if is_in_image {
+        sources.notes.extend(kafka_file::init_scripts(Path::new("/")));
     }
     Ok(sources)
 }

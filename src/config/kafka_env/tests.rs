@@ -178,3 +178,26 @@ fn names_lead_to_settings() {
     let config = loaded.unwrap().config;
     assert_eq!((config.topics.retention_ms, config.topics.segment_ms), (3_600_000, 3));
 }
+
+#[test]
+fn variables_of_a_kafka_cluster_cause_one_warning() {
+    for (var, words) in [
+        ("KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093", "several Kafka nodes"),
+        ("KAFKA_CFG_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:9093,b:9093", "several Kafka nodes"),
+        ("KAFKA_PROCESS_ROLES=broker", "several Kafka nodes"),
+        ("KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=3", "several Kafka nodes"),
+        ("KAFKA_CFG_PROCESS_ROLES=controller", "a controller alone"),
+    ] {
+        let notes = env(&[var]).unwrap().notes;
+        let name = var.split_once('=').unwrap().0;
+        assert!(matches!(&notes[..], [note] if note.contains(name) && note.contains(words)), "{var}: {notes:?}");
+    }
+    let in_cluster = [
+        "KAFKA_PROCESS_ROLES=broker",
+        "ONCELOG_CLUSTER__DATABASE=postgres://oncelog@localhost/oncelog",
+        "ONCELOG_CLUSTER__BUCKET=s3://b/oncelog",
+        "AWS_ACCESS_KEY_ID=test",
+        "AWS_SECRET_ACCESS_KEY=test",
+    ];
+    assert_eq!(env(&in_cluster).unwrap().notes, [""; 0]);
+}

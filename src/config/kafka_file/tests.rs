@@ -113,3 +113,11 @@ fn a_file_that_was_mounted_for_another_image_is_named() {
         assert!(unread(root.path()).concat().contains(&format!("--config {}", path.display())), "{dir}");
     }
 }
+
+#[test]
+fn mounted_init_scripts_are_named() {
+    let root = tempfile::tempdir().unwrap();
+    assert_eq!(super::init_scripts(root.path()), None);
+    std::fs::create_dir_all(root.path().join("docker-entrypoint-initdb.d")).unwrap();
+    assert!(super::init_scripts(root.path()).unwrap().contains("/docker-entrypoint-initdb.d are not run"));
+}
