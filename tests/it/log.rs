@@ -1,10 +1,13 @@
 //! The level and the format of a broker's log.
 
+use kafka_protocol::messages::FindCoordinatorRequest;
 use oncelog_test_support::child::{Server, eventually, free_port, page};
 
 use crate::backup::{said, well};
 use crate::process::serve;
+use crate::raw::data::Isolation;
 use crate::raw::http::request;
+use crate::raw::text;
 
 /// A quiet log does not say where the admin port is.
 fn serve_with(settings: &[&str]) -> (Server, String) {
@@ -95,5 +98,17 @@ fn ids_are_quoted_once_and_cannot_break_a_line() {
         }
         let log = server.log();
         assert!(!log.contains(r#"":"\""#) && !log.contains("Some(") && !log.contains("\nc"), "{log}");
+    }
+}
+
+#[test]
+fn a_reader_of_the_offsets_topic_gets_one_warning() {
+    let (server, _) = serve_with(&[]);
+    let mut client = server.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    assert_eq!(client.call(3, &FindCoordinatorRequest::default().with_key(text("g"))).error_code, 0);
+    for (topic, warnings) in [("t", 0), ("__consumer_offsets", 1), ("__consumer_offsets", 1)] {
+        client.fetch(topic, 0, 0, Isolation::ReadUncommitted);
+        assert_eq!(server.log().matches("a client reads __consumer_offsets").count(), warnings, "{topic}");
     }
 }

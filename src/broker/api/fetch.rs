@@ -48,6 +48,7 @@ pub(super) async fn handle(ctx: &FetchCtx<'_>, call: &Call) -> HandlerResult {
     // A full request lists all its partitions. An incremental one lists only the changes to its session.
     let mut named = listed_partitions(call, &request);
     trace_partitions(ctx, call, &named);
+    super::offsets_readers::warn_once(ctx, call, &named);
     if let Some(cached) = session.session_mut() {
         for order in cached.apply(std::mem::take(&mut named), forgotten_partitions(call, &request)) {
             match cached.get(order) {
