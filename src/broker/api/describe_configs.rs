@@ -7,8 +7,9 @@ use kafka_protocol::messages::describe_configs_response::{
 };
 use kafka_protocol::protocol::StrBytes;
 
+use oncelog_config::HostPort;
 use oncelog_engine::access::Operation;
-use oncelog_engine::catalog::{ConfigEntry, ConfigValue, ResourceKind, Synonym};
+use oncelog_engine::catalog::{ConfigEntry, ConfigValue, Defaults, ResourceKind, Synonym};
 use oncelog_engine::{Refusal, SortedSet};
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
@@ -57,7 +58,9 @@ async fn describe(
     let name = resource.resource_name.as_str();
     let allowed = call.rights(ctx).configs(Operation::DescribeConfigs, resource.resource_type, name);
     allowed.map_err(|refusal| (refusal, DENIED.to_owned()))?;
-    let described = ctx.broker.catalog().describe(kind, name, keys.as_deref(), ctx.broker.defaults());
+    let follower = if kind == ResourceKind::Broker { of_follower(ctx, name) } else { None };
+    let defaults = follower.as_ref().unwrap_or_else(|| ctx.broker.defaults());
+    let described = ctx.broker.catalog().describe(kind, name, keys.as_deref(), defaults);
     let entries = described.map_err(|refused| (refused.refusal, refused.message))?;
     match kind {
         ResourceKind::Topic | ResourceKind::Broker | ResourceKind::BrokerLogger => Ok(entries),
@@ -67,6 +70,34 @@ async fn describe(
         ResourceKind::Group => (ctx.broker.group_configs(name.into(), keys.unwrap_or_default()).await)
             .map_err(|_stopping| (Refusal::RequestTimedOut, "The broker is stopping.".to_owned())),
     }
+}
+
+/// Returns the configs of another broker of the cluster. The leader's settings are in effect for the whole cluster, except
+/// those that say where a broker is. Of those, a member announces only its rack and its advertised addresses.
+fn of_follower(ctx: &Ctx, name: &str) -> Option<Defaults> {
+    let node_id: i32 = name.parse().ok()?;
+    if node_id == ctx.broker.identity().node_id {
+        return None;
+    }
+    let view = ctx.broker.leadership()?.membership.view();
+    let mut defaults = ctx.broker.defaults().clone();
+    let configured = &mut defaults.levels.configured;
+    for key in ["advertised.listeners", "broker.rack", "listeners", "log.dirs"] {
+        configured.remove(key);
+    }
+    if let Some(member) = view.members.iter().find(|member| member.node == node_id)
+        && let Some(contact) = &member.contact
+    {
+        let mut listeners = Vec::new();
+        for (listener, address) in &contact.listeners {
+            listeners.push(format!("{}://{}", listener.to_uppercase(), HostPort::new(&address.host, address.port)));
+        }
+        configured.insert("advertised.listeners".to_owned(), listeners.join(","));
+        if let Some(rack) = &contact.rack {
+            configured.insert("broker.rack".to_owned(), rack.clone());
+        }
+    }
+    Some(defaults)
 }
 
 /// Removes duplicates and keeps the order, because an entry of a few bytes produces kilobytes of response.

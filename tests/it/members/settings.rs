@@ -1,6 +1,7 @@
 //! Members whose settings differ.
 
-use kafka_protocol::messages::{ApiVersionsRequest, MetadataRequest};
+use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::{ApiVersionsRequest, DescribeConfigsRequest, MetadataRequest};
 use oncelog_clock::Clock;
 use oncelog_config::{ClientAuth, Config, DeclaredAcl, ListenerName, Mechanism, Tls};
 use oncelog_runtime::cluster::Strictness;
@@ -199,4 +200,23 @@ fn a_second_node_id_with_the_same_address_is_refused() {
     };
     let _tolerated = follower_on(&leader, 5, leader.back_ends.connect(), with_internal);
     await_warning(&leader, "nodes 1 and 5 both advertise");
+}
+
+#[test]
+fn a_follower_describes_its_own_rack_and_address() {
+    let leader = leader(|config| config.cluster.rack = Some("r1".to_owned()));
+    let follower = super::follower(&leader, 2);
+    let mut client = Client::connect(follower.kafka);
+    for (node, rack, port, has_dir) in [
+        ("1", Some("r1"), Some(leader.address().port()), true),
+        ("2", Some("r2"), Some(follower.kafka.port()), false),
+        ("3", None, None, false),
+    ] {
+        let resource = DescribeConfigsResource::default().with_resource_type(4).with_resource_name(text(node));
+        let answer = client.call(4, &DescribeConfigsRequest::default().with_resources(vec![resource]));
+        let value = |key: &str| answer.results[0].configs.iter().find(|it| it.name.as_str() == key)?.value.as_deref();
+        let advertised = value("advertised.listeners").map(|it| it.rsplit_once(':').unwrap().1.parse::<u16>().unwrap());
+        assert_eq!((value("node.id"), value("broker.rack"), advertised), (Some(node), rack, port));
+        assert_eq!(value("log.dirs").is_some(), has_dir, "{node}");
+    }
 }
