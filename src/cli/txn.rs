@@ -186,7 +186,8 @@ fn query(txn: &Txn) -> String {
 }
 
 fn list(page: &Page<Transaction>) -> String {
-    let head = ["TRANSACTIONAL ID", "STATE", "OPEN", "LEFT", "PRODUCER", "PARTITIONS", "CLIENT"].map(str::to_owned);
+    let head =
+        ["TRANSACTIONAL ID", "STATE", "OPEN FOR", "TIME LEFT", "PRODUCER", "PARTITIONS", "CLIENT"].map(str::to_owned);
     let mut rows = vec![head.to_vec()];
     rows.extend(page.items.iter().map(|txn| {
         vec![
@@ -206,8 +207,9 @@ fn blocked(page: &Page<BlockedPartition>) -> String {
     if page.total == 0 {
         return "no partition holds read_committed readers back\n".to_owned();
     }
-    let head = ["PARTITION", "RECORDS HELD", "FOR", "TRANSACTIONAL ID", "STATE", "PRODUCER", "LEFT", "CLIENT"]
-        .map(str::to_owned);
+    let head =
+        ["PARTITION", "RECORDS HELD", "OPEN FOR", "TRANSACTIONAL ID", "STATE", "PRODUCER", "TIME LEFT", "CLIENT"]
+            .map(str::to_owned);
     let mut rows = vec![head.to_vec()];
     rows.extend(page.items.iter().map(|part| {
         let mut row = vec![partition_name(&part.location), part.held_records.to_string(), time(Some(part.held_ms))];
@@ -231,7 +233,7 @@ fn blocked(page: &Page<BlockedPartition>) -> String {
 
 /// Lists groups with offsets in an open transaction. Their consumers cannot fetch those offsets until it ends.
 fn waiting_groups(page: &Page<Transaction>) -> String {
-    let head = ["GROUP", "FOR", "TRANSACTIONAL ID", "PRODUCER", "LEFT", "CLIENT"].map(str::to_owned);
+    let head = ["GROUP", "OPEN FOR", "TRANSACTIONAL ID", "PRODUCER", "TIME LEFT", "CLIENT"].map(str::to_owned);
     let mut rows = vec![head.to_vec()];
     for txn in &page.items {
         rows.extend(txn.groups.iter().map(|group| {

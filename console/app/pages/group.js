@@ -72,7 +72,7 @@ function Why({ group }) {
 const partition = (each) => html`<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition, from: each.committed_offset === null ? undefined : `offset:${each.committed_offset}` }}>${place(each)}</${Link}>`;
 
 /** @type {T.Column<T.Committed>} */
-const LAG_TO_END = { head: 'Lag to the end', number: true, cell: (each) => html`<span class=${heldBack(each) > 0 ? 'open-text' : ''}>${countOrUnknown(each.lag_high_watermark)}</span>`, hint: 'Unread offsets up to the high watermark' };
+const LAG_TO_END = { head: 'Lag to end', number: true, cell: (each) => html`<span class=${heldBack(each) > 0 ? 'open-text' : ''}>${countOrUnknown(each.lag_high_watermark)}</span>`, hint: 'Unread offsets up to the high watermark' };
 
 /** @type {T.Column<T.Committed>[]} */
 const OFFSETS = [

@@ -24,7 +24,7 @@ const COLUMNS = [
   { head: 'State', by: (group) => group.diagnosis, cell: (group) => html`<span class=${VERDICTS[group.diagnosis][1]}>${VERDICTS[group.diagnosis][0]}</span>` },
   { head: 'Members', number: true, rank: 2, by: (group) => group.members, cell: (group) => count(group.members) },
   { head: 'Lag', number: true, by: (group) => group.lag_stable, cell: lagCell, hint: 'Unread offsets up to the last stable offset' },
-  { head: 'Lag to the end', number: true, by: (group) => group.lag_high_watermark, cell: (group) => countOrUnknown(group.lag_high_watermark), hint: 'Unread offsets up to the high watermark, including offsets that open transactions hold back' },
+  { head: 'Lag to end', number: true, by: (group) => group.lag_high_watermark, cell: (group) => countOrUnknown(group.lag_high_watermark), hint: 'Unread offsets up to the high watermark, including offsets that open transactions hold back' },
   { head: 'Topics', rank: 3, wide: true, cell: (group) => group.topics.join(', ') },
 ];
 
@@ -38,8 +38,8 @@ export function Groups({ query }) {
     <${Failed} ...${{ problem, since_ms, again }} />${!answer && !problem && html`<${Waiting} />`}
     ${answer && (answer.total === 0 ? html`<${Empty} title="No consumer groups yet"><p>A group appears when a consumer joins it, or commits an offset.</p></${Empty}>`
       : items.length === 0 ? html`<${Empty} title="No group matches the filter"><p><button type="button" onClick=${() => adjust({ filter: undefined })}>Clear the filter</button></p></${Empty}>`
-      : html`<${Table} stack caption="Consumer groups" columns=${COLUMNS} items=${items} keyOf="group_id" sorted=${{ head: 'Lag to the end', down: true }} />
-        <p class="scan">“Lag” counts the offsets that the group can read now, including transaction markers and aborted records. “Lag to the end” adds the offsets that open transactions hold back.</p>`)}
+      : html`<${Table} stack caption="Consumer groups" columns=${COLUMNS} items=${items} keyOf="group_id" sorted=${{ head: 'Lag to end', down: true }} />
+        <p class="scan">“Lag” counts the offsets that the group can read now, including transaction markers and aborted records. “Lag to end” adds the offsets that open transactions hold back.</p>`)}
     <${Shortened} page=${answer} filtered />
     ${named !== null && html`<${Confirm} title="Settings of a new group" action="Show settings" danger=${false} onClose=${() => name(null)} onDo=${() => Promise.resolve(go(['groups', named, 'settings']))}>
       <p>Some settings must be set before the first member joins, such as where a share group starts.</p>

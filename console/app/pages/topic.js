@@ -95,7 +95,7 @@ function Readers({ topic }) {
   const columns = [
     { head: 'Group', wide: true, cell: (group) => html`<${GroupLink} data-row id=${group.group_id} />` },
     { head: 'Type', rank: 2, cell: (group) => GROUP_TYPES[group.group_type][0] },
-    { head: 'Members', number: true, cell: (group) => count(group.members) }, { head: 'Lag', number: true, cell: lagCell }, { head: 'Lag to the end', number: true, cell: (group) => countOrUnknown(group.lag_high_watermark) },
+    { head: 'Members', number: true, cell: (group) => count(group.members) }, { head: 'Lag', number: true, cell: lagCell }, { head: 'Lag to end', number: true, cell: (group) => countOrUnknown(group.lag_high_watermark) },
   ];
   return html`<${Table} caption="Groups that read ${topic.name}" columns=${columns} items=${groups} keyOf="group_id" /><${Shortened} page=${answer} />`;
 }

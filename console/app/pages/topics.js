@@ -30,7 +30,7 @@ const COLUMNS = [
   { head: 'Retention', rank: 3, by: kept, cell: (topic) => (may(topic, 'DescribeConfigs') ? html`${keeping(topic).replace(/^kept (for )?/, '')}<${Cleaning} of=${topic.compaction} />` : HIDDEN) },
   { head: 'Groups', number: true, rank: 3, by: (topic) => topic.groups, cell: (topic) => count(topic.groups) },
   { head: 'Newest', number: true, by: (topic) => topic.newest_unix_ms, cell: (topic) => (topic.newest_unix_ms ? ago(now() - topic.newest_unix_ms) : html`<span class="dim">${topic.offsets === 0 ? 'none' : 'unknown'}</span>`) },
-  { head: 'Readers held back', rank: 2, by: (topic) => topic.held?.held_ms ?? 0, cell: (topic) => topic.held && isLong(topic.held.held_ms) && html`<span class="open-text">${counted(topic.held.records, 'offset')}, ${lasting(topic.held.held_ms)}</span>` },
+  { head: 'Readers held back', rank: 2, by: (topic) => topic.held?.held_ms ?? 0, cell: (topic) => topic.held && isLong(topic.held.held_ms) && html`<span class="open-text">${counted(topic.held.records, 'record')}, ${lasting(topic.held.held_ms)}</span>` },
 ];
 
 /** @param {{ query: T.Given }} props */

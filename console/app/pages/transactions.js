@@ -23,7 +23,7 @@ const To = ({ id }) => html`<${Link} data-row class="name" to=${['transactions',
 /** @type {T.Column<T.Blocked>[]} */
 const BLOCKED = [
   { head: 'Partition', cell: (each) => html`<${Link} class="place" to=${['topics', each.topic]} query=${{ partition: each.partition }}>${place(each)}</${Link}>` },
-  { head: 'Offsets held back', number: true, cell: (each) => count(each.held_records), hint: 'Offsets between the last stable offset and the high watermark' },
+  { head: 'Records held', number: true, cell: (each) => count(each.held_records), hint: 'Offsets between the last stable offset and the high watermark' },
   { head: 'Held by', wide: true, cell: (each) => (!each.holder ? html`<span class="dim">a transaction that is just ending</span>` : each.holder.hidden ? html`<span class="dim">a transaction that you may not see</span>` : each.holder.transactional_id ? html`<${To} id=${each.holder.transactional_id} />` : html`<span class="bad-text">producer ${each.holder.producer_id}: unknown to the coordinator</span>`) },
   { head: 'Open for', cell: (each) => (each.holder && !each.holder.hidden ? html`<${Age} ...${each.holder} />` : lasting(each.held_ms)) },
   { head: 'Client', rank: 3, cell: (each) => each.holder?.client && html`<${Raw} text=${each.holder.client.client_id ?? ''} cut=${40} /> <span class="dim figure">${each.holder.client.address}</span>` },

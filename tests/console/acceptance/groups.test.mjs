@@ -12,7 +12,7 @@ scene('a group that has read everything has no record left; one that waits names
   await producer.commit();
   await (await clients.join('mailer', 'invoices')).next();
   await tab.open('groups?filter=mailer');
-  await tab.says('thead', 'Members Lag Lag to the end');
+  await tab.says('thead', 'Members Lag Lag to end');
   await tab.lists('tbody td', ['mailer', 'classic', 'keeps up', '1', '1 (0 records)', '1', 'invoices']);
   await producer.send('invoices', ['two', 'three']);
   await tab.says('tbody', 'waits for a transaction');
