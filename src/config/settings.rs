@@ -62,6 +62,8 @@ settings! {
         token, Parsed(Syntax::Token), "bearer token with full access to the admin port";
         token_file, FILE, "file that contains the admin token";
         open_metrics: bool = true, Switch, "serve /metrics without authentication";
+        ids_in_metrics: Option<bool>, Switch,
+            "name the oldest open transactions and the most fenced transactional ids in /metrics; default: true unless the admin port hides ids from a caller who may read the metrics";
         read_only: bool = false, Switch, "reject changes and backups on the admin port";
         hosts: Vec<String> = "", Hosts,
             "host names by which a browser may reach the admin port, besides localhost and IP addresses";

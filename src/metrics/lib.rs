@@ -23,14 +23,15 @@
 //!
 //! # Label cardinality
 //!
-//! Transactional ids, producer ids, client ids, principals and hosts are never labels. They appear in the log and at
-//! `/v1/transactions`. Up to 200 topics and 200 groups get their own series, and the rest share `(other)`. The one exception
-//! is the consumers that read aborted records, whose number their caller bounds.
+//! Producer ids, principals and hosts are never labels. They appear in the log and at `/v1/transactions`. Up to 200 topics
+//! and 200 groups get their own series, and the rest share `(other)`. Transactional ids and client ids are labels only in
+//! `ids.rs`, and for the consumers that read aborted records, whose number their caller bounds.
 
 mod cluster;
 mod compaction;
 mod damage;
 mod groups;
+mod ids;
 mod labels;
 mod requests;
 mod rounds;
@@ -51,6 +52,7 @@ use prometheus::{Encoder, Error, Gauge, IntCounter, IntCounterVec, IntGauge, Reg
 
 pub use cluster::ClusterGauges;
 pub use groups::{GroupGauges, GroupLag};
+pub use ids::{MAX_NAMED_IDS, OldTransaction};
 pub use labels::{
     AuthenticationResult, BucketBytes, BucketOperation, CallResult, ConnectionRefusal, Credential, Delivery,
     DeniedResource, EndReason, FaultKind, FencingReason, FollowerResult, GivenUpFate, GroupKind, GroupState, Invariant,
@@ -67,6 +69,7 @@ use cluster::Cluster;
 use compaction::Compaction;
 use damage::Damage;
 use groups::Groups;
+use ids::Ids;
 use oncelog_config::{BuildFacts, Config, ListenerName};
 use requests::Requests;
 use rounds::Rounds;
@@ -98,6 +101,7 @@ const WRONG_LISTENERS: &str = "Connections from other machines to a listener tha
 /// The broker's metrics, shared by the whole process. Each file has the metrics of one subject and their methods:
 ///
 /// - `transactions.rs`: transactions, markers, producers and fencing
+/// - `ids.rs`: the series that name a transactional id
 /// - `requests.rs`: request counts, latency, errors and throttling
 /// - `rounds.rs`: how often the owners run
 /// - `storage.rs`: logs, the journal, fsync and disk space
@@ -121,6 +125,7 @@ pub struct Metrics {
     traffic: Traffic,
     transactions: Transactions,
     producers: Producers,
+    ids: Ids,
     requests: Requests,
     security: Security,
     connections: Gauges<ListenerName>,
@@ -167,6 +172,7 @@ impl Metrics {
             traffic: Traffic::new(&registrar, dropped.clone())?,
             transactions: Transactions::new(&registrar, config.transactions.max_timeout_ms)?,
             producers: Producers::new(&registrar)?,
+            ids: Ids::new(&registrar)?,
             requests: Requests::new(&registrar, apis)?,
             security: Security::new(&registrar)?,
             connections: registrar.gauges_named("connections", "Open client connections", "listener", &listeners)?,
@@ -279,7 +285,7 @@ impl Metrics {
 
     /// Encodes all metrics in the Prometheus text format ([`CONTENT_TYPE`]).
     pub fn render(&self) -> Result<Vec<u8>, Error> {
-        let gather = || self.streams.with_lock(|| self.registry.gather());
+        let gather = || self.streams.with_lock(|| self.ids.with_lock(|| self.registry.gather()));
         let mut families = self.lag.with_lock(|| self.groups.with_lock(gather));
         if self.hides_state.load(Ordering::Acquire) {
             families.retain(|family| family.get_field_type() != MetricType::GAUGE || is_always_valid(family.name()));

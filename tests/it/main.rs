@@ -48,6 +48,7 @@ mod listeners;
 mod log;
 mod lost_commits;
 mod members;
+mod named_ids;
 mod names;
 mod operators;
 mod process;

@@ -155,4 +155,14 @@ impl Config {
             || is_mutual(&self.admin.tls)
             || self.listeners.iter().any(|(_, open)| open.protocol().has_sasl() || is_mutual(&open.tls))
     }
+
+    pub fn admin_needs_credentials(&self) -> bool {
+        self.is_secured() && self.admin.auth != AdminAuth::Off
+    }
+
+    /// By default, metrics name transactional ids only if everyone who may read them may also list all ids.
+    pub fn has_ids_in_metrics(&self) -> bool {
+        let are_hidden = self.admin_needs_credentials() && (self.admin.open_metrics || self.acl.enabled);
+        self.admin.ids_in_metrics.unwrap_or(!are_hidden)
+    }
 }

@@ -54,7 +54,7 @@ pub(crate) fn resolve(
     if !config.acls.is_empty() && !config.acl.enabled {
         return refuse("acls declares rules that would not be enforced: set acl.enabled = true");
     }
-    if !config.admin.open_metrics && (!config.is_secured() || config.admin.auth == AdminAuth::Off) {
+    if !config.admin.open_metrics && !config.admin_needs_credentials() {
         return refuse(
             "admin.open_metrics = false would not be enforced: set admin.token, and do not turn admin.auth off",
         );

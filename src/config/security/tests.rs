@@ -178,3 +178,19 @@ fn unsupported_security_variables_fail_startup() {
         }
     }
 }
+
+#[test]
+fn metrics_name_ids_by_default_only_to_callers_who_may_list_them() {
+    for (text, expected) in [
+        ("", true),
+        ("admin.ids_in_metrics = false", false),
+        ("admin.auth = 'required'", false),
+        ("admin = { auth = 'required', ids_in_metrics = true }", true),
+        ("admin = { auth = 'required', open_metrics = false }", true),
+        ("acl.enabled = true", false),
+        ("acl.enabled = true\nadmin.open_metrics = false", false),
+        ("acl.enabled = true\nadmin.auth = 'off'", true),
+    ] {
+        assert_eq!(load(&[], text, &[]).unwrap().config.has_ids_in_metrics(), expected, "{text}");
+    }
+}

@@ -45,7 +45,7 @@ impl Requirement {
         let is_open =
             |listener: &Listener| listener.mechanisms.is_empty() && client_auth(&listener.tls) != ClientAuth::Required;
         let is_guarded = config.admin.token.is_some() || client_auth(&config.admin.tls) != ClientAuth::None;
-        if !config.is_secured() || config.admin.auth == AdminAuth::Off {
+        if !config.admin_needs_credentials() {
             Self::Nothing
         } else if is_guarded && !config.acl.enabled && config.listeners.iter().any(|(_, listener)| is_open(listener)) {
             Self::TokenOrCertificate

@@ -46,6 +46,7 @@ impl Ops {
     async fn set_state_gauges(&self) {
         let Ok(gauges) = self.broker.gauges().await else { return };
         self.set_coordinator_gauges(&gauges);
+        self.set_named_ids(gauges.oldest_open_age_ms).await;
         if self.set_lag_gauges().await {
             self.broker.metrics().show_state();
         }

@@ -14,6 +14,7 @@ mod health;
 pub(super) mod lags;
 pub mod log_level;
 pub(crate) mod lost_commits;
+mod named_ids;
 mod ops;
 mod routes;
 pub(super) mod transactions;

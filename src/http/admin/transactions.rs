@@ -111,7 +111,7 @@ impl Ops {
         Ok(self.transaction_of(&described, &self.broker.catalog(), self.broker.clock().now()))
     }
 
-    fn transaction_of(&self, described: &TxnDescription, catalog: &Catalog, now: Now) -> Transaction {
+    pub(super) fn transaction_of(&self, described: &TxnDescription, catalog: &Catalog, now: Now) -> Transaction {
         let open = described.deadline_mono_ms;
         let started = Some(described.started_wall_ms).filter(|started| *started >= 0);
         Transaction {

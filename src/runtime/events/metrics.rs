@@ -88,6 +88,7 @@ pub(super) fn record(metrics: &Metrics, timers: &PhaseTimers, event: &Event<'_>)
         Event::Fenced { fencing, previous } => {
             if !fencing.is_idle_takeover() {
                 metrics.fenced(fencing.reason);
+                metrics.id_fenced(&fencing.id, fencing.old, fencing.now.mono_ms);
             }
             if let Some(previous) = previous {
                 metrics.taken_over(previous);
