@@ -41,6 +41,85 @@ tests:
               dashboard: /d/oncelog-transactions
               runbook_url: docs/runbooks/OncelogTransactionOpenTooLong.md
 
+  - name: "Alerts name a transactional id of their own broker, cluster and topic"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_transaction_open_age_seconds_max{job="oncelog",instance="a"}'
+        values: '780x35'
+      - series: 'oncelog_transaction_max_timeout_seconds{job="oncelog",instance="a"}'
+        values: '900x35'
+      - series: 'oncelog_partition_lso_lag_seconds{job="oncelog",instance="a",topic="t"}'
+        values: '600x35'
+      - series: 'oncelog_old_transaction_age_seconds{job="oncelog",instance="a",transactional_id="oldest"}'
+        values: '780x35'
+      - series: 'oncelog_old_transaction_age_seconds{job="oncelog",instance="a",transactional_id="old"}'
+        values: '600x35'
+      - series: 'oncelog_old_transaction_age_seconds{job="oncelog",instance="c",cluster="y",transactional_id="far"}'
+        values: '999x35'
+      - series: 'oncelog_old_transaction_blocks_topic{job="oncelog",instance="a",topic="s",transactional_id="oldest"}'
+        values: '1x35'
+      - series: 'oncelog_old_transaction_blocks_topic{job="oncelog",instance="a",topic="t",transactional_id="old"}'
+        values: '1x35'
+      - series: 'oncelog_cluster_leader{job="oncelog",instance="b",cluster="x"}'
+        values: '1x35'
+      - series: 'oncelog_fencing_events_total{job="oncelog",instance="b",cluster="x",reason="init_producer_id"}'
+        values: '0+30x35'
+      - series: 'oncelog_fencing_events_total{job="oncelog",instance="b",cluster="x",reason="timeout_bump"}'
+        values: '0x35'
+      - series: 'oncelog_transactional_id_recent_fencings{job="oncelog",instance="b",cluster="x",transactional_id="rare"}'
+        values: '3x35'
+      - series: 'oncelog_transactional_id_recent_fencings{job="oncelog",instance="b",cluster="x",transactional_id="{{a}}"}'
+        values: '147x35'
+      - series: 'oncelog_transactional_id_recent_fencings{job="oncelog",instance="c",cluster="y",transactional_id="far"}'
+        values: '999x35'
+    alert_rule_test:
+      - alertname: OncelogTransactionOpenTooLong
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: oncelog, instance: a}
+            exp_annotations:
+              summary: A transaction has been open for unusually long
+              description: >-
+                a: the oldest transaction has been open for 13m 0s, more than 80 % of transactions.max_timeout_ms.
+                Until it ends, read_committed consumers get no newer records from its partitions. Its transactional id
+                is "oldest".
+              dashboard: /d/oncelog-transactions
+              runbook_url: docs/runbooks/OncelogTransactionOpenTooLong.md
+      - alertname: OncelogReadCommittedStalled
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: oncelog, instance: a, topic: t}
+            exp_annotations:
+              summary: read_committed consumers get no new records
+              description: >-
+                a: one open transaction has blocked the read_committed consumers of topic t for 10m 0s. "oncelog txn
+                blocked" shows whose transaction it is. The topic now waits for the transactional id "old".
+              dashboard: /d/oncelog-transactions
+              runbook_url: docs/runbooks/OncelogReadCommittedStalled.md
+      - alertname: OncelogFencingStorm
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: oncelog, cluster: x}
+            exp_annotations:
+              summary: Producers fence each other
+              description: >-
+                The cluster: 30 times a minute a producer is fenced. Most likely two running producers use the same
+                transactional.id, and neither can commit. The id that is fenced most often is "{{a}}".
+              dashboard: /d/oncelog-transactions
+              runbook_url: docs/runbooks/OncelogFencingStorm.md
+      - alertname: OncelogFencingPersistent
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: oncelog, cluster: x}
+            exp_annotations:
+              summary: Producers have been fenced repeatedly for 30 minutes
+              description: >-
+                The cluster: 30 times a minute a producer is fenced, and its transaction is aborted. Two running
+                producers use the same transactional.id, or an application keeps restarting, or its transactions take
+                longer than transaction.timeout.ms. The id that is fenced most often is "{{a}}".
+              dashboard: /d/oncelog-transactions
+              runbook_url: docs/runbooks/OncelogFencingPersistent.md
+
   - name: "OncelogLateTransactions: two late partitions in a, none in b"
     interval: 1m
     input_series:

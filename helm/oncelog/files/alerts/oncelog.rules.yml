@@ -2,6 +2,8 @@
 # Some rules use last_over_time(...[3m]) so that a broker restart does not briefly resolve the alert.
 # Links in annotations are relative to this repository and to Grafana. Prefix them with your own URLs.
 # Every alert keeps the label namespace, by which the Prometheus operator routes it.
+# Some descriptions look up a transactional id among the series with the alert's own labels. As a label, the id would
+# restart the alert whenever it changes.
 #
 # Brokers count as one cluster if their labels differ only in instance and pod. A failover moves the state and the load
 # to another instance, so alerts about those read series named deployment:…, of which a single node has its own, and a
@@ -163,6 +165,11 @@ groups:
             {{ or $labels.instance "The cluster" }}: the oldest transaction has been open for
             {{ $value | humanizeDuration }}, more than 80 % of transactions.max_timeout_ms. Until it ends,
             read_committed consumers get no newer records from its partitions.
+            {{- $own := "" }}
+            {{- range $name, $text := $labels }}{{ if match `^[a-zA-Z]\w*$` $name }}
+            {{- $own = printf "%s%s=%q," $own $name $text }}{{ end }}{{ end }}
+            {{- range printf "topk(1, oncelog_old_transaction_age_seconds{%s})" $own | query }}
+            Its transactional id is {{ printf "%q" .Labels.transactional_id }}.{{ end }}
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogTransactionOpenTooLong.md
 
@@ -191,6 +198,11 @@ groups:
             {{ or $labels.instance "The cluster" }}: one open transaction has blocked the read_committed consumers
             of topic {{ $labels.topic }} for {{ $value | humanizeDuration }}. "oncelog txn blocked" shows whose
             transaction it is.
+            {{- $own := "" }}
+            {{- range $name, $text := $labels }}{{ if match `^[a-zA-Z]\w*$` $name }}
+            {{- $own = printf "%s%s=%q," $own $name $text }}{{ end }}{{ end }}
+            {{- range printf "topk(1, oncelog_old_transaction_blocks_topic{%s})" $own | query }}
+            The topic now waits for the transactional id {{ printf "%q" .Labels.transactional_id }}.{{ end }}
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogReadCommittedStalled.md
 
@@ -242,6 +254,11 @@ groups:
           description: >-
             {{ or $labels.instance "The cluster" }}: {{ $value | humanize }} times a minute a producer is fenced.
             Most likely two running producers use the same transactional.id, and neither can commit.
+            {{- $own := "" }}
+            {{- range $name, $text := $labels }}{{ if match `^[a-zA-Z]\w*$` $name }}
+            {{- $own = printf "%s%s=%q," $own $name $text }}{{ end }}{{ end }}
+            {{- range printf "topk(1, oncelog_transactional_id_recent_fencings{%s})" $own | query }}
+            The id that is fenced most often is {{ printf "%q" .Labels.transactional_id }}.{{ end }}
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogFencingStorm.md
 
@@ -262,6 +279,11 @@ groups:
             {{ or $labels.instance "The cluster" }}: {{ $value | humanize }} times a minute a producer is fenced,
             and its transaction is aborted. Two running producers use the same transactional.id, or an application
             keeps restarting, or its transactions take longer than transaction.timeout.ms.
+            {{- $own := "" }}
+            {{- range $name, $text := $labels }}{{ if match `^[a-zA-Z]\w*$` $name }}
+            {{- $own = printf "%s%s=%q," $own $name $text }}{{ end }}{{ end }}
+            {{- range printf "topk(1, oncelog_transactional_id_recent_fencings{%s})" $own | query }}
+            The id that is fenced most often is {{ printf "%q" .Labels.transactional_id }}.{{ end }}
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogFencingPersistent.md
 
