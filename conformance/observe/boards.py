@@ -6,6 +6,8 @@ import re
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FOLDER = ROOT / "dashboards"
+# These tables have rows only while something is wrong.
+OLDEST, FENCED = "Oldest open transactions", "Ids fenced again and again"
 
 
 def dashboards():

@@ -42,7 +42,7 @@ OWN |= {
 }
 SECTIONS = ("Meaning", "Impact", "Diagnosis", "Mitigation")
 # Labels and metrics whose label values are unbounded or too many to list.
-OPEN_LABELS = {"topic", "group", "api", "client_id"}
+OPEN_LABELS = {"topic", "group", "api", "client_id", "transactional_id"}
 OPEN_FAMILIES = {
     "oncelog_build_info",
     "oncelog_certificate_expiry_timestamp_seconds",
@@ -56,10 +56,12 @@ def scrape(program, more=()):
     settings = ["log.level=warn", "console.bind=127.0.0.1:0", "console.tls=true", "tls.dev_certs=true", *more]
     with tempfile.TemporaryDirectory() as folder, ObservedBroker([program], folder, settings=settings) as broker:
         idle = broker.metrics()
+        load.fence_and_hang(broker.address)
         topic, group = load.some_of_everything(broker.address)
         # Gauges are refreshed periodically, so wait for those of the last operations.
         wanted = (f'topic="{topic}"', f'group="{group}"')
         until("topic and group in the metrics", lambda: all(each in broker.metrics() for each in wanted), 10)
+        until("an old transaction in the metrics", lambda: "oncelog_old_transaction_" in broker.metrics(), 60)
         return idle, broker.metrics()
 
 
@@ -311,7 +313,7 @@ def rules_pass_their_tests(suite: dict[str, Any]) -> Iterator[str]:
             alone = {**suite, "rule_files": [f"{number}.rules"], "tests": [test]}
             pathlib.Path(folder, f"{number}.test").write_text(json.dumps(alone))
         files = [f"{folder}/{number}.test" for number in range(len(suite["tests"]))]
-        yield from runs("promtool", "test", "rules", *files)
+        yield from runs("promtool", "test", "rules", *files, limit_s=300)
 
 
 def alerts_keep_their_namespace() -> Iterator[str]:

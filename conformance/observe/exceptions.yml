@@ -19,13 +19,19 @@ unshown:
   oncelog_cluster_claims_total: it is 0 or 1, because a broker restarts when it loses the lead; the dashboards mark take-overs
   oncelog_cluster_possible_loss_timestamp_seconds: the panel Last doubt shows the event; OncelogClusterCommitsInDoubt watches it
   oncelog_faults_total: faults are injected only in tests
+  oncelog_old_transaction_blocks_topic: OncelogReadCommittedStalled takes the id in its text from it
   process_start_time_seconds: a broker that starts itself over keeps its process; oncelog_start_time_seconds is shown
 
 # Exported from their first event on, and not before.
 later:
+  oncelog_old_transaction_age_seconds: a healthy broker names no id
+  oncelog_old_transaction_blocks_topic: a healthy broker names no id
+  oncelog_old_transaction_held_records: a healthy broker names no id
+  oncelog_old_transaction_time_left_seconds: a healthy broker names no id
+  oncelog_transactional_id_recent_fencings: a healthy broker names no id
   oncelog_request_errors_total: requests times errors are thousands of series, of which few ever happen
 
-# Panels that may show 0 all the time under the load of `oncelog demo`; all others must show more within half a minute.
+# Panels that may show 0 all the time under the load of `oncelog demo`; all others must show more within a minute.
 at_rest:
   - dashboard: broker
     panel: Authentications

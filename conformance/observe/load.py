@@ -64,6 +64,15 @@ def lose_commit(broker: ObservedBroker, topic: str, transactional_id: str) -> No
     raise AssertionError("a commit after the timeout has succeeded")
 
 
+def fence_and_hang(bootstrap: str) -> None:
+    """Fences an id three times, and leaves its last transaction open."""
+    make_topic(bootstrap, "hanging")
+    for _ in range(4):
+        made = producer(bootstrap, "hanging", 300_000)
+        made.begin_transaction()
+        write(made, "hanging")
+
+
 def consumer(bootstrap: str, group: str) -> Consumer:
     return Consumer(
         {

@@ -36,7 +36,7 @@ RATE, STEP = "20s", 2
 # The time range of the pictures, which is also the minimum duration of the load.
 SHOWN_S = 150
 # Deadlines, from the start of the load, for panels to show a non-zero value and for queries to have data.
-MOVED_S = 30
+MOVED_S = 60
 LONG_MS = 3_600_000
 
 

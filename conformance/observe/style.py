@@ -12,7 +12,7 @@ import promql
 UNITS = {
     "none", "short", "percentunit", "s", "bytes", "Bps", "ops", "opm", "reqps", "suffix:/min", "suffix:records",
 }
-OVERRIDES = {"custom.lineStyle", "custom.fillOpacity", "color"}
+OVERRIDES = {"color", "custom.hideFrom", "custom.width", "links", "noValue", "unit"}
 WIDTH = 24
 
 
@@ -122,12 +122,23 @@ def legend(panel, target, tree, families):
         yield "legend", panel, f"no label {sorted(wanted - by)} in {target['expr']}"
 
 
-def overrides_match(board, _):
+def field_names(panel, families):
+    """Yields the heads of a table, and the legends of a graph with each value of their label."""
+    for step in panel.get("transformations", []):
+        yield from step["options"].get("renameByName", {}).values()
+    for target in panel["targets"]:
+        yield target["legendFormat"]
+        for use in promql.uses(promql.parse(boards.filled(target["expr"]))):
+            family = exposition.of(families, use.metric)
+            for label, values in family.labels.items() if family else ():
+                yield from (target["legendFormat"].replace("{{" + label + "}}", value) for value in values)
+
+
+def overrides_match(board, families):
     for panel in boards.panels(board):
-        legends = {target["legendFormat"] for target in panel.get("targets", [])}
         for each in panel.get("fieldConfig", {}).get("overrides", []):
-            if each["matcher"]["id"] != "byName" or each["matcher"]["options"] not in legends:
-                yield "override", panel, f"no line is called {each['matcher']['options']}"
+            if each["matcher"]["id"] == "byName" and each["matcher"]["options"] not in field_names(panel, families):
+                yield "override", panel, f"no line or column is called {each['matcher']['options']}"
             if not {one["id"] for one in each["properties"]} <= OVERRIDES:
                 yield "override", panel, "a property that is not known here"
 

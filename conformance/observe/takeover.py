@@ -97,7 +97,8 @@ class Screen:
             panel["title"]
             for _, board in boards.dashboards()
             for panel, target in boards.queries(board)
-            if not self.ask(boards.filled(boards.in_young_cluster(target["expr"]), rate_interval=RATE))
+            if panel["title"] not in (boards.OLDEST, boards.FENCED)
+            and not self.ask(boards.filled(boards.in_young_cluster(target["expr"]), rate_interval=RATE))
         ]
 
 

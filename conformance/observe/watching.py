@@ -1,5 +1,7 @@
 """Follows the guide's page Watching transactions, and looks at the dashboards of an idle broker and of a dead one."""
 
+import itertools
+import math
 import os
 import re
 import signal
@@ -17,7 +19,9 @@ from takeover import passed
 
 PAGE = boards.ROOT / "docs/guide/watching-transactions.md"
 FACTOR = 15
-SIGNALS = ["Last stable offset lag", "Oldest open transaction", "Fencing", "Marker retries"]
+SIGNALS = ["Records held (last stable offset lag)", "Oldest open transaction", "Fencing", "Marker retries"]
+# The distance in RGB below which two thin lines look alike.
+MIN_COLOR_DISTANCE = 60
 Draw = Callable[[Prometheus, str], dict[str, Any]]
 Tiles = dict[str, dict[str, str]]
 
@@ -27,6 +31,8 @@ class Reader:
 
     def __init__(self, program: str, broker: ObservedBroker, prometheus: Prometheus, draw: Draw) -> None:
         self.broker, self.prometheus, self.draw = broker, prometheus, draw
+        self.tables: dict[str, dict[str, list[str]]] = {}
+        self.legends: dict[str, dict[str, str]] = {}
         self.environment = {
             **ENVIRONMENT,
             "PATH": f"{Path(program).resolve().parent}:{os.environ['PATH']}",
@@ -58,15 +64,36 @@ class Reader:
         self.awaits(f'ALERTS{{alertname="{name}",alertstate="firing",{matcher}}}')
         passed(f"{name} fires, and the page names it", name not in PAGE.read_text())
 
+    def is_told(self, name: str, transactional_id: str) -> None:
+        def texts() -> str:
+            alerts = self.prometheus.ask("alerts")["alerts"]
+            return " ".join(one["annotations"]["description"] for one in alerts if one["labels"]["alertname"] == name)
+
+        what = f"{name} names {transactional_id}"
+        until(what, lambda: f'"{transactional_id}"' in texts())
+        passed(what)
+
     def looks(self, scene: str) -> Tiles:
         """Returns the tiles of all dashboards. Those of the other two have their dashboard's name in front."""
         tiles = {}
         for name, drawn in self.draw(self.prometheus, scene).items():
             if drawn["wrong"]:
                 raise CheckFailed(f"{scene}: {name}: {drawn['wrong']}")
+            if name == "transactions":
+                self.tables, self.legends = drawn["tables"], drawn["legends"]
+                passed(f"{scene}: no two lines of a graph look alike", alike(self.legends))
             prefix = "" if name == "transactions" else f"{name}: "
             tiles |= {prefix + title: tile for title, tile in drawn["tiles"].items()}
         return tiles
+
+
+def alike(legends: dict[str, dict[str, str]]) -> list[str]:
+    return [
+        f"{title}: {one} and {other}"
+        for title, colors in legends.items()
+        for one, other in itertools.combinations(colors, 2)
+        if math.dist(bytes.fromhex(colors[one][1:]), bytes.fromhex(colors[other][1:])) < MIN_COLOR_DISTANCE
+    ]
 
 
 def same(what: str, found: object, wanted: object) -> None:
@@ -81,6 +108,8 @@ def idle(reader: Reader) -> None:
     passed("idle: no tile warns", {title: tile for title, tile in tiles.items() if tile["color"] in ("red", "yellow")})
     passed("idle: no tile says NaN", [title for title, tile in tiles.items() if "NaN" in tile["text"]])
     same("idle: the signals", [tiles[title]["text"] for title in SIGNALS], ["0 records", "0 s", "0 /min", "0 /min"])
+    same("idle: no id is named", reader.tables, {})
+    same("idle: no reason for fencing is listed", reader.legends["Producers fenced by reason"], {})
 
 
 def stall(reader: Reader) -> None:
@@ -91,7 +120,12 @@ def stall(reader: Reader) -> None:
             reader.awaits("oncelog_transaction_open_age_seconds_max offset 2s > 60")
             tiles = reader.looks("stalled")
             same("stalled: the age warns", tiles["Oldest open transaction"]["color"], "yellow")
-            passed("stalled: records are held", tiles["Last stable offset lag"]["text"] == "0 records")
+            passed("stalled: records are held", tiles[SIGNALS[0]]["text"] == "0 records")
+            row = {head: texts[0] for head, texts in reader.tables[boards.OLDEST].items()}
+            heads = ["Transactional id", "Client id", "Open for", "Time left", "Records held"]
+            same("stalled: the columns", list(row), heads)
+            same("stalled: the table names the producer", row["Transactional id"], "forgetful")
+            reader.is_told("OncelogReadCommittedStalled", "forgetful")
             reader.reads("group show", r"demo-payments-0 +\d+ +\d +\d{3}")
             reader.reads("txn blocked", r"demo-payments-0 .* forgetful +Ongoing .* 127\.0\.0\.1:")
             reader.reads("txn abort", "aborted")
@@ -103,6 +137,8 @@ def stall(reader: Reader) -> None:
 def storm(reader: Reader) -> None:
     reader.is_alerted("OncelogFencingStorm")
     passed("storm: the tile warns", reader.looks("storm")["Fencing"]["color"] not in ("yellow", "red"))
+    same("storm: the table names the id", reader.tables[boards.FENCED]["Transactional id"][0], "demo-shared-id")
+    reader.is_told("OncelogFencingStorm", "demo-shared-id")
     reader.reads("compose logs", 'transactional_id="demo-shared-id".* old_client_address=.* new_client_address=')
 
 

@@ -4,9 +4,6 @@ import { inWords } from './units.js';
 const COLORS = {
   green: '#73bf69', yellow: '#fade2a', red: '#f2495c', blue: '#5794f2', text: '#d5d7de',
 };
-const PALETTE = [
-  '#73bf69', '#f2cc0c', '#8ab8ff', '#ff780a', '#f2495c', '#5794f2', '#b877d9', '#3274d9', '#37872d', '#fa6400',
-];
 const CELL = { width: 1576 / 24, height: 38 };
 const LEGEND_LINES = 5;
 
@@ -15,6 +12,10 @@ const [from, to, step] = ['from', 'to', 'step'].map((name) => Number(words.get(n
 const wrong = [];
 const empty = [];
 const tiles = {};
+const tables = {};
+const legends = {};
+
+const byGrafana = async (path, given) => (await fetch(path, { method: 'POST', body: JSON.stringify(given) })).json();
 
 /** Substitutes variables as Grafana does when "All" is selected. */
 function filled(expr) {
@@ -30,6 +31,7 @@ async function ask(target) {
   const { data, error } = await answer.json();
   if (error) throw new Error(`${error}: ${query.query}`);
   return data.result.map((found) => ({
+    refId: target.refId,
     labels: found.metric,
     name: named(target.legendFormat, found.metric),
     points: (found.values ?? [found.value]).map(([at, value]) => [at, Number(value)]),
@@ -60,7 +62,7 @@ function colored(value, steps) {
 async function stat(body, panel, found) {
   // JSON has no NaN.
   const series = found.map(({ points }) => points.map(([, value]) => String(value)));
-  const shown = await (await fetch('/tile', { method: 'POST', body: JSON.stringify({ panel, series }) })).json();
+  const shown = await byGrafana('/tile', { panel, series });
   tiles[panel.title] = shown;
   const box = node('div', 'stat');
   const text = node('b', '', shown.text);
@@ -79,26 +81,12 @@ function aligned(found) {
   return [times, rows];
 }
 
-function overridden(panel, name) {
-  const own = panel.fieldConfig.overrides.find(({ matcher }) => matcher.options === name);
-  return Object.fromEntries((own?.properties ?? []).map(({ id, value }) => [id, value]));
-}
-
-function lineStyles(panel, found) {
-  const { custom } = panel.fieldConfig.defaults;
-  return found.map(({ name }, index) => {
-    const own = overridden(panel, name);
-    const color = COLORS[own.color?.fixedColor] ?? PALETTE[index % PALETTE.length];
-    const opacity = own['custom.fillOpacity'] ?? custom.fillOpacity;
-    return { color, opacity, dash: own['custom.lineStyle']?.dash, width: custom.lineWidth };
-  });
-}
-
-function timeseries(body, panel, found) {
+async function timeseries(body, panel, found) {
   const { unit, custom, thresholds, max } = panel.fieldConfig.defaults;
   const stacked = custom.stacking.mode === 'normal';
   const [times, rows] = aligned(found);
-  const styles = lineStyles(panel, found);
+  const styles = await byGrafana('/lines', { panel, series: found.map(({ name }, n) => ({ name, values: rows[n] })) });
+  legends[panel.title] = Object.fromEntries(found.map(({ name }, n) => [name, styles[n].color]).filter((_, n) => styles[n].isListed));
   const heights = rows.map((row) => [...row]);
   if (stacked) {
     for (let n = 1; n < heights.length; n += 1) heights[n] = heights[n].map((value, at) => (value ?? 0) + (heights[n - 1][at] ?? 0));
@@ -106,9 +94,8 @@ function timeseries(body, panel, found) {
   const order = stacked ? heights.map((_, n) => n).reverse() : heights.map((_, n) => n);
   const series = order.map((n) => ({
     stroke: styles[n].color,
-    width: styles[n].width,
-    dash: styles[n].dash,
-    fill: styles[n].opacity ? styles[n].color + Math.round(2.55 * (stacked ? 70 : styles[n].opacity)).toString(16).padStart(2, '0') : undefined,
+    width: custom.lineWidth,
+    fill: styles[n].color + Math.round(2.55 * (stacked ? 70 : custom.fillOpacity)).toString(16).padStart(2, '0'),
     points: { show: false },
   }));
   const area = node('div');
@@ -149,7 +136,7 @@ function legend(found, styles, unit) {
   const table = node('table', 'legend');
   const head = table.insertRow();
   for (const title of ['', 'Mean', 'Max']) head.append(node('th', '', title));
-  const largestFirst = [...found.entries()].sort(([, a], [, b]) => most(b.points) - most(a.points));
+  const largestFirst = [...found.entries()].filter(([n]) => styles[n].isListed).sort(([, a], [, b]) => most(b.points) - most(a.points));
   largestFirst.slice(0, LEGEND_LINES).forEach(([n, { name, points }]) => {
     const line = table.insertRow();
     const title = line.insertCell();
@@ -159,7 +146,7 @@ function legend(found, styles, unit) {
     line.insertCell().textContent = inWords(mean(points), unit);
     line.insertCell().textContent = inWords(most(points), unit);
   });
-  if (found.length > LEGEND_LINES) table.insertRow().insertCell().textContent = `and ${found.length - LEGEND_LINES} more`;
+  if (largestFirst.length > LEGEND_LINES) table.insertRow().insertCell().textContent = `and ${largestFirst.length - LEGEND_LINES} more`;
   return table;
 }
 
@@ -179,43 +166,20 @@ function bargauge(body, panel, found) {
   body.append(box);
 }
 
-function table(body, panel, found) {
-  const { excludeByName, renameByName } = panel.transformations[0].options;
-  const rows = found.map(({ labels, points }) => ({ ...labels, Value: last(points) }));
-  const columns = [...new Set(rows.flatMap(Object.keys))].filter((name) => !excludeByName[name]);
+async function table(body, panel, found) {
+  const row = ({ refId, labels, points }) => ({ ...labels, [panel.targets.length > 1 ? `Value #${refId}` : 'Value']: last(points) });
+  const results = panel.targets.map(({ refId }) => found.filter((each) => each.refId === refId).map(row));
+  const columns = await byGrafana('/cells', { panel, results });
+  tables[panel.title] = Object.fromEntries(columns.map(({ head, texts }) => [head, texts]));
   const box = node('table', 'rows');
-  const head = box.insertRow();
-  for (const name of columns) head.append(node('th', '', renameByName[name] ?? name));
-  for (const labels of rows) {
-    const line = box.insertRow();
-    for (const name of columns) line.insertCell().textContent = labels[name] ?? '';
+  box.insertRow().append(...columns.map(({ head }) => node('th', '', head)));
+  for (const at of columns[0].texts.keys()) {
+    box.insertRow().append(...columns.map(({ isLink, texts }) => node('td', isLink ? 'link' : '', texts[at])));
   }
   body.append(box);
 }
 
-/** Paragraphs, blocks of code, links and code in a line: all that our texts use. */
-function text(body, panel) {
-  const box = node('div', 'text');
-  for (const part of panel.options.content.split(/(```\w*\n[\s\S]*?\n```)|\n\n/)) {
-    const code = part?.match(/^```\w*\n([\s\S]*?)\n```/);
-    if (code) {
-      const block = node('pre');
-      block.append(node('code', '', code[1]));
-      box.append(block);
-    } else if (part?.trim()) {
-      const paragraph = node('p');
-      for (const piece of part.split(/(`[^`]+`|\[[^\]]+\]\([^)]+\))/)) {
-        const link = piece.match(/^\[([^\]]+)\]/);
-        if (link) paragraph.append(node('a', '', link[1]));
-        else paragraph.append(piece.startsWith('`') ? node('code', '', piece.slice(1, -1)) : piece);
-      }
-      box.append(paragraph);
-    }
-  }
-  body.append(box);
-}
-
-const KINDS = { stat, timeseries, bargauge, table, text };
+const KINDS = { stat, timeseries, bargauge, table };
 
 function placed(element, { x, y, w, h }) {
   Object.assign(element.style, {
@@ -238,7 +202,7 @@ async function draw(panel) {
     const isEmpty = panel.targets && !seen.length;
     if (isEmpty) empty.push(panel.title);
     if (isEmpty && panel.type !== 'stat') {
-      body.append(node('div', 'empty', 'No data'));
+      body.append(node('div', 'empty', panel.fieldConfig.defaults.noValue));
     } else {
       await KINDS[panel.type](body, panel, found);
     }
@@ -249,7 +213,7 @@ async function draw(panel) {
 
 const board = await (await fetch(`/dashboards/${words.get('board')}.json`)).json();
 document.querySelector('h1').textContent = board.title;
-for (const { label } of board.templating.list) document.querySelector('nav').append(node('span', '', `${label}: All`));
+for (const { label, current } of board.templating.list) document.querySelector('nav').append(node('span', '', `${label}: ${current.text}`));
 
 async function drawAll(panels) {
   const main = document.querySelector('main');
@@ -268,4 +232,4 @@ window.fold = () => {
   return drawAll(board.panels);
 };
 await drawAll(board.panels.flatMap((panel) => [{ ...panel, collapsed: false }, ...(panel.panels ?? [])]));
-window.drawn = { wrong, empty, tiles, canFold: folded.length > 0 };
+window.drawn = { wrong, empty, tiles, tables, legends, canFold: folded.length > 0 };

@@ -1,6 +1,6 @@
 // Takes pictures of dashboards as page.js draws them.
 // usage: node shoot.mjs PROMETHEUS DASHBOARDS OUT SECONDS STEP RATE NAME...
-// Prints, as JSON, each dashboard's errors, its panels without data, and the text and colour of its tiles.
+// Prints, as JSON, each dashboard's errors, its panels without data, and what its tiles, tables and legends show.
 import fs from 'node:fs';
 import http from 'node:http';
 import path from 'node:path';
@@ -9,11 +9,12 @@ import { fileURLToPath } from 'node:url';
 
 import { chromium } from 'playwright-core';
 
-import { tile } from './tile.cjs';
+import { cells, lines, tile } from './grafana.cjs';
 
 const here = path.dirname(fileURLToPath(import.meta.url));
 const [prometheus, dashboards, out, seconds, step, rate, ...names] = process.argv.slice(2);
 const TYPES = { '.html': 'text/html', '.css': 'text/css', '.js': 'text/javascript', '.json': 'application/json' };
+const COMPUTED = { '/cells': cells, '/lines': lines, '/tile': tile };
 const FILES = {
   '/': path.join(here, 'index.html'),
   '/uplot.js': path.join(here, 'node_modules/uplot/dist/uPlot.iife.min.js'),
@@ -28,8 +29,8 @@ const server = http.createServer(async (request, response) => {
   if (file) {
     response.writeHead(200, { 'content-type': TYPES[path.extname(file)] });
     response.end(fs.readFileSync(file));
-  } else if (request.url === '/tile') {
-    response.end(JSON.stringify(tile(await json(request))));
+  } else if (request.url in COMPUTED) {
+    response.end(JSON.stringify(await COMPUTED[request.url](await json(request))));
   } else if (request.url.startsWith('/api/')) {
     const answer = await fetch(prometheus + request.url);
     response.writeHead(answer.status, { 'content-type': 'application/json' });
@@ -51,8 +52,8 @@ try {
     const words = new URLSearchParams({ board: name, from: to - seconds, to, step, rate });
     await page.goto(`http://127.0.0.1:${server.address().port}/?${words}`);
     await page.waitForFunction(() => window.drawn, null, { timeout: 60_000 });
-    const { wrong, empty, tiles, canFold } = await page.evaluate(() => window.drawn);
-    found[name] = { wrong: [...wrong, ...errors], empty, tiles };
+    const { wrong, empty, tiles, tables, legends, canFold } = await page.evaluate(() => window.drawn);
+    found[name] = { wrong: [...wrong, ...errors], empty, tiles, tables, legends };
     await page.screenshot({ path: path.join(out, `${name}.png`), fullPage: true });
     if (canFold) {
       await page.evaluate(() => window.fold());

@@ -106,22 +106,22 @@ HEALTH = [
 TRAFFIC = [
     series(
         "Bytes written by topic",
-        "Bytes per second from producers, compressed as they were sent. The top ten topics.",
-        [('topk(10, sum by (topic) (rate(oncelog_produced_bytes_total{@,topic=~"$topic"}[~])))', "{{topic}}")],
+        "Bytes per second from producers, compressed as they were sent. The top six topics.",
+        [('topk(6, sum by (topic) (rate(oncelog_produced_bytes_total{@,topic=~"$topic"}[~])))', "{{topic}}")],
         unit="Bps",
         width=8,
     ),
     series(
         "Bytes read by topic",
-        "Bytes per second sent to consumers. The top ten topics.",
-        [('topk(10, sum by (topic) (rate(oncelog_fetched_bytes_total{@,topic=~"$topic"}[~])))', "{{topic}}")],
+        "Bytes per second sent to consumers. The top six topics.",
+        [('topk(6, sum by (topic) (rate(oncelog_fetched_bytes_total{@,topic=~"$topic"}[~])))', "{{topic}}")],
         unit="Bps",
         width=8,
     ),
     series(
         "Records written by topic",
-        "Records per second from producers. The top ten topics.",
-        [('topk(10, sum by (topic) (rate(oncelog_produced_records_total{@,topic=~"$topic"}[~])))', "{{topic}}")],
+        "Records per second from producers. The top six topics.",
+        [('topk(6, sum by (topic) (rate(oncelog_produced_records_total{@,topic=~"$topic"}[~])))', "{{topic}}")],
         unit="ops",
         width=8,
     ),
@@ -161,6 +161,7 @@ TRAFFIC = [
         "many. The log names the address.",
         [("sum by (reason) (rate(oncelog_connections_refused_total{@}[~]))", "{{reason}}")],
         width=12,
+        colored=("address_limit", "credentials", "displaced", "expired", "protocol", "timeout", "tls", "token_keys"),
     ),
     series(
         "Denied requests",
@@ -188,8 +189,8 @@ TRAFFIC = [
 REQUEST = [
     series(
         "Requests by type",
-        "Requests per second. The top ten types.",
-        [(f"topk(10, sum by (api) (rate({REQUESTS}{{@}}[~])))", "{{api}}")],
+        "Requests per second. The top six types.",
+        [(f"topk(6, sum by (api) (rate({REQUESTS}{{@}}[~])))", "{{api}}")],
         unit="reqps",
         stack=True,
     ),
@@ -198,7 +199,7 @@ REQUEST = [
         "Responses per second with an error code, by request type and error. The line \"none\" is always 0, so that the "
         "panel is not empty when there are no errors.",
         [
-            (f"topk(10, sum by (api, error) (rate({ERRORS}{{@}}[~])))", "{{api}} {{error}}"),
+            (f"topk(6, sum by (api, error) (rate({ERRORS}{{@}}[~])))", "{{api}} {{error}}"),
             (f"0 * sum(rate({REQUESTS}{{@}}[~]))", "none"),
         ],
         unit="reqps",

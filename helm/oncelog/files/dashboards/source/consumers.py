@@ -55,24 +55,24 @@ GLANCE = [
 
 BEHIND = [
     series(
-        "Lag to the last stable offset",
+        "Lag by group",
         "Records that a read_committed consumer could read and has not read yet: the lag that the group itself "
         "causes. Commit and abort markers count as records, so a group that has read everything may show 1 per "
-        "partition for a moment. The top ten groups.",
-        [(f"topk(10, {OWN})", "{{group}}")],
+        "partition for a moment. The top six groups.",
+        [(f"topk(6, {OWN})", "{{group}}")],
         width=8,
     ),
     series(
-        "Lag to the end of the log",
-        "All records that the group has not read yet, including those that open transactions block. The top ten groups.",
-        [(f"topk(10, sum by (group) ({TO_WATERMARK}))", "{{group}}")],
+        "Lag to end by group",
+        "All records that the group has not read yet, including those that open transactions block. The top six groups.",
+        [(f"topk(6, sum by (group) ({TO_WATERMARK}))", "{{group}}")],
         width=8,
     ),
     series(
         "Lag caused by open transactions",
         "Records that a transaction hides, or that wait because it carries the group's offsets. The consumers are not "
         "the cause: see the Transactions dashboard.",
-        [(f"topk(10, {held_back(' by (group)')})", "{{group}}")],
+        [(f"topk(6, {held_back(' by (group)')})", "{{group}}")],
         width=8,
     ),
     bars(
@@ -112,6 +112,7 @@ GROUPS = [
         [("sum by (state) (once(oncelog_groups{@}))", "{{state}}")],
         width=6,
         stack=True,
+        colored=("stable", "preparing_rebalance", "empty", "completing_rebalance", "not_ready", "assigning", "reconciling"),
     ),
     series(
         "Members by broker",
@@ -180,8 +181,8 @@ STREAMS = [
     series(
         "Lag of standbys",
         "Changelog records that a group's standby tasks have not read yet, as the members last reported. A standby "
-        "task must read these records before it can become active. The top ten groups.",
-        [(f"topk(10, sum by (group) (once(oncelog_streams_standby_lag_records{{{SELECTED}}})))", "{{group}}")],
+        "task must read these records before it can become active. The top six groups.",
+        [(f"topk(6, sum by (group) (once(oncelog_streams_standby_lag_records{{{SELECTED}}})))", "{{group}}")],
         width=8,
     ),
     series(
@@ -197,16 +198,16 @@ STREAMS = [
 READING = [
     series(
         "Bytes read by topic",
-        "Bytes per second sent to consumers. The top ten topics.",
-        [('topk(10, sum by (topic) (rate(oncelog_fetched_bytes_total{@,topic=~"$topic"}[~])))', "{{topic}}")],
+        "Bytes per second sent to consumers. The top six topics.",
+        [('topk(6, sum by (topic) (rate(oncelog_fetched_bytes_total{@,topic=~"$topic"}[~])))', "{{topic}}")],
         unit="Bps",
         width=8,
     ),
     series(
-        "Records blocked by open transactions",
+        "Records held by topic",
         "Records that are written but cannot be read with read_committed yet. Worst partition of each topic; the "
-        "top ten topics.",
-        [('topk(10, max by (topic) (oncelog_partition_lso_lag_records{@,topic=~"$topic"}))', "{{topic}}")],
+        "top six topics.",
+        [('topk(6, max by (topic) (oncelog_partition_lso_lag_records{@,topic=~"$topic"}))', "{{topic}}")],
         width=8,
     ),
     series(
@@ -246,10 +247,10 @@ READING = [
         "Aborted records read",
         "Records of aborted transactions per second that were sent to read_uncommitted consumers, which cannot tell "
         "them from committed records. Set isolation.level=read_committed in the consumer, or as a topic config that "
-        "applies to all consumers. The top ten clients.",
+        "applies to all consumers. The top six clients.",
         [
             (
-                'topk(10, sum by (topic, client_id) (rate(oncelog_aborted_records_read_total{@,topic=~"$topic"}[~])))',
+                'topk(6, sum by (topic, client_id) (rate(oncelog_aborted_records_read_total{@,topic=~"$topic"}[~])))',
                 "{{client_id}} from {{topic}}",
             )
         ],

@@ -15,6 +15,8 @@ MATCHERS = 'job=~"$job",instance=~"$instance"'
 COLUMNS = 24
 
 GREEN, YELLOW, RED, BLUE, PLAIN = "green", "yellow", "red", "blue", "text"
+# Grafana's palette has six hues, and then repeats them in other shades. So a graph shows its top six series, or has fixed colours.
+HUES = (GREEN, YELLOW, BLUE, "orange", RED, "purple", "#4ee6e6", "#ffc2e0")
 WAS_SINGLE_NODE = (
     "last_over_time(oncelog_ready{@}[$__range]) unless last_over_time(oncelog_cluster_leader{@}[$__range])"
 )
@@ -144,8 +146,23 @@ def readiness(title, width):
     )
 
 
-def series(title, description, queries, unit="short", width=12, stack=False, at=None, least=0, most=None, dashed=()):
-    """Lines over time. `dashed` names the legends that are limits, not measurements."""
+def override(name: str, properties: dict[str, object]) -> dict[str, object]:
+    listed = [{"id": key, "value": value} for key, value in properties.items()]
+    return {"matcher": {"id": "byName", "options": name}, "properties": listed}
+
+
+# The line stays, so that a quiet panel does not look like one without data.
+ALWAYS_ZERO = {
+    "matcher": {"id": "byValue", "options": {"op": "gte", "reducer": "allIsZero", "value": 0}},
+    "properties": [
+        {"id": "custom.hideFrom", "value": {"legend": True, "tooltip": True, "viz": False}},
+        {"id": "color", "value": {"fixedColor": "#808080", "mode": "fixed"}},
+    ],
+}
+
+
+def series(title, description, queries, unit="short", width=12, stack=False, at=None, least=0, most=None, colored=()):
+    """Lines over time. `colored` names the legends that get the HUES, in their order."""
     custom = {
         "drawStyle": "line",
         "fillOpacity": 30 if stack else 8,
@@ -168,17 +185,8 @@ def series(title, description, queries, unit="short", width=12, stack=False, at=
         defaults["min"] = least
     if most is not None:
         defaults["max"] = most
-    overrides = [
-        {
-            "matcher": {"id": "byName", "options": name},
-            "properties": [
-                {"id": "custom.lineStyle", "value": {"dash": [8, 6], "fill": "dash"}},
-                {"id": "custom.fillOpacity", "value": 0},
-                {"id": "color", "value": {"fixedColor": RED, "mode": "fixed"}},
-            ],
-        }
-        for name in dashed
-    ]
+    overrides = [override(name, {"color": {"fixedColor": HUES[n], "mode": "fixed"}}) for n, name in enumerate(colored)]
+    overrides.append(ALWAYS_ZERO)
     return panel(
         "timeseries",
         title,
@@ -271,19 +279,30 @@ def table(title, description, queries, hidden=(), named=None, unit="none", width
     )
 
 
-def text(title, description, content, width=12, height=8):
-    return panel(
-        "text",
-        title,
-        description,
-        width,
-        height,
-        options={
-            "code": {"language": "plaintext", "showLineNumbers": False, "showMiniMap": False},
-            "content": content,
-            "mode": "markdown",
-        },
-    )
+def id_table(
+    title: str, description: str, labels: dict[str, str], figures: list[tuple[str, str, str]], width: int
+) -> dict[str, object]:
+    """A row for each transactional id, which links to the console. It is empty while all is well.
+
+    `labels` has the heads of further labels. Each figure is a head, a gauge and a unit, and the first one sorts the rows.
+    """
+    labels = {"transactional_id": "Transactional id", **labels}
+    queries = [f"max by ({', '.join(labels)}) ({gauge}{{@}})" for _, gauge, _ in figures]
+    heads = dict(labels)
+    # Without this unit, Grafana shows the id 007 as 7.
+    overrides = [override(head, {"unit": "string", "noValue": "-"}) for head in labels.values()]
+    for target, (head, _, unit) in zip(targets(queries), figures):
+        heads[f"Value #{target['refId']}" if len(figures) > 1 else "Value"] = head
+        overrides.append(override(head, {"unit": unit, "noValue": "-", "custom.width": 120}))
+    url = "${console:raw}/#/transactions/${__value.raw:percentencode}"
+    overrides.append(override("Transactional id", {"links": [{"targetBlank": True, "title": "Open in the console", "url": url}]}))
+    made = table(title, description, queries, named=heads, width=width, height=7)
+    made["fieldConfig"]["defaults"]["noValue"] = "None reported. A secured broker needs admin.ids_in_metrics."
+    made["fieldConfig"]["overrides"] = overrides
+    made["options"]["sortBy"] = [{"desc": True, "displayName": figures[0][0]}]
+    made["transformations"][0]["options"]["indexByName"] = {name: index for index, name in enumerate(heads)}
+    made["transformations"].insert(0, {"id": "merge", "options": {}})
+    return made
 
 
 def laid_out(rows, folded):
@@ -354,8 +373,19 @@ def variables(*more):
 
 
 # The "(other)" series exist from startup, so these lists are never empty.
-TOPIC = ("topic", "Topic", "label_values(oncelog_produced_records_total{@}, topic)")
-GROUP = ("group", "Group", "label_values(oncelog_group_lag_records{@}, group)")
+TOPIC = variable("topic", "Topic", "label_values(oncelog_produced_records_total{@}, topic)")
+GROUP = variable("group", "Group", "label_values(oncelog_group_lag_records{@}, group)")
+# The Helm chart replaces this text.
+CONSOLE_URL = "http://localhost:9645"
+CONSOLE = {
+    "current": {"selected": False, "text": CONSOLE_URL, "value": CONSOLE_URL},
+    "hide": 0,
+    "label": "Console",
+    "name": "console",
+    "query": CONSOLE_URL,
+    "skipUrlSync": False,
+    "type": "textbox",
+}
 
 
 def annotation(name, query, color, title, by_value=False):
@@ -410,7 +440,7 @@ def dashboard(name, description, rows, folded=(), more=()):
         "refresh": "10s",
         "schemaVersion": SCHEMA_VERSION,
         "tags": ["oncelog", "kafka"],
-        "templating": {"list": variables(*[variable(*each) for each in more])},
+        "templating": {"list": variables(*more)},
         "time": {"from": "now-30m", "to": "now"},
         "timepicker": {},
         "timezone": "",

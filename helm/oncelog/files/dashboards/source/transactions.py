@@ -1,19 +1,20 @@
 """Transactions: their health, what blocks consumers, how they end."""
 
 from grafana import (
+    CONSOLE,
     GREEN,
     RED,
     TOPIC,
     YELLOW,
     ZERO,
     dashboard,
+    id_table,
     nan_says,
     quantile,
     readiness,
     series,
     stat,
     steps,
-    text,
 )
 
 ENDED = "oncelog_transactions_completed_total"
@@ -24,16 +25,9 @@ NEWEST_LOST = "max(oncelog_lost_commit_newest_timestamp_seconds{@})"
 TRANSACTION_APIS = "InitProducerId|AddPartitionsToTxn|AddOffsetsToTxn|TxnOffsetCommit|EndTxn"
 PER_MINUTE = "suffix:/min"
 
-FIND_CAUSE = """```sh
-oncelog txn blocked                              # the transaction that holds consumers back, and its client
-grep 'both use the same transactional.id' LOG    # in the broker's log: the two instances that fence each other
-oncelog healthcheck                              # why markers cannot be written
-```
-"""
-
 SIGNALS = [
     stat(
-        "Last stable offset lag",
+        "Records held (last stable offset lag)",
         "Records that are written but cannot be read with read_committed yet, in the worst partition. A busy partition "
         "always has some, so the age of the oldest open transaction says whether to worry.",
         'max(oncelog_partition_lso_lag_records{@,topic=~"$topic"})',
@@ -71,10 +65,10 @@ SIGNALS = [
         width=6,
     ),
     series(
-        "Records blocked by open transactions",
+        "Records held by topic",
         "Records that are written but cannot be read with read_committed yet. Worst partition of each topic; the "
-        "top ten topics.",
-        [('topk(10, max by (topic) (oncelog_partition_lso_lag_records{@,topic=~"$topic"}))', "{{topic}}")],
+        "top six topics.",
+        [('topk(6, max by (topic) (oncelog_partition_lso_lag_records{@,topic=~"$topic"}))', "{{topic}}")],
         width=6,
     ),
     series(
@@ -91,6 +85,7 @@ SIGNALS = [
         "timeout_bump: the transaction timed out. admin: an operator aborted the transaction or fenced the "
         "producer. restore: the broker started on restored data.",
         [("60 * sum by (reason) (rate(oncelog_fencing_events_total{@}[~]))", "{{reason}}")],
+        colored=("id_expired", "timeout_bump", "stale_epoch", "admin", "init_producer_id", "restore", "stale_coordinator_epoch"),
         unit=PER_MINUTE,
         width=6,
     ),
@@ -102,8 +97,27 @@ SIGNALS = [
         unit=PER_MINUTE,
         width=6,
     ),
-    readiness("Broker ready", width=6),
-    text("Find the cause", "No metric names a transactional id, so ask the broker.", FIND_CAUSE, width=18, height=4),
+    id_table(
+        "Oldest open transactions",
+        "The ten oldest transactions that have been open for more than ten seconds. When no time is left, the broker "
+        "aborts the transaction. The records held in a partition count for its oldest open transaction.",
+        {"client_id": "Client id"},
+        [
+            ("Open for", "oncelog_old_transaction_age_seconds", "s"),
+            ("Time left", "oncelog_old_transaction_time_left_seconds", "s"),
+            ("Records held", "oncelog_old_transaction_held_records", "short"),
+        ],
+        width=12,
+    ),
+    id_table(
+        "Ids fenced again and again",
+        "The ten ids whose producers were fenced most often in the last five minutes, and at least three times. Two "
+        "running producers share such an id, or its transactions keep timing out.",
+        {},
+        [("Fencings", "oncelog_transactional_id_recent_fencings", "short")],
+        width=8,
+    ),
+    readiness("Broker ready", width=4),
 ]
 
 HEALTHY = [
@@ -151,8 +165,8 @@ HOLDING = [
     series(
         "Time blocked by open transactions",
         "How long an open transaction has been blocking read_committed consumers. Worst partition of each topic; "
-        "the top ten topics.",
-        [('topk(10, max by (topic) (oncelog_partition_lso_lag_seconds{@,topic=~"$topic"}))', "{{topic}}")],
+        "the top six topics.",
+        [('topk(6, max by (topic) (oncelog_partition_lso_lag_seconds{@,topic=~"$topic"}))', "{{topic}}")],
         unit="s",
         width=8,
     ),
@@ -272,10 +286,10 @@ OUTCOMES = [
     ),
     series(
         "Share of bytes aborted",
-        "Share of the bytes written to a topic that belong to aborted transactions. The top ten topics.",
+        "Share of the bytes written to a topic that belong to aborted transactions. The top six topics.",
         [
             (
-                'topk(10, sum by (topic) (rate(oncelog_aborted_bytes_total{@,topic=~"$topic"}[~])) / '
+                'topk(6, sum by (topic) (rate(oncelog_aborted_bytes_total{@,topic=~"$topic"}[~])) / '
                 '(sum by (topic) (rate(oncelog_produced_bytes_total{@,topic=~"$topic"}[~])) > 0))',
                 "{{topic}}",
             )
@@ -287,7 +301,7 @@ OUTCOMES = [
         "Aborted batches",
         "Batches per second whose transaction was aborted. They take disk space, and read_committed consumers skip "
         "them.",
-        [('topk(10, sum by (topic) (rate(oncelog_aborted_batches_total{@,topic=~"$topic"}[~])))', "{{topic}}")],
+        [('topk(6, sum by (topic) (rate(oncelog_aborted_batches_total{@,topic=~"$topic"}[~])))', "{{topic}}")],
         unit="ops",
         width=8,
     ),
@@ -511,5 +525,5 @@ DASHBOARD = dashboard(
         ("Consumers", CONSUMERS),
         ("Transaction coordinator", COORDINATOR),
     ],
-    more=[TOPIC],
+    more=[TOPIC, CONSOLE],
 )
