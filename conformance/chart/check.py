@@ -35,6 +35,8 @@ OPERATOR = {
     "PrometheusRule": {"groups": {"name": None, "interval": None, "rules": RULE}},
 }
 IMMUTABLE = ["serviceName", "podManagementPolicy", "selector", "volumeClaimTemplates"]
+# Kubernetes allows 256 KiB. The rest is for the user's labels and annotations.
+MAX_APPLIED_BYTES = 240 << 10
 problems = []
 counts = {}
 
@@ -752,6 +754,21 @@ def vanished(chart: helm.Chart) -> None:
     shown("forms of OncelogDown", len(cases))
 
 
+def dashboards(chart: helm.Chart) -> None:
+    """Each dashboard arrives whole, and fits the annotation in which a client-side apply keeps its object."""
+    given = {"enabled": True, "grafanaDashboard": {"enabled": True}, "consoleUrl": "https://console.example/"}
+    objects, _ = render(chart, {"metrics": {"dashboards": given}})
+    paths = sorted(CHART.glob("files/dashboards/*.json"))
+    for path, plain, operated in zip(paths, objects["dashboards.yaml"], objects["grafanadashboards.yaml"], strict=True):
+        wanted = json.loads(path.read_text().replace("http://localhost:9645", "https://console.example"))
+        for document, text in ((plain, plain["data"][f"oncelog-{path.name}"]), (operated, operated["spec"]["json"])):
+            if json.loads(text) != wanted:
+                wrong(f"the {document['kind']} of {path.name} differs from the file")
+            if len(json.dumps(document)) > MAX_APPLIED_BYTES:
+                wrong(f"the {document['kind']} of {path.name} has {len(json.dumps(document))} bytes")
+    shown("dashboards", len(paths))
+
+
 def main():
     if sys.argv[1:] not in ([], ["--update"]):
         sys.exit("usage: conformance/run chart [--update]")
@@ -767,6 +784,7 @@ def main():
         racks(chart)
         disks(chart)
         vanished(chart)
+        dashboards(chart)
         # Renders as a subchart, with the longest release name that Helm accepts.
         longest = {"global": {"a": 1}, "enabled": True, "console": PUBLISHED} | three() | outside(advertised="{pod_name}")
         for document in flat(render(chart, longest, name="a" * 53)[0]):

@@ -392,11 +392,14 @@ metrics:
   dashboards:
     enabled: false
     namespace: ""
-    # The label that the sidecar selects by, and the Grafana folder.
+    # The label that the sidecar selects by, and the Grafana folder. The folder needs
+    # sidecar.dashboards.folderAnnotation: grafana_folder and provider.foldersFromFilesStructure in Grafana's chart.
     labels:
       grafana_dashboard: "1"
     annotations:
       grafana_folder: oncelog
+    # Where a browser reaches the console, for the links of transactional ids. Defaults to http://localhost:9645.
+    consoleUrl: ""
     # One GrafanaDashboard object per dashboard, for the Grafana operator.
     grafanaDashboard:
       enabled: false

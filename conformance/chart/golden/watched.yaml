@@ -1,7 +1,7 @@
 # dashboards.yaml
 apiVersion: v1
 data:
-- broker.json
+- oncelog-broker.json
 kind: ConfigMap
 metadata:
   annotations:
@@ -19,7 +19,7 @@ metadata:
 ---
 apiVersion: v1
 data:
-- consumers.json
+- oncelog-consumers.json
 kind: ConfigMap
 metadata:
   annotations:
@@ -37,7 +37,7 @@ metadata:
 ---
 apiVersion: v1
 data:
-- transactions.json
+- oncelog-transactions.json
 kind: ConfigMap
 metadata:
   annotations:
@@ -445,7 +445,9 @@ spec:
   updateStrategy:
     type: RollingUpdate
   volumeClaimTemplates:
-  - metadata:
+  - apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata:
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders

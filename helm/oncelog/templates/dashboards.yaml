@@ -18,8 +18,9 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 data:
-  {{ base $path }}: |-
-    {{- $.Files.Get $path | nindent 4 }}
+  # By default, the sidecar writes the dashboards of all charts into one directory.
+  oncelog-{{ base $path }}: |-
+    {{- include "oncelog.dashboard" (dict "root" $ "path" $path) | nindent 4 }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -21,7 +21,7 @@ spec:
   folder: {{ . | quote }}
   {{- end }}
   json: |-
-    {{- $.Files.Get $path | nindent 4 }}
+    {{- include "oncelog.dashboard" (dict "root" $ "path" $path) | nindent 4 }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -40,7 +40,10 @@ spec:
     whenDeleted: {{ .Values.persistence.whenDeleted }}
     whenScaled: {{ .Values.persistence.whenScaled }}
   volumeClaimTemplates:
-    - metadata:
+    # Kubernetes adds the first two fields by itself, and Argo CD would report that as a difference.
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
         labels:
           {{- include "oncelog.selector" . | nindent 10 }}
