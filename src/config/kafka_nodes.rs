@@ -21,7 +21,7 @@ pub(super) fn warn(given: &SortedMap<String, Variable<'_>>, sources: &mut Source
     if !names.is_empty() {
         sources.single_node_note = Some(format!(
             "several Kafka nodes are described by {}, but this broker runs alone and shares no records with any other: \
-             keep one node, or set cluster.database and cluster.bucket on all of them",
+             keep one node without these variables, or set cluster.database and cluster.bucket on all of them",
             names.join(", ")
         ));
     }
