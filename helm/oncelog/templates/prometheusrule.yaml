@@ -22,7 +22,8 @@ spec:
     {{- /* A pending Pod is no target, and another release must not hide that. Only our monitors are known to set these labels. */}}
     {{- $noBroker := `absent(up{job="oncelog"})` }}
     {{- $noOwnBroker := printf `label_replace(%s, "namespace", %q, "", "")` $noBroker $.Release.Namespace }}
-    {{- if or $.Values.metrics.serviceMonitor.enabled $.Values.metrics.podMonitor.enabled }}
+    {{- $isRelabeled := or $.Values.metrics.serviceMonitor.relabelings $.Values.metrics.podMonitor.relabelings }}
+    {{- if and (or $.Values.metrics.serviceMonitor.enabled $.Values.metrics.podMonitor.enabled) (not $isRelabeled) }}
     {{- $noOwnBroker = printf `absent(up{job="oncelog", namespace=%q, pod=~"(%s-[0-9]+)?"})` $.Release.Namespace (include "oncelog.fullname" $) }}
     {{- end }}
     {{- range $path, $_ := $.Files.Glob "files/alerts/*.rules.yml" }}
