@@ -183,6 +183,11 @@ groups:
           description: >-
             {{ or $labels.instance "The cluster" }}: the broker should have aborted a transaction and has not.
             Partitions in which it blocks read_committed consumers: {{ $value }}. "oncelog txn blocked" lists them.
+            {{- $own := "" }}
+            {{- range $name, $text := $labels }}{{ if match `^[a-zA-Z]\w*$` $name }}
+            {{- $own = printf "%s%s=%q," $own $name $text }}{{ end }}{{ end }}
+            {{- range printf "bottomk(1, oncelog_old_transaction_time_left_seconds{%s} <= 0)" $own | query }}
+            Its transactional id is {{ printf "%q" .Labels.transactional_id }}.{{ end }}
           dashboard: /d/oncelog-transactions
           runbook_url: docs/runbooks/OncelogLateTransactions.md
 
