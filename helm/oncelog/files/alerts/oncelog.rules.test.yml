@@ -888,6 +888,8 @@ tests:
         values: '0+1000x120'
       - series: 'oncelog_group_held_records{job="oncelog",instance="a",group="held"}'
         values: '0+1000x120'
+      - series: 'oncelog_transaction_open_age_seconds_max{job="oncelog",instance="a"}'
+        values: '0+60x120'
       - series: 'oncelog_group_active{job="oncelog",instance="a",group="held"}'
         values: '1x120'
       - series: 'oncelog_group_active{job="oncelog",instance="a",group="slow"}'

@@ -452,14 +452,17 @@ groups:
           )
 
       # The lowest lag of ten minutes is compared with that of the ten before, so bursts do not count. A group without
-      # members that commits nothing is abandoned.
+      # members that commits nothing is abandoned. Short transactions in a row can carry its offsets all the time.
       - alert: OncelogGroupFallingBehind
         expr: |-
           max without (to) (
             deployment:oncelog_group_lag_records:min10m > deployment:oncelog_group_lag_records:min10m offset 10m
           )
           and deployment:oncelog_group_active:max10m > 0
-          unless deployment:oncelog_group_held_records:min3m > 0
+          unless (
+            deployment:oncelog_group_held_records:min3m > 0
+            and ignoring (group) last_over_time(deployment:oncelog_transaction_open_age_seconds_max:current[3m]) > 180
+          )
         for: 20m
         labels:
           severity: warning
