@@ -9,12 +9,18 @@ MEMBERSHIP = "JoinGroup|SyncGroup|LeaveGroup|Heartbeat|ConsumerGroupHeartbeat|Sh
 SELECTED = '@,group=~"$group"'
 TO_STABLE, TO_WATERMARK = (f"once({LAG}{{{SELECTED},{to}}})" for to in (STABLE, WATERMARK))
 PENDING = f"once(oncelog_group_held_records{{{SELECTED}}})"
-OWN = f"sum by (group) ({TO_STABLE}) - sum by (group) ({PENDING})"
+
+
+def pending(by: str) -> str:
+    """Releases before 0.5 lack the series."""
+    return f"(sum{by} ({PENDING}) or 0 * sum{by} ({TO_STABLE}))"
 
 
 def held_back(by=""):
-    return f"clamp_min(sum{by} ({TO_WATERMARK}) - sum{by} ({TO_STABLE}), 0) + sum{by} ({PENDING})"
+    return f"clamp_min(sum{by} ({TO_WATERMARK}) - sum{by} ({TO_STABLE}), 0) + {pending(by)}"
 
+
+OWN = f"sum by (group) ({TO_STABLE}) - {pending(' by (group)')}"
 
 GLANCE = [
     stat(
