@@ -296,8 +296,9 @@ def id_table(
         overrides.append(override(head, {"unit": unit, "noValue": "-", "custom.width": 120}))
     url = "${console:raw}/#/transactions/${__value.raw:percentencode}"
     overrides.append(override("Transactional id", {"links": [{"targetBlank": True, "title": "Open in the console", "url": url}]}))
+    description += " A secured broker needs admin.ids_in_metrics."
     made = table(title, description, queries, named=heads, width=width, height=7)
-    made["fieldConfig"]["defaults"]["noValue"] = "None reported. A secured broker needs admin.ids_in_metrics."
+    made["fieldConfig"]["defaults"]["noValue"] = "None reported"
     made["fieldConfig"]["overrides"] = overrides
     made["options"]["sortBy"] = [{"desc": True, "displayName": figures[0][0]}]
     made["transformations"][0]["options"]["indexByName"] = {name: index for index, name in enumerate(heads)}
