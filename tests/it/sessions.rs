@@ -304,8 +304,18 @@ fn a_session_misses_no_wake_up_and_gives_the_records_of_a_full_fetch() {
                 }
             }
         }
-        let full = other.call(12, &build((0, -1), &all, &[]));
-        assert_eq!(read, shown(&full).into_iter().map(|(_, index, _, batches)| (index, batches)).collect());
+        for part in PARTS {
+            let mut full: Vec<i64> = Vec::new();
+            loop {
+                let wanted = [(topic, part, full.last().map_or(0, |last| last + 1))];
+                let batches = shown(&other.call(12, &build((0, -1), &wanted, &[]))).remove(0).3;
+                if batches.is_empty() {
+                    break;
+                }
+                full.extend(batches);
+            }
+            assert_eq!(read[&part], full);
+        }
     }
 }
 
