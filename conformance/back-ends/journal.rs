@@ -185,7 +185,19 @@ const RACING_WRITERS: i64 = 4;
 /// The race ends at this lap. Each table has been emptied several times by then.
 const LAST_LAP: i64 = 20;
 
+/// The scheduler decides how often the writer changes, so the race is repeated until it has changed often enough.
 fn race(connect: Connect<'_>) {
+    let mut changes = 0;
+    for _ in 0..10 {
+        changes += race_once(connect);
+        if changes >= 10 {
+            break;
+        }
+    }
+    assert!(changes >= 10, "the writers did not race");
+}
+
+fn race_once(connect: Connect<'_>) -> usize {
     reset(&mut *connect());
     let confirmed: Vec<(Position, Position)> = std::thread::scope(|scope| {
         let writers: Vec<_> =
@@ -201,8 +213,9 @@ fn race(connect: Connect<'_>) {
         assert_eq!(chain.entry(after.number).or_insert(*after), after, "a fork before {at:?}");
     }
     let changes = confirmed.iter().filter(|(after, at)| after.writer != at.writer).count();
-    assert!(changes >= 10 && chain.values().any(|at| at.lap == LAST_LAP), "the writers did not race");
+    assert!(chain.values().any(|at| at.lap == LAST_LAP), "the writers did not reach the last lap");
     println!("            {} frames, {changes} changes of writer", confirmed.len());
+    changes
 }
 
 /// Returns the confirmed appends. It pauses between a trim and the next append, and then goes on as if it still led.
