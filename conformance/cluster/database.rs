@@ -238,6 +238,9 @@ pub(super) fn loss_repaired(cluster: &mut Cluster<'_>) {
     let leader = cluster.leader();
     cluster.say(&format!("the standby lacked {lost} frames, and {} were counted as sent again", resent(cluster)));
     assert_eq!(cluster.nodes[leader].metric("halted"), 0.0);
+    // A leader that dies before the new timeline is confirmed leaves its successor in doubt, which fences all clients.
+    wait("the note of the new timeline", || cluster.nodes[leader].logged("the database's new timeline") > 0);
+    cluster.pairs.commit_one();
     // A new process knows only what the database and the bucket have.
     cluster.nodes.iter_mut().for_each(|node| node.destroy());
     cluster.lead(0);

@@ -193,6 +193,9 @@ impl Writer {
         let name = |timeline: Timeline| name_of(TIMELINE, [timeline.system, timeline.number]);
         let mut state = self.mirror.state.lock();
         let old = state.directory.timeline().map(name);
+        if old.as_ref().is_some_and(|old| *old != name(timeline)) {
+            tracing::info!(timeline = timeline.number, "the cluster goes on with the database's new timeline");
+        }
         replace(&mut state, old, name(timeline))
     }
 
