@@ -20,7 +20,7 @@ use crate::messages::{CoordinatorMessage, Outgoing, PartitionMessage};
 use crate::owners::partition::published::Availability;
 use crate::scheduler::router::Router;
 
-/// How long a sealed segment stays open at most after its last read. Without this, a broker with many segments would
+/// How often the sealed segments that readers have opened are closed. Without this, a broker with many segments would
 /// reach its limit of open files and stay there, unable to write a marker that needs a new file.
 const CLOSE_INTERVAL_MS: i64 = 5_000;
 
@@ -31,8 +31,15 @@ const FORGET_INTERVAL_MS: i64 = 60_000;
 /// An erasure takes several flushes, so checks that are more frequent than this share one.
 const ERASE_INTERVAL_MS: i64 = 5_000;
 
-/// Checks all partitions, and drops the counters of deleted topics. The only error is `Broken`.
-pub fn sweep(router: &Router, levels: &BrokerLevels, now: Now) -> Result<(), StoreError> {
+/// The pause between two partitions of a sweep. Their flushes and removals would stop commits if they came all at once.
+const PACE_MS: i64 = 100;
+/// The pauses of one sweep add up to at most this, and to at most half of the interval.
+const SPREAD_MS: i64 = 10_000;
+
+/// Returns the partitions that seem to have expired segments, and drops the counters of deleted topics. The only error
+/// is `Broken`.
+fn sweep(router: &Router, levels: &BrokerLevels, now: Now) -> Result<Vec<PartitionId>, StoreError> {
+    let mut found = Vec::new();
     let catalog = router.catalog();
     router.metrics().keep_topics(|name| catalog.topic(name.as_str()).is_some());
     for topic in catalog.iter() {
@@ -47,11 +54,34 @@ pub fn sweep(router: &Router, levels: &BrokerLevels, now: Now) -> Result<(), Sto
                 }
             };
             if expired {
-                router.deliver(Outgoing::Partition(*part, PartitionMessage::ApplyRetention));
+                found.push(*part);
             }
         }
     }
-    Ok(())
+    Ok(found)
+}
+
+/// Has the partitions apply retention one by one, within `spread_ms`. A message ends the pauses, and is returned.
+fn apply_gradually(
+    parts: &[PartitionId],
+    spread_ms: i64,
+    messages: &Receiver<SweepMessage>,
+    clock: &Clock,
+    router: &Router,
+) -> Option<SweepMessage> {
+    let count = i64::try_from(parts.len()).unwrap_or(i64::MAX);
+    let pause_ms = spread_ms.checked_div(count)?.min(PACE_MS);
+    let mut interruption = None;
+    for part in parts {
+        router.deliver(Outgoing::Partition(*part, PartitionMessage::ApplyRetention));
+        if interruption.is_none()
+            && let Some(pause) = clock.sleep_until(clock.mono_ms().saturating_add(pause_ms))
+            && let Ok(message) = messages.recv_timeout(pause)
+        {
+            interruption = Some(message);
+        }
+    }
+    interruption
 }
 
 fn has_expired(
@@ -91,11 +121,16 @@ pub fn drive(
     let mut forget_mono_ms = clock.now().mono_ms.saturating_add(FORGET_INTERVAL_MS);
     let mut expired_mono_ms = clock.now().mono_ms;
     let mut erase_mono_ms = clock.now().mono_ms.saturating_add(ERASE_INTERVAL_MS);
+    let mut interruption = None;
     loop {
-        let message = match clock.sleep_until(due_mono_ms.min(clock.now().mono_ms.saturating_add(CLOSE_INTERVAL_MS))) {
-            Some(wait) => messages.recv_timeout(wait),
-            None => messages.recv().map_err(RecvTimeoutError::from),
+        let wait = clock.sleep_until(due_mono_ms.min(clock.now().mono_ms.saturating_add(CLOSE_INTERVAL_MS)));
+        let message = match (interruption.take(), wait) {
+            (Some(message), _) => Ok(message),
+            (None, Some(wait)) => messages.recv_timeout(wait),
+            (None, None) => messages.recv().map_err(RecvTimeoutError::from),
         };
+        // Only a disk that runs out of space asks for a sweep, and it cannot wait.
+        let spread_ms = if matches!(message, Ok(SweepMessage::Now)) { 0 } else { SPREAD_MS.min(interval_ms / 2) };
         match message {
             Ok(SweepMessage::Stop) | Err(RecvTimeoutError::Disconnected) => return,
             Ok(SweepMessage::Now) => due_mono_ms = clock.now().mono_ms,
@@ -116,9 +151,9 @@ pub fn drive(
         if now.mono_ms < due_mono_ms {
             continue;
         }
-        if let Err(error) = sweep(router, levels, now) {
-            router.broken(&error);
-            return;
+        match sweep(router, levels, now) {
+            Ok(parts) => interruption = apply_gradually(&parts, spread_ms, messages, clock, router),
+            Err(error) => return router.broken(&error),
         }
         if now.mono_ms >= erase_mono_ms && !router.partitions.commits().is_replicated() {
             router.partitions.commits().request_erasure(now.wall_ms);
