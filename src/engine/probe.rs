@@ -54,7 +54,7 @@ enum Stage {
     #[default]
     Armed,
     Refused,
-    /// After the refusal, the group has sent offsets of further input.
+    /// After the refusal, the group has sent offsets of further input, or a plain commit has passed the owed input.
     WentOn,
 }
 
@@ -139,7 +139,12 @@ impl Trial {
     fn note_committed(&mut self, offsets: Vec<SentOffset>) {
         for sent in offsets {
             let was_staged = self.staged.get(&sent.part).is_some_and(|staged| staged.offset == sent.offset);
-            if was_staged && sent.offset == sent.committed {
+            let refused = self.refused.get(&sent.part);
+            let skips = refused.is_some_and(|refused| refused.is_owed && sent.offset >= refused.first.offset);
+            if skips {
+                self.stage = Stage::WentOn;
+            }
+            if skips || was_staged && sent.offset == sent.committed {
                 self.echoed.get_or_insert(sent);
             }
         }

@@ -123,6 +123,8 @@ fn the_probe_judges_what_follows_its_refusal() {
         ("one of two is rewound", &[Refused(BOTH), Fetch(0, 0), Sent(TWENTY)], "skipped"),
         ("half of a retry", &[Refused(BOTH), Sent(TEN)], "stopped"),
         ("an exit", &[Fault("lift"), Refused(TEN)], "stopped"),
+        ("a commit as it exits", &[Refused(TEN), Plain(10)], "skipped automatic_commits"),
+        ("a commit of where it began", &[Refused(TEN), Plain(4)], "stopped"),
         ("nothing moves", &[Sent(&[(0, 0)]), Commit, Plain(10)], "untested"),
         ("a request that fails anyway", &[Stranger], "untested"),
         ("a reset", &[Refused(TEN), Refused(TWENTY), Fault("reset")], "skipped"),
