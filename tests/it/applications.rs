@@ -176,17 +176,19 @@ fn only_a_members_commit_of_uncommitted_work_is_reported() {
 #[test]
 fn a_plain_commit_does_not_end_a_lost_commit() {
     let rows: &[(&str, &[Step], &[Step], u64)] = &[
-        ("a repetition", &[], &[Sent(TEN), Commit, Plain(11)], 0),
-        ("overtaken", &[Plain(10)], &[Sent(TWENTY), Commit], 1),
-        ("the consumer commits as it closes", &[], &[Plain(10)], 1),
-        ("the consumer goes on", &[], &[Plain(10), Plain(11), Sent(TWENTY), Commit], 1),
-        ("any commit before the abort", &[Operator(10)], &[], 1),
+        ("a repetition", &[Sent(TEN)], &[Sent(TEN), Commit, Plain(11)], 0),
+        ("a first commit of where it began", &[Plain(4), Sent(TEN)], &[Sent(TEN), Commit], 0),
+        ("overtaken", &[Sent(TEN), Plain(10)], &[Sent(TWENTY), Commit], 1),
+        ("overtaken by the first commit", &[Plain(10), Sent(TEN)], &[Sent(TWENTY), Commit], 1),
+        ("the consumer commits as it closes", &[Sent(TEN)], &[Plain(10)], 1),
+        ("the consumer goes on", &[Sent(TEN)], &[Plain(10), Plain(11), Sent(TWENTY), Commit], 1),
+        ("any commit before the abort", &[Sent(TEN), Operator(10)], &[], 1),
     ];
     let (broker, _) = by_hand();
     for (what, before, after, listed) in rows {
         cause(&broker, "reset");
         let mut app = Application::start(&broker);
-        app.play(what, &[&[Sent(TEN)], *before, &[Fault("timeout?transactional_id=app")]].concat());
+        app.play(what, &[*before, &[Fault("timeout?transactional_id=app")]].concat());
         assert_eq!(app.client.end_txn("app", app.owner, true), PRODUCER_FENCED);
         app.owner = app.client.owner("app");
         app.play(what, after);

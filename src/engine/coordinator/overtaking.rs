@@ -3,7 +3,7 @@
 
 use super::notes::Notes;
 use super::{CoordinatorState, OffsetKey};
-use crate::txn::ConsumerOffset;
+use crate::txn::{ConsumerOffset, Ongoing};
 use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, SortedMap, TransactionalId};
 
 /// A group counts as mended after this long without an overtaking.
@@ -37,7 +37,7 @@ pub(super) struct Overtakings {
     moves: Notes<OffsetKey, PlainMove>,
     pub(super) of_groups: Notes<GroupId, Overtaking>,
     /// The number of each id's last transaction that was overtaken.
-    pub(super) of_ids: Notes<TransactionalId, u64>,
+    of_ids: Notes<TransactionalId, u64>,
 }
 
 impl CoordinatorState {
@@ -126,6 +126,13 @@ impl CoordinatorState {
         self.overtakings.of_groups.put(group.clone(), overtaking.clone(), name_bytes);
         self.overtakings.of_ids.put(id.clone(), *number, id.as_str().len());
         is_first
+    }
+
+    /// Whether the group has skipped this transaction's input. Unlike the warning, this counts a partition's first commit.
+    pub(super) fn is_overtaken(&self, id: &TransactionalId, open: &Ongoing) -> bool {
+        let moves_nothing = open.staged.iter().all(|(key, staged)| staged.position.offset <= self.reached_offset(key));
+        let has_plain_move = open.staged.iter().any(|(key, _)| self.plain_move(key).is_some());
+        moves_nothing && has_plain_move || self.overtakings.of_ids.get(id) == Some(&open.number)
     }
 
     pub(super) fn last_overtaking(&self, group: &GroupId, now: Now) -> Option<&Overtaking> {

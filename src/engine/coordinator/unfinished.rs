@@ -134,7 +134,7 @@ impl CoordinatorState {
         let number = self.next_order();
         let mut offsets = Vec::new();
         // The group has skipped the input of an overtaken transaction, so no later commit shows a repetition.
-        let has_offsets = !open.groups.is_empty() && self.overtakings.of_ids.get(id) != Some(&open.number);
+        let has_offsets = !open.groups.is_empty() && !self.is_overtaken(id, open);
         if has_offsets {
             offsets.reserve_exact(open.staged.len());
             for (key, staged) in open.staged.iter() {
