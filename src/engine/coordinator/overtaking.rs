@@ -3,7 +3,7 @@
 
 use super::notes::Notes;
 use super::{CoordinatorState, OffsetKey};
-use crate::txn::{ConsumerOffset, Ongoing};
+use crate::txn::{ConsumerOffset, Ongoing, Txn};
 use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, SortedMap, TransactionalId};
 
 /// A group counts as mended after this long without an overtaking.
@@ -65,7 +65,8 @@ impl CoordinatorState {
         if moved.is_empty() || !claim.has_generation() {
             return found;
         }
-        for (id, _, open) in self.open_transactions() {
+        for id in self.active_ids() {
+            let Some(open) = self.txns.get(id).and_then(Txn::ongoing) else { continue };
             for (key, staged) in open.staged.iter() {
                 let Some(&committed) = moved.get(key) else { continue };
                 let sent = staged.position.offset;

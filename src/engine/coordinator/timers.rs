@@ -78,6 +78,11 @@ impl CoordinatorState {
         [earliest(txns), earliest(&markers.by_time), earliest(&groups.by_time)].into_iter().flatten().min()
     }
 
+    /// Returns the ids that may have an open transaction, without visiting the idle ones.
+    pub(super) fn active_ids(&self) -> SortedSet<&TransactionalId> {
+        self.timers.txns.iter().map(|(_, id)| id).chain(self.txns.uncommitted_keys()).collect()
+    }
+
     /// Returns the expired timers without clearing them. A timer stays due until its state changes.
     pub fn due(&self, now_mono_ms: i64) -> Vec<Timer> {
         if self.deadline_mono_ms().is_none_or(|at| at > now_mono_ms) {
