@@ -117,8 +117,11 @@ impl Harness {
     }
 
     pub fn send_commit(&mut self, of: &str, part: PartitionId, offset: Offset) -> ReplyTo {
+        self.send_commit_as(no_member(), of, part, offset)
+    }
+
+    pub fn send_commit_as(&mut self, claim: MemberClaim, of: &str, part: PartitionId, offset: Offset) -> ReplyTo {
         let group = group(of);
-        let claim = no_member();
         let offsets = vec![(part, at(offset))];
         self.send(Command::CommitOffsets(CommitOffsets {
             group,

@@ -69,6 +69,8 @@ pub struct Totals {
     /// The lost commits that the broker has forgotten because their group went on, or because their records were gone.
     pub repeated: u64,
     pub expired: u64,
+    /// The lost commits whose input a plain commit has skipped.
+    pub skipped: u64,
 }
 
 /// What the clients know. A restore takes it back to the time of its backup.
@@ -82,6 +84,8 @@ struct Model {
     promised: BTreeSet<u64>,
     /// The transactions whose commit was refused after a timeout.
     lost: BTreeMap<Producer, u64>,
+    /// Those of them whose input a plain commit has skipped.
+    skipped: BTreeSet<u64>,
     /// The lost commits for which a dismissal was sent, and the transactions of those for which it was acknowledged.
     unwanted: BTreeSet<Producer>,
     dismissed: BTreeSet<u64>,
@@ -157,6 +161,9 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
         id_expiration_ms,
         totals,
     };
+    if seed.is_multiple_of(2) {
+        world.applications[1].member = group.map(|group| world.harness.member(group, "m"));
+    }
     let removals = world.dice.pick(&[0, 10, 40]);
     let restores = world.dice.pick(&[0, 0, 700]);
     for _ in 0..STEPS {
@@ -214,6 +221,11 @@ impl World<'_> {
             Some(Ended::Lost(producer, serial)) => {
                 self.model.lost.insert(producer, serial);
                 self.totals.lost += 1;
+                self.check_kept();
+            }
+            Some(Ended::Skipped(serial)) => {
+                self.model.skipped.insert(serial);
+                self.totals.skipped += 1;
                 self.check_kept();
             }
             None => {}
@@ -351,8 +363,9 @@ impl World<'_> {
         let state = self.harness.coordinator();
         let listed = state.all_unfinished().filter(|kept| !state.is_repeated(&kept.txn));
         let kept: BTreeMap<_, _> = listed.map(|kept| (kept.txn.producer, kept.txn.stage)).collect();
+        let may_skip = self.applications.iter().any(|application| application.member.is_some());
         for (producer, serial) in &self.model.lost {
-            if self.successors(*serial).any(|later| self.model.promised.contains(&later)) {
+            if !may_skip && self.successors(*serial).any(|later| self.model.promised.contains(&later)) {
                 assert!(!kept.contains_key(producer), "T-624: transaction {serial} is repeated, and still listed");
             }
             let is_right = match kept.get(producer) {
@@ -363,7 +376,7 @@ impl World<'_> {
                 Some(Stage::TimedOut | Stage::Restored) => false,
                 None => {
                     self.model.unwanted.contains(producer)
-                        || self.successors(*serial).next().is_some()
+                        || self.successors(*serial).next().is_some() && !self.model.skipped.contains(serial)
                         || self.may_have_expired(*producer, *serial)
                 }
             };

@@ -1,5 +1,6 @@
 //! An application like Flink. It repeats a commit until it has an answer, and never writes a record again.
-//! One with a group also sends an offset, which is the serial number of its transaction.
+//! One with a group also sends an offset, which is the serial number of its transaction. If it is a member of that
+//! group, it sometimes commits the offset of a lost commit plainly, as a consumer does that closes.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +8,7 @@ use bytes::Bytes;
 
 use oncelog_engine::batch::Header;
 use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
-use oncelog_engine::{Outcome, PartitionId, Producer, Refusal, ReplyTo};
+use oncelog_engine::{MemberClaim, Outcome, PartitionId, Producer, Refusal, ReplyTo};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::messages::Reply;
 
@@ -37,6 +38,8 @@ pub(super) struct Work {
 pub(super) enum Ended {
     Committed(u64),
     Lost(Producer, u64),
+    /// A plain commit of the lost commit's offset was acknowledged.
+    Skipped(u64),
 }
 
 #[derive(Clone, Copy)]
@@ -49,11 +52,13 @@ enum Next {
     Produce(usize),
     /// Not before this time.
     Commit(i64),
+    PlainCommit,
 }
 
 pub(super) struct Application {
     name: &'static str,
     group: Option<&'static str>,
+    pub(super) member: Option<MemberClaim>,
     producer: Producer,
     sequences: BTreeMap<PartitionId, i32>,
     serial: usize,
@@ -67,7 +72,17 @@ impl Application {
     pub(super) fn new(name: &'static str, group: Option<&'static str>) -> Self {
         let producer = Producer { id: -1, epoch: -1 };
         let sequences = BTreeMap::new();
-        Self { name, group, producer, sequences, serial: 0, next: Next::Init, asked: None, has_seen_restore: false }
+        Self {
+            name,
+            group,
+            member: None,
+            producer,
+            sequences,
+            serial: 0,
+            next: Next::Init,
+            asked: None,
+            has_seen_restore: false,
+        }
     }
 
     /// Sends its last request again.
@@ -96,7 +111,7 @@ impl Application {
         let mut ended = None;
         self.next = match (self.next, reply) {
             (Next::Init, Reply::Producer(producer)) => {
-                *self = Self { producer, ..Self::new(self.name, self.group) };
+                *self = Self { producer, member: self.member.take(), ..Self::new(self.name, self.group) };
                 Next::Add
             }
             (Next::Add, Reply::Done) => {
@@ -123,6 +138,10 @@ impl Application {
             }
             (Next::Commit(_), Reply::Refused(refusal)) if FENCED.contains(&refusal) => {
                 ended = Some(Ended::Lost(self.producer, self.serial as u64)).filter(|_| !self.has_seen_restore);
+                if self.member.is_some() && self.serial % 3 == 1 { Next::PlainCommit } else { Next::Init }
+            }
+            (Next::PlainCommit, Reply::Done) if !self.has_seen_restore => {
+                ended = Some(Ended::Skipped(self.serial as u64));
                 Next::Init
             }
             (Next::Commit(_), _) => self.next,
@@ -138,6 +157,9 @@ impl Application {
             Next::AddGroup(group) => harness.send_add_group(self.name, self.producer, group),
             Next::Stage(group) => {
                 harness.send_stage(self.name, self.producer, group, (parts[0], self.serial.try_into().unwrap()))
+            }
+            Next::PlainCommit => {
+                harness.send_commit_as(self.member.clone()?, self.group?, parts[0], self.serial.try_into().unwrap())
             }
             Next::Produce(index) => self.produce(harness, works[self.serial].parts[index], index),
             Next::Commit(at_mono_ms) if harness.now.mono_ms < at_mono_ms => return None,

@@ -13,9 +13,20 @@ fn a_lost_commit_is_replayed_whole_and_once() {
     for mode in [Mode::Node, Mode::Cluster] {
         let mut totals = Totals::default();
         if play_seeds(&in_mode(mode, "replays"), 30, |seed| run(mode, seed, &mut totals)) {
-            let Totals { lost, replayed, dismissed, gone, overtaken, interrupted, restores, repeated, expired } =
-                totals;
-            let counts = [lost, replayed, dismissed, gone, overtaken, interrupted, restores, repeated, expired];
+            let Totals {
+                lost,
+                replayed,
+                dismissed,
+                gone,
+                overtaken,
+                interrupted,
+                restores,
+                repeated,
+                expired,
+                skipped,
+            } = totals;
+            let counts =
+                [lost, replayed, dismissed, gone, overtaken, interrupted, restores, repeated, expired, skipped];
             assert!(!counts.contains(&0), "{totals:?}");
         }
     }
