@@ -6,7 +6,9 @@ use serde_json::{Value, json};
 use super::{REMOTE, TOKEN, admin, basic, console, ok, secure, set_rules, sign_in, text};
 use crate::broker::TestBroker;
 use crate::lost_commits;
+use crate::process::child::eventually;
 use crate::raw::batch::Batch;
+use crate::raw::groups::reads;
 use crate::raw::txn::Member;
 
 const RESET: &str = r#"{"dry_run": false, "items": [{"topic": "mine", "partition": 0, "offset": 0}]}"#;
@@ -134,6 +136,26 @@ fn every_route_needs_exactly_its_rights() {
                 assert!(!text(answer).contains("secret"), "{line}");
             }
         }
+    }
+}
+
+#[test]
+fn a_group_names_the_transaction_with_its_offsets_only_to_who_may_describe_it() {
+    let broker = entangled();
+    let mut client = broker.connect();
+    let member = client.join("g", "consumer", &reads("mine"));
+    assert_eq!(client.sync("g", &member, &[]), 0);
+    let (_, owner) = client.init_producer(Some("app"), 600_000);
+    assert_eq!(client.add_offsets("app", owner, "g"), 0);
+    assert_eq!(client.txn_offset_commit("app", owner, "g", &member, ("mine", 0, 1)), 0);
+    assert_eq!(client.offset_commit("g", &member, "mine", 0, 1), 0);
+    let cookie = sign_in(&broker, "alice");
+    for (txn, shown) in [("app", json!("app")), ("mine", Value::Null)] {
+        set_rules(&broker, &format!("All topic mine, All group g, Describe txn {txn}"));
+        let get = || ok(console(&broker, &[&cookie], "GET /v1/groups/g", ""));
+        let group = eventually("an old transaction", || Some(get()).filter(|group| group["held_by"][0].is_object()));
+        assert_eq!(group["overtaken"]["committed_offset"], 1);
+        assert_eq!([&group["held_by"][0]["transactional_id"], &group["overtaken"]["transactional_id"]], [&shown; 2]);
     }
 }
 
