@@ -34,7 +34,7 @@ def space_low(stage: Stage) -> None:
     until("the disk is full", lambda: "\noncelog_disk_space_low 1" in service.metrics(), 120)
     stage.begins()
     stage.fires()
-    stage.follow({"Stop the topic's producers first": filling.stop}, ["A topic can be deleted", "In every case"])
+    stage.follow({"stop the topic's producers first": filling.stop}, ["A topic can be deleted", "In every case"])
     stage.clears()
 
 
@@ -56,6 +56,7 @@ def full_soon(stage: Stage) -> None:
     stage.work(fill, stage.faster(10, 0.5))
     stage.fires()
     stage.follow()
+    stage.follow(cases=["Old records can be deleted"], finds={"BYTES": "50000000"}, alert="OncelogDiskSpaceLow")
     stage.clears()
 
 
@@ -70,7 +71,8 @@ def nearly_full(stage: Stage) -> None:
         writer.flush(10)
     stage.begins()
     stage.fires()
-    stage.follow(cases=["A topic can be deleted", "In both cases"])
+    stage.follow()
+    stage.follow(cases=["A topic can be deleted"], alert="OncelogDiskSpaceLow")
     stage.clears()
 
 

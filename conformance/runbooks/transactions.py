@@ -82,6 +82,7 @@ def late(stage: Stage) -> None:
     # The cause does not survive a restart, which begins the grace period again.
     stage.fires()
     stage.follow(cases=["The state is Ongoing"])
+    stage.follow(alert="OncelogTransactionOpenTooLong")
     stage.clears()
     del hanging
 
@@ -94,6 +95,7 @@ def stalled(stage: Stage) -> None:
     stage.work(lambda: load.write(other, TOPIC, 1))
     stage.fires(survives=True)
     stage.follow()
+    stage.follow(alert="OncelogTransactionOpenTooLong")
     stage.clears()
     del hanging
 
@@ -188,7 +190,8 @@ def storm(stage: Stage) -> None:
 def persistent(stage: Stage) -> None:
     second = fight(stage, stage.faster(30, 2))
     stage.fires()
-    stage.follow({"stop one of the two": second.stop})
+    stage.follow()
+    stage.follow({"Stop one of the two deployments": second.stop}, alert="OncelogFencingStorm")
     stage.clears()
 
 
