@@ -218,7 +218,7 @@ impl Transactions {
         let retries = "Failed attempts to write a commit or abort marker, which are retried";
         let refused = "Writes to meta.db that failed because the disk was full, and were retried";
         let duration = "Duration of transactions, from the first partition added to the last marker written";
-        let phases = "Duration of each phase of a commit or abort";
+        let phases = "Duration of each phase of a commit or abort; the phase markers includes the flush";
         let max_timeout = registrar.gauge(
             "transaction_max_timeout_seconds",
             "Longest transaction timeout that a producer may request (transactions.max_timeout_ms)",
