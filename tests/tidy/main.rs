@@ -425,7 +425,7 @@ fn rule_ids(text: &str) -> impl Iterator<Item = &str> {
 #[test]
 fn every_cited_rule_is_defined() {
     assert_eq!(rule_ids("(T-503, G-407a), T-212#4, KIP-890, P-256").collect::<Vec<_>>(), ["T-503", "G-407a", "T-212"]);
-    let rules = "docs/contributing/kafka-behavior.md";
+    let rules = "tests/kafka-behavior.md";
     let page = read_to_string(rules).unwrap();
     let defined: BTreeSet<_> = page.lines().filter_map(|row| row.split('|').nth(1)).map(str::trim).collect();
     let mut wrong = Vec::new();

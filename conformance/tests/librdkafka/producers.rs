@@ -1,4 +1,4 @@
-//! Cases of docs/contributing/kafka-behavior.md in which a producer's transaction is empty, times out or is taken over.
+//! Cases of tests/kafka-behavior.md in which a producer's transaction is empty, times out or is taken over.
 
 use oncelog_test_support::error_codes::{INVALID_PRODUCER_EPOCH, PRODUCER_FENCED};
 use rdkafka::producer::{BaseRecord, Producer as _};

@@ -1,5 +1,5 @@
 //! Failures that users of other brokers and clients reported. Each test is named after its case in
-//! docs/contributing/kafka-behavior.md.
+//! tests/kafka-behavior.md.
 
 mod groups;
 mod invariants;
