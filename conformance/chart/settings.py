@@ -1,10 +1,10 @@
-"""Derives the schema of the chart's `config` from the generated table in docs/reference/settings.md."""
+"""Derives the schema of the chart's `config` from settings.tsv, which src/config/tests/reference.rs generates."""
 
 import pathlib
 import re
 from fnmatch import fnmatch
 
-SOURCE = pathlib.Path("docs/reference/settings.md")
+SOURCE = pathlib.Path("conformance/chart/settings.tsv")
 # Settings that the chart manages.
 OWN = ("data_dir", "listeners.*", "admin.bind", "console.bind", "console.read_only", "console.hosts")
 # Settings that the `security` values manage.
@@ -54,7 +54,7 @@ def whole_number(valid):
 
 
 def value_of(valid):
-    """The JSON schema for a cell of the column "Valid values"."""
+    """The JSON schema for the description of a setting's valid values."""
     if valid == "true or false":
         return {"type": "boolean"}
     if valid.endswith("or -1 for no limit"):
@@ -76,10 +76,7 @@ def value_of(valid):
 
 
 def rows():
-    table = SOURCE.read_text().split("<!-- The rest of this page is generated. -->", 1)[1]
-    for line in table.strip().splitlines()[2:]:
-        key, _, meaning, valid, *_ = (cell.strip() for cell in line.split("|")[1:])
-        yield key.strip("`"), valid, meaning
+    return [line.split("\t") for line in SOURCE.read_text().splitlines()]
 
 
 def schema():

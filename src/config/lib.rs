@@ -106,7 +106,7 @@ pub struct ConfigError(pub String);
 #[derive(Debug, Clone)]
 pub struct LoadedConfig {
     pub config: Config,
-    /// Every setting, in the order of `docs/reference/settings.md`.
+    /// Every setting, in the order of `settings.rs`.
     pub values: Vec<EffectiveSetting>,
     /// Lines to log once, such as `KAFKA_…` variables that have no meaning here.
     pub notes: Vec<String>,

@@ -217,7 +217,7 @@ settings! {
         reads: Reads = "rack", Choice(Reads::WORDS),
             "where a consumer reads if no broker is in its rack; rack: from the leader; spread: from any broker, chosen by partition";
         database_bytes_per_second: u64 = 16 * MIB, bytes(0, 1 << 40),
-            "rate up to which large appends go through the database; above this rate they go directly to the bucket";
+            "rate up to which appends go through the database; above it, large appends and the small non-transactional appends of the busiest topics go directly to the bucket";
         bind, Address, "bind address for requests that other brokers forward; default: a listener's host and port 9646, or a free port";
         advertised, Advertised, "address at which the other brokers reach cluster.bind; default: the bind address or host name";
         relax_acls: bool = false, Switch, "let this broker lead although it enforces ACLs less strictly than the cluster has so far";
@@ -444,7 +444,7 @@ settings! {
         max_connections_per_second: i64, count("connections", 1, INT), kafka "max.connection.creation.rate",
             "rate at which all listeners together accept connections";
         quota_windows: i64, count("windows", 1, 1_000), kafka "quota.window.num",
-            "number of quota windows; an idle client can save up the quota of one window fewer, which is 10 seconds by default";
+            "number of quota windows; with 11 windows of one second, a client that was idle may use 10 seconds of its quota at once";
         quota_window_seconds: i64, count("seconds", 1, 3_600), kafka "quota.window.size.seconds",
             "length of a quota window";
         max_unauthenticated_bytes: usize = 65_536, bytes(1_024, INT), "maximum request size before authentication";

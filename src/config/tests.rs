@@ -1,5 +1,6 @@
 mod image;
 mod kafka;
+mod reference;
 
 use std::path::{Path, PathBuf};
 
@@ -600,52 +601,6 @@ fn topics_are_declared() {
             }
             Err(error) => assert!(error.to_string().contains(&format!("): {want}: write name")), "{error}"),
         }
-    }
-}
-
-/// Generates the table in docs/reference/settings.md.
-fn reference() -> String {
-    let defaults = env(&[]).unwrap().values;
-    let code = |text: &str| if text.is_empty() { String::new() } else { format!("`{text}`") };
-    let heads = "| Setting | Default | Description | Valid values | Kafka property |";
-    let mut table = format!("{heads}\n|---|---|---|---|---|\n");
-    for (setting, shown) in SETTINGS.iter().zip(defaults) {
-        let also = kafka_names::ALIASES.iter().rev().map(|(property, key, _)| (*property, *key));
-        let names = kafka_names::properties().into_iter().chain(kafka_security::PROPERTIES.iter().copied()).chain(also);
-        let names = names.filter(|(_, key)| *key == setting.key).map(|(property, _)| match property {
-            // Kafka has no such property, only its images have the variable.
-            "create.topics" => code("KAFKA_CREATE_TOPICS"),
-            property => code(property),
-        });
-        let names =
-            names.chain(kafka_stores::STORES.iter().flat_map(|it| it.properties_of(setting.key)).map(|it| code(&it)));
-        let cells = [
-            code(setting.key),
-            code(&shown.value),
-            setting.description.to_owned(),
-            setting.accepts.expected(),
-            names.collect::<Vec<_>>().join(", "),
-        ];
-        table += &format!("| {} |\n", cells.join(" | "));
-    }
-    table
-}
-
-#[test]
-fn settings_reference_is_up_to_date() {
-    const GENERATED: &str = "<!-- The rest of this page is generated. -->";
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/settings.md");
-    let page = std::fs::read_to_string(&path).unwrap();
-    let (prose, _) = page.split_once(GENERATED).unwrap();
-    let expected = format!("{prose}{GENERATED}\n\n{}", reference());
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        #[expect(clippy::disallowed_methods, reason = "this writes to the source tree, not to a data directory")]
-        std::fs::write(&path, expected).unwrap();
-    } else {
-        assert!(
-            page == expected,
-            "docs/reference/settings.md is stale: run `UPDATE_DOCS=1 cargo test -p oncelog-config settings_reference`"
-        );
     }
 }
 
