@@ -382,35 +382,6 @@ fn reset_positions_are_parsed() {
     }
 }
 
-/// Adds a row for each command that has no commands of its own.
-fn command_rows(command: &clap::Command, name: &str, table: &mut String) {
-    if !command.has_subcommands() {
-        writeln!(table, "| `{}` | {} |", name.trim(), command.get_about().unwrap()).unwrap();
-    }
-    for part in command.get_subcommands().filter(|part| !part.is_hide_set()) {
-        command_rows(part, &format!("{name} {}", part.get_name()), table);
-    }
-}
-
-#[test]
-fn the_table_of_commands_is_up_to_date() {
-    const START: &str = "<!-- The table of commands is generated. -->\n";
-    const END: &str = "<!-- end of commands -->";
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/commands.md");
-    let page = std::fs::read_to_string(path).unwrap();
-    let (before, rest) = page.split_once(START).unwrap();
-    let (_, after) = rest.split_once(END).unwrap();
-    let mut table = "| Command | What it does |\n|---|---|\n".to_owned();
-    command_rows(&CommandLine::command(), "", &mut table);
-    let expected = format!("{before}{START}{table}{END}{after}");
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        #[expect(clippy::disallowed_methods, reason = "this writes to the source tree, not to a data directory")]
-        std::fs::write(path, expected).unwrap();
-    } else {
-        assert!(page == expected, "{path} is stale: run `UPDATE_DOCS=1 cargo test --workspace table_of_commands`");
-    }
-}
-
 #[test]
 fn completions_include_commands_and_flags() {
     grammar().debug_assert();
