@@ -29,6 +29,7 @@ def save_programs_of_manual() -> None:
         blocks = re.findall(r"^```\w+\n((?:#|//) ([\w.]+): .*?)^```$", (ROOT / "docs" / page).read_text(), re.M | re.S)
         for text, name in blocks:
             Path(name).write_text(text.replace("127.0.0.1:9092", BOOTSTRAP))
+    Path("balances.py").write_text((ROOT / "examples/balances.py").read_text().replace("127.0.0.1:9092", BOOTSTRAP))
 
 
 @contextmanager

@@ -15,11 +15,12 @@ from confluent_kafka import Producer
 from frameworks.broker import Client, Record
 from frameworks.process import Process
 from frameworks.scenarios import WORK, check, each_once, same
-from programs import FRAMES, LIBRDKAFKA, PASSWORD, acls, block, command, save
+from programs import FRAMES, LIBRDKAFKA, PASSWORD, ROOT, acls, block, command, save
 
 WRITING, READING, STATE = (0, 1), (2, 3), (4,)
 FIRST_STEPS, EXACTLY_ONCE, QUEUES = "guide/first-steps.md", "guide/exactly-once.md", "guide/queues.md"
 SECURING, CLIENTS = "guide/securing.md", "reference/clients.md"
+BALANCES = (ROOT / "examples/balances.py").read_text()
 OUTAGE = """
     static Long began;
     static void run(String job) {
@@ -224,11 +225,11 @@ def worker(name: str) -> Secured:
     return broker
 
 
-def denied(heading: str, name: str) -> Secured:
+def denied(text: str, name: str) -> Secured:
     """A program whose user lacks the group's ACL must say so."""
     broker = with_acls(name, ["allow app All topic *", "allow app All transactional-id *"], "orders", "deposits")
     save("restore.py", block(EXACTLY_ONCE, "How far to read state back", "python"), broker.port)
-    save(name, block(EXACTLY_ONCE, heading, "python"), broker.port)
+    save(name, text, broker.port)
     with Process(name, command(name)) as program:
         until(f"{name} reports its error", lambda: "GROUP_AUTHORIZATION_FAILED" in program.output())
     return broker
@@ -239,8 +240,7 @@ def balances(name: str) -> Secured:
     names = {"app": "balances", "output": "balances", "input": "deposits", "state": "balances"}
     broker = with_acls(name, acls(WRITING + READING + STATE, **names), "deposits", "balances")
     save("restore.py", block(EXACTLY_ONCE, "How far to read state back", "python"), broker.port)
-    text = block(EXACTLY_ONCE, "The loop with state", "python")
-    save(name, text.replace('"earliest",', '"earliest", "session.timeout.ms": 6000,'), broker.port)
+    save(name, BALANCES.replace('"earliest",', '"earliest", "session.timeout.ms": 6000,'), broker.port)
     deposit = partial(broker.write, "deposits", [Record(0, b"anna", b"5")])
     with Process(name, command(name)) as program:
         deposit()
@@ -267,8 +267,8 @@ PROGRAMS = {
     "Loop.java": partial(loop, CLIENTS, "The loop in Java", "java"),
     "restore.py": restore,
     "balances.py": balances,
-    "denied-loop.py": partial(denied, "Read, process, write"),
-    "denied-balances.py": partial(denied, "The loop with state"),
+    "denied-loop.py": partial(denied, block(EXACTLY_ONCE, "Read, process, write", "python")),
+    "denied-balances.py": partial(denied, BALANCES),
     "fenced.py": fenced,
     "kcat.sh": partial(hello, "kcat", "sh"),
     "Hello.java": partial(hello, "Java", "java"),
