@@ -17,6 +17,8 @@
 //! | `restore` | Starting over from the bucket, what a leader leaves there for that, and moving a single node's files in and out |
 //!
 //! Nothing here starts a thread, except for parallel transfers. `runtime/cluster` says when each step is due.
+//!
+//! `README.md` in this folder has the terms and the invariants, and names the files of each operation.
 
 mod cache;
 mod checkpoints;

@@ -1,4 +1,14 @@
 //! Fetch (key 1, versions 4 to 18), in a session or without one (KIP-227).
+//!
+//! 1. `selection` picks the partitions, and `open` takes the published view of each. A reader sends an owner no
+//!    message, except to load a partition that has not been used since startup.
+//! 2. If there is too little data, the request waits until a partition has more for this reader or the time is up.
+//! 3. `read` reserves memory and reads the segments. It verifies every batch that it copies. A long *run* of
+//!    consecutive batches in the page cache stays in its file (`store/log/checked.rs`).
+//! 4. For `read_committed`, it adds the aborted transactions that overlap the records. A topic can hide their batches
+//!    instead (`store/log/committed.rs`).
+//! 5. `net/responses.rs` sends the response, and the cached runs that the consumer will ask for next are verified
+//!    for next.
 
 mod aborted_reads;
 mod open;

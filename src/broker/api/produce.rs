@@ -4,6 +4,13 @@
 //! [`Broker::produce`]. The partition's owner then checks the producer's epoch, grant and sequence in
 //! [`Partition::admit`] and appends the batch. [`codes::code_for`] maps a refusal to its error code.
 //!
+//! From version 12 on, the coordinator first adds the partitions to the transaction, unless they all have the grant
+//! already. The append is in `runtime/owners/partition/turn.rs`, and the wait for the disk in
+//! `runtime/owners/group_commit.rs`.
+//!
+//! With `acks=1` and no transaction, a single node responds after the write, unless an earlier marker is not on disk
+//! yet. A later request that needs the log's end then waits for the flush.
+//!
 //! `engine/partition/produce.rs` lists the causes of INVALID_TXN_STATE and of the other producer errors.
 //!
 //! [`Broker::produce`]: oncelog_runtime::broker::Broker::produce

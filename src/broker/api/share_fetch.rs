@@ -1,4 +1,13 @@
 //! ShareFetch (78) and ShareAcknowledge (79), which is a ShareFetch that only acknowledges (G-703 to G-707).
+//!
+//! The coordinator knows which records are in flight, but reads no log, so the request goes back and forth:
+//!
+//! 1. The coordinator checks the session, stores the acknowledgments, and returns the first available offset of each
+//!    partition.
+//! 2. `take` reads there, and works out which offsets are markers, aborted or missing.
+//! 3. The coordinator locks the records that are still available. Only their batches are sent. Locks are not stored.
+//! 4. If there are none, the request waits until a log grows or the coordinator wakes it
+//!    (`engine/coordinator/share_wakeups.rs`), and then goes on at step 2.
 
 mod take;
 

@@ -1,4 +1,11 @@
 //! The memory budget that the requests of all connections share.
+//!
+//! A request takes memory in this order, which rules out deadlock:
+//!
+//! 1. The frame.
+//! 2. The decoded request.
+//! 3. A codec slot and then the recompressed batch, or the records of a Fetch response, or the memory of another large
+//!    response (`api/large_responses.rs`). These have budgets of their own.
 
 use super::limits::NetLimits;
 use crate::api::allotment::{Allotment, WaitingPools};

@@ -1,4 +1,7 @@
 //! Copies a partition's files as of the backup point while the broker keeps writing to them.
+//!
+//! Offset and time indexes may be ahead of the copy, as after a crash. Indexes of aborted transactions are cut to
+//! match, because recovery cannot do that.
 
 use std::io;
 use std::path::{Path, PathBuf};

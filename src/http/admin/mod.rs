@@ -2,6 +2,9 @@
 //!
 //! HTTP clients cannot stall the broker: request bodies are not read, heads are limited in size and time, and the
 //! number of connections is bounded.
+//!
+//! Gauges and `/v1` are computed on request, from the partitions' published values and a query to the coordinator. Ages
+//! come from stored times, so a restart does not reset them. A value that is not known yet is absent, not 0.
 
 pub mod backup;
 pub mod client_metrics;

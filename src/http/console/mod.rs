@@ -3,6 +3,9 @@
 //!
 //! It is not the admin port, because that one is often open to a whole network for its metrics, and because health
 //! probes must not wait for browsers.
+//!
+//! Records are read with memory of their own, so a browser never delays a consumer. Changes use the same commands as
+//! Kafka requests, and records are sent through an in-process connection with the user's principal.
 
 mod access;
 mod broker;

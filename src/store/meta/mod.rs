@@ -3,6 +3,8 @@
 //! One connection writes, with one commit per turn. While the broker serves, SQLite runs with `synchronous=NORMAL`, so
 //! a commit writes to the write-ahead log without flushing it. The commit is durable once its copy in the journal is,
 //! or after [`WalFile::sync`]. Opening and closing flush what they write.
+//!
+//! The file is opened exclusively, so SQLite needs no shared memory and runs unchanged on the simulated disk.
 
 mod access;
 mod body;

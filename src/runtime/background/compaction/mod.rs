@@ -2,6 +2,10 @@
 //!
 //! A job is a plain value that returns the messages for the partition's owner, so a test can interleave its steps with
 //! anything else. `partition/compact.rs` has the owner's side.
+//!
+//! The owner swaps the new segments in oldest first. If retention or a reload has changed the log meanwhile, the pass
+//! ends, because a tombstone or marker may go only after the records before it. Readers open files by name, so a read
+//! that overlaps a swap is repeated.
 
 pub mod cleaner;
 mod pace;
