@@ -1,4 +1,6 @@
 //! Builds a span for each sampled Kafka request.
+//!
+//! The attributes follow the semantic convention for messaging, because there is none for brokers.
 
 use std::sync::Arc;
 

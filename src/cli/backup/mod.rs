@@ -3,6 +3,9 @@
 //! The broker reports how long each file was at the *backup point* and keeps those files. This process does the
 //! copying, with the permissions of the user who runs the command. The copy equals what a SIGKILL at that point would
 //! have left, so ordinary crash recovery opens it. Every `String` error here is a message for the user.
+//!
+//! The journal is not copied, because a running broker has also written its contents to the other files. Its kept files
+//! are copied.
 
 mod copy;
 mod destination;

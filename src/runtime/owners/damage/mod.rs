@@ -3,6 +3,8 @@
 //! A *finding* is a read that has failed. It is stored (`store/damage_notes.rs`), recalled by the next startup before any
 //! client is served, and reported until the same read succeeds (`repeat.rs`) or its topic is deleted. The thread in
 //! `background/damage_watcher.rs` does the repeating.
+//!
+//! On a full disk a finding is stored once there is room, and a restart forgets it until then.
 
 mod repeat;
 

@@ -5,6 +5,9 @@
 //! is taken first and written in a later turn, when the log is on disk up to its offset. Otherwise it could include a
 //! marker that recovery truncates. If the disk or the journal falls too far behind for that, the owner stops until it
 //! has caught up.
+//!
+//! Appends that arrive together can exceed the limit. If the power fails while the journal stalls, the newest point can
+//! be lost, and recovery scans from the one before. A wrong index or a lost snapshot also causes a longer scan.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
