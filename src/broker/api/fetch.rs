@@ -8,7 +8,7 @@
 //! 4. For `read_committed`, it adds the aborted transactions that overlap the records. A topic can hide their batches
 //!    instead (`store/log/committed.rs`).
 //! 5. `net/responses.rs` sends the response, and the cached runs that the consumer will ask for next are verified
-//!    for next.
+//!    meanwhile (`runtime/reading/log_reads/transfer.rs`).
 
 mod aborted_reads;
 mod open;
