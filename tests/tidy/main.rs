@@ -403,8 +403,8 @@ fn sources_and_docs_use_the_fields_words() {
     let is_the_fields = |word: &str, text: &str| {
         word == "letter" && text.to_lowercase().replace(['-', '_'], " ").contains("dead letter")
     };
-    let is_checked =
-        |path: &Path| ["src", "docs", "README.md", "ARCHITECTURE.md"].iter().any(|top| path.starts_with(top));
+    let checked = ["src", "docs", "README.md", "ARCHITECTURE.md", "tests/kafka-behavior.md"];
+    let is_checked = |path: &Path| checked.iter().any(|top| path.starts_with(top));
     let mut wrong = Vec::new();
     for (path, text) in texts().filter(|(path, _)| is_checked(path)) {
         for (word, better) in retired.iter().filter(|(word, _)| holds(&text, word) && !is_the_fields(word, &text)) {
