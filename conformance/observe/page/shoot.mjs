@@ -57,7 +57,14 @@ try {
     await page.screenshot({ path: path.join(out, `${name}.png`), fullPage: true });
     if (canFold) {
       await page.evaluate(() => window.fold());
-      await page.screenshot({ path: path.join(out, `${name}-folded.png`), fullPage: true });
+      // The picture ends above the folded rows.
+      const clip = await page.evaluate(() => ({
+        x: 0,
+        y: 0,
+        width: document.documentElement.scrollWidth,
+        height: Math.floor(document.querySelector('.folded').getBoundingClientRect().top + window.scrollY),
+      }));
+      await page.screenshot({ path: path.join(out, `${name}-folded.png`), fullPage: true, clip });
     }
     await page.close();
   }
