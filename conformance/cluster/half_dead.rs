@@ -57,14 +57,16 @@ pub(super) fn old_primary_returns(cluster: &mut Cluster<'_>) {
     let mut database = cluster.own_database();
     cluster.start_three();
     let open = cluster.pairs.begin();
+    // A database that was only slow has the same lines, so those of the outages that have ended do not count.
+    let ended = ALL.map(|node| cluster.nodes[node].logged("the database is back"));
     database.primary.stop();
-    for node in &mut cluster.nodes {
-        wait("a line about the outage", || node.logged("the database is away") == 1);
+    for node in ALL {
+        wait("a line about the outage", || cluster.nodes[node].logged("the database is away") > ended[node]);
     }
     database.standby().promote();
     cluster.await_three();
-    for node in &mut cluster.nodes {
-        wait("a line about its end", || node.logged("the database is back") > 0);
+    for node in ALL {
+        wait("a line about its end", || cluster.nodes[node].logged("the database is back") > ended[node]);
     }
     cluster.pairs.commit(&open);
     database.primary.start();
