@@ -161,6 +161,7 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
         id_expiration_ms,
         totals,
     };
+    // The other runs check that a repeated commit is forgotten.
     if seed.is_multiple_of(2) {
         world.applications[1].member = group.map(|group| world.harness.member(group, "m"));
     }

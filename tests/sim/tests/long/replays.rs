@@ -12,7 +12,7 @@ use super::{play_seeds, say};
 fn a_lost_commit_is_replayed_whole_and_once() {
     for mode in [Mode::Node, Mode::Cluster] {
         let mut totals = Totals::default();
-        if play_seeds(&in_mode(mode, "replays"), 30, |seed| run(mode, seed, &mut totals)) {
+        if play_seeds(&in_mode(mode, "replays"), 50, |seed| run(mode, seed, &mut totals)) {
             let Totals {
                 lost,
                 replayed,
