@@ -4,6 +4,7 @@ import (
 	"context"
 	"log"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -81,10 +82,21 @@ func etl() figures {
 	var copied, firstPoll, lastCommit atomic.Int64
 	unfinished, finish := context.WithCancel(ctx)
 	defer finish()
+	// All members get partitions first, or a fast broker would finish before the second one has joined.
+	var unassigned sync.WaitGroup
+	unassigned.Add(*producers)
 	start(*producers, func(number int) {
-		own := options(transactionalID(*topic, number), kgo.ConsumerGroup(*topic), kgo.ConsumeTopics(*topic))
+		markAssigned := sync.OnceFunc(unassigned.Done)
+		onAssigned := func(_ context.Context, _ *kgo.Client, assigned map[string][]int32) {
+			if len(assigned[*topic]) > 0 {
+				markAssigned()
+			}
+		}
+		own := options(transactionalID(*topic, number), kgo.ConsumerGroup(*topic), kgo.ConsumeTopics(*topic),
+			kgo.OnPartitionsAssigned(onAssigned), kgo.HeartbeatInterval(500*time.Millisecond))
 		session := must(kgo.NewGroupTransactSession(own...))
 		defer session.Close()
+		unassigned.Wait()
 		for {
 			fetches := session.PollRecords(unfinished, *records)
 			if unfinished.Err() != nil {
