@@ -25,6 +25,7 @@ else:
     from database import Database
     from launch import Broker, Process, reserve_port
 
+SHORT_BACKOFF = "add.partitions.to.txn.retry.backoff.ms=1"
 # Otherwise Kafka would remove the files of one load a minute later, in the measured time of another.
 PROMPT_DELETION = ("log.segment.delete.delay.ms=500", "log.initial.task.delay.ms=500")
 
