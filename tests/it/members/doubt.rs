@@ -216,14 +216,15 @@ fn a_leader_that_lives_without_the_new_database_leaves_no_doubt() {
 #[test]
 fn no_move_is_final_while_a_loss_is_in_doubt() {
     type End = fn(&mut TestBroker);
-    let cases: [(&str, End, bool); 4] = [
-        ("killed with the database", killed_with_the_database, true),
-        ("killed alone", killed_alone, false),
-        ("resigned before", resigned_before, false),
-        ("killed after the fail-over", killed_after_the_fail_over, false),
+    type Change = fn(&mut Config);
+    let cases: [(&str, Change, End, bool); 4] = [
+        ("killed with the database", |_| {}, killed_with_the_database, true),
+        ("killed alone", |_| {}, killed_alone, false),
+        ("resigned before", long_lease, resigned_before, false),
+        ("killed after the fail-over", |_| {}, killed_after_the_fail_over, false),
     ];
-    for (what, end, is_in_doubt) in cases {
-        let (mut broker, mut client) = leader(|_| {});
+    for (what, change, end, is_in_doubt) in cases {
+        let (mut broker, mut client) = leader(change);
         begin(&mut client, "open");
         eventually("a sign", || signed(&broker));
         end(&mut broker);
