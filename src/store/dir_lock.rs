@@ -21,7 +21,7 @@ const COMMAND_CHARS: usize = 80;
 
 /// Holds the directory until dropped, or until the process ends, however it ends.
 pub struct DirLock {
-    _file: File,
+    file: File,
 }
 
 impl DirLock {
@@ -44,7 +44,7 @@ impl DirLock {
             // Other machines see the note only once it is on the server.
             drop(file.sync_data());
         }
-        Ok(Self { _file: file })
+        Ok(Self { file })
     }
 
     /// Keeps brokers from starting in the directory without changing it. Returns `None` if there is no lock file.
@@ -60,7 +60,15 @@ impl DirLock {
         {
             return Err(io::ErrorKind::WouldBlock.into());
         }
-        Ok(Some(Self { _file: file }))
+        Ok(Some(Self { file }))
+    }
+}
+
+impl Drop for DirLock {
+    /// A child that another thread is starting shares the open file, so closing it would leave the `flock` in place.
+    fn drop(&mut self) {
+        // If this fails, the lock ends when the last descriptor is closed.
+        drop(self.file.unlock());
     }
 }
 

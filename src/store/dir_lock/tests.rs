@@ -37,6 +37,15 @@ fn the_lock_names_its_holder_and_no_former_one() {
 }
 
 #[test]
+fn an_inherited_descriptor_does_not_keep_the_lock() {
+    let dir = TempDir::new().unwrap();
+    let lock = DirLock::take(dir.path()).unwrap();
+    let _inherited = lock.file.try_clone().unwrap();
+    drop(lock);
+    assert!(DirLock::take(dir.path()).is_ok());
+}
+
+#[test]
 fn a_long_command_line_is_truncated() {
     let process = Process::of(std::process::id());
     assert!(process.command.chars().count() <= COMMAND_CHARS + 1 && !process.command.is_empty(), "{process}");
