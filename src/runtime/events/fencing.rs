@@ -175,6 +175,7 @@ impl FencingLog {
                 line!(info, "a client took over a transactional.id from a disconnected client")
             }
             Some(PreviousClient::Same) => line!(info, "a client came back and reinitialized its transactional.id"),
+            None if *reason == FencingReason::TimeoutBump => line!(warn, "producer fenced"),
             None => line!(info, "producer fenced"),
         }
     }

@@ -205,6 +205,7 @@ fn c_57_why_a_producer_was_fenced() {
         {
             assert!(line.contains(words), "{words} in {line}");
         }
+        assert!(reason != "timeout_bump" || line.contains("WARN"), "`oncelog run` shows only warnings: {line}");
         assert_eq!(counted(&server, reason), 1, "{reason}");
     };
     let first = client.owner("who");
