@@ -197,6 +197,32 @@ fn a_plain_commit_does_not_end_a_lost_commit() {
 }
 
 #[test]
+fn an_overtaken_commit_stays_listed_across_a_restart() {
+    let rows: &[(&str, &[Step], &[Step], u64)] = &[
+        ("a repetition", &[Plain(4), Sent(TEN)], &[], 0),
+        ("a repetition with an idle partition", &[Plain(10), Sent(BOTH)], &[], 0),
+        ("overtaken", &[Sent(TEN), Plain(10)], &[], 1),
+        ("overtaken in one partition", &[Sent(BOTH), Plain(10)], &[], 1),
+        ("the plain commit is repeated", &[Sent(TEN), Plain(10)], &[Plain(10)], 1),
+        ("the offsets follow the restart", &[Plain(10)], &[Sent(TEN)], 1),
+    ];
+    for (what, before, after, listed) in rows {
+        let mut broker = TestBroker::with(|config| config.faults.enabled = true);
+        let mut app = Application::start(&broker);
+        app.play(what, before);
+        let Application { member, owner, .. } = app;
+        broker.stop();
+        broker.start_again(|_| {});
+        let mut app = Application { broker: &broker, client: broker.connect(), member, owner };
+        app.play(what, &[*after, &[Fault("timeout?transactional_id=app")]].concat());
+        assert_eq!(app.client.end_txn("app", app.owner, true), PRODUCER_FENCED);
+        app.owner = app.client.owner("app");
+        app.play(what, &[Sent(&[(0, 20), (1, 20)]), Commit]);
+        assert_eq!(broker.get("lost-commits")["total"], *listed, "T-624: {what}");
+    }
+}
+
+#[test]
 fn the_console_the_command_and_the_metric_agree_on_pending_offsets() {
     let (broker, clock) = by_hand();
     let mut app = Application::start(&broker);

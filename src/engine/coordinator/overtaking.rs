@@ -131,9 +131,28 @@ impl CoordinatorState {
 
     /// Whether the group has skipped this transaction's input. Unlike the warning, this counts a partition's first commit.
     pub(super) fn is_overtaken(&self, id: &TransactionalId, open: &Ongoing) -> bool {
-        let moves_nothing = open.staged.iter().all(|(key, staged)| staged.position.offset <= self.reached_offset(key));
         let has_plain_move = open.staged.iter().any(|(key, _)| self.plain_move(key).is_some());
-        moves_nothing && has_plain_move || self.overtakings.of_ids.get(id) == Some(&open.number)
+        self.moves_nothing(open) && has_plain_move || self.overtakings.of_ids.get(id) == Some(&open.number)
+    }
+
+    /// Whether a commit from before this run may have overtaken the transaction. The stored offsets do not say which
+    /// commits were plain.
+    pub(super) fn may_be_overtaken(&self, open: &Ongoing) -> bool {
+        let moves_nothing = self.moves_nothing(open);
+        for (key, staged) in open.staged.iter() {
+            let Some(stored) = self.offsets.get(key) else { continue };
+            let is_passed = stored.order > staged.order && stored.position.offset >= staged.position.offset;
+            // A consumer may repeat its commit in this run, which gives the offset a new order.
+            let spans_startup = stored.order.min(staged.order) < self.first_order_of_run;
+            if spans_startup && (is_passed || moves_nothing) {
+                return true;
+            }
+        }
+        false
+    }
+
+    fn moves_nothing(&self, open: &Ongoing) -> bool {
+        open.staged.iter().all(|(key, staged)| staged.position.offset <= self.reached_offset(key))
     }
 
     pub(super) fn last_overtaking(&self, group: &GroupId, now: Now) -> Option<&Overtaking> {

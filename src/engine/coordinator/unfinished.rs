@@ -135,7 +135,8 @@ impl CoordinatorState {
         let mut offsets = Vec::new();
         // The group has skipped the input of an overtaken transaction, so no later commit shows a repetition.
         let has_offsets = !open.groups.is_empty() && !self.is_overtaken(id, open);
-        if has_offsets {
+        // In doubt, it stays listed too, but a replay must be forced.
+        if has_offsets && !self.may_be_overtaken(open) {
             offsets.reserve_exact(open.staged.len());
             for (key, staged) in open.staged.iter() {
                 offsets.push(AbortedOffset { key: key.clone(), offset: staged.position.offset, order: number });

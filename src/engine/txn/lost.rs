@@ -55,7 +55,8 @@ pub struct UnfinishedTxn {
     pub aborted_wall_ms: i64,
     /// Whether its application reads the input again. It does not once a plain commit has overtaken the offsets.
     pub has_offsets: bool,
-    /// It can be empty despite `has_offsets`: the producer had only added the group, or release 0.3.0 wrote the row.
+    /// It can be empty despite `has_offsets`: the producer had only added the group, a plain commit may have overtaken
+    /// the offsets before a restart, or release 0.3.0 wrote the row.
     pub offsets: Vec<AbortedOffset>,
     /// The partitions in which it has or may have records.
     pub parts: Vec<(PartitionId, TxnRecords)>,
