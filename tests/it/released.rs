@@ -43,7 +43,8 @@ const SECOND: &str = include_str!("released/f61b0f4.txt");
 const THIRD: &str = include_str!("released/940f3371.txt");
 const FOURTH: &str = include_str!("released/0.3.0.txt");
 const FIFTH: &str = include_str!("released/0.4.0.txt");
-const RELEASES: &[&str] = &[FIRST, SECOND, THIRD, FOURTH, FIFTH];
+const SIXTH: &str = include_str!("released/0.5.0.txt");
+const RELEASES: &[&str] = &[FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH];
 
 /// Returns the words of each line of this kind.
 fn listed(releases: &[&'static str], kind: &str) -> Vec<Vec<&'static str>> {
