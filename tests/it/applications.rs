@@ -205,6 +205,7 @@ fn an_overtaken_commit_stays_listed_across_a_restart() {
         ("overtaken in one partition", &[Sent(BOTH), Plain(10)], &[], 1),
         ("the plain commit is repeated", &[Sent(TEN), Plain(10)], &[Plain(10)], 1),
         ("the offsets follow the restart", &[Plain(10)], &[Sent(TEN)], 1),
+        ("the offsets follow a repeated commit", &[Plain(10)], &[Plain(10), Sent(TEN)], 1),
     ];
     for (what, before, after, listed) in rows {
         let mut broker = TestBroker::with(|config| config.faults.enabled = true);

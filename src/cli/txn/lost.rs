@@ -80,8 +80,8 @@ impl LostCommits<'_> {
         };
         if let Some(first) = lost.iter().find(|lost| lost.has_offsets && chosen.yes && !force) {
             return Err(format!(
-                "lost commit {} carried offsets, so its application has read its input again, and a replay would \
-                 duplicate the records; --force writes them anyway",
+                "lost commit {} carried offsets, so its application has most likely read its input again, and a \
+                 replay would duplicate the records; --force writes them anyway",
                 first.number
             ));
         }

@@ -25,7 +25,7 @@ pub struct Overtaking {
 /// A member's plain commit that has changed an offset.
 #[derive(Debug, Clone, Copy)]
 struct PlainMove {
-    /// `None` for the partition's first commit.
+    /// `None` for the partition's first commit, and for one that repeats an offset from before this run.
     from: Option<Offset>,
     generation: i32,
     /// The move counts only while the stored offset has this order, so a later or a discarded write needs no cleanup.
@@ -162,11 +162,15 @@ impl CoordinatorState {
 
     /// Must directly precede the write of a member's plain commit, which takes the next order.
     pub(super) fn note_plain_commit(&mut self, key: &OffsetKey, offset: Offset, generation: i32) {
-        let mut from = self.offsets.get(key).map(|stored| stored.position.offset);
+        let stored = self.offsets.get(key);
+        let mut from = stored.map(|stored| stored.position.offset);
         if from == Some(offset) {
             // Java's automatic commits repeat an unchanged offset.
-            let Some(earlier) = self.plain_move(key) else { return };
-            from = earlier.from;
+            from = match self.plain_move(key) {
+                Some(earlier) => earlier.from,
+                None if stored.is_some_and(|stored| stored.order < self.first_order_of_run) => None,
+                None => return,
+            };
         }
         let moved = PlainMove { from, generation, order: self.next_order };
         self.overtakings.moves.put(key.clone(), moved, key.group.as_str().len());

@@ -237,8 +237,8 @@ impl Ops {
             }
             ReplayError::Refused(NoReplay::Replayed) => "this commit is replayed already",
             ReplayError::Refused(NoReplay::HasOffsets) => {
-                "this transaction carried offsets, so its application has read its input again, and a replay would \
-                 duplicate the records; only a forced replay writes them"
+                "this transaction carried offsets, so its application has most likely read its input again, and a \
+                 replay would duplicate the records; only a forced replay writes them"
             }
             ReplayError::Refused(NoReplay::Gone(part)) => return ApiError::conflict(self.gone(part)),
         };
