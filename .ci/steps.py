@@ -73,7 +73,7 @@ def readme_command(beginning: str) -> str:
 QUICK, LANDING, FULL, CONTAINERS, SOAK = Tier
 
 TOP_PAGES = ("README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md")
-PAGES = ("docs/", *TOP_PAGES, "tests/kafka-behavior.md", ".github/")
+PAGES = ("docs/", *TOP_PAGES, "tests/kafka-behavior.md", "conformance/clients/SCOREBOARD.md", ".github/")
 # A suite meets these only as the programs that are built from them.
 SOURCES = ("src/", "tests/it/", "tests/sim/", "tests/tidy/", "tests/gate/", "bench/")
 DEPLOYMENT = ("helm/", "compose/", "docker", "Dockerfile", "packaging/")
