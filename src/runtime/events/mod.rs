@@ -274,8 +274,8 @@ impl Events {
             Event::CommitLost(Numbered { number, txn }) if txn.has_offsets => tracing::info!(
                 transactional_id = txn.id.as_str(),
                 number,
-                "a commit was refused, because its transaction had timed out. It carried offsets, so its application reads \
-                 its input again"
+                "a commit was refused, because its transaction had timed out. It carried offsets, so its application most \
+                 likely reads its input again"
             ),
             Event::CommitLost(Numbered { number, txn }) => tracing::warn!(
                 transactional_id = txn.id.as_str(),
