@@ -333,7 +333,11 @@ fn register_info(registrar: &Registrar, config: &Config) -> Result<(), Error> {
     let labels = [("version", version), ("revision", revision), ("rustc", rustc)];
     registrar.info("build_info", "Version, revision and compiler of the broker", &labels)?;
     let labels = [("durability", config.durability.as_str()), ("marker_sync", config.marker_sync.as_str())];
-    registrar.info("durability_info", "Settings that decide what is on disk when a request is acknowledged", &labels)
+    registrar.info(
+        "durability_info",
+        "What is on disk when a request is acknowledged; marker_sync has no effect",
+        &labels,
+    )
 }
 
 /// Whether a gauge is correct before the broker's state is first read: a constant, or one that events keep current.
