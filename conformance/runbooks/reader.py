@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection, Mapping
 
 import page
 from broker import Prometheus
+from checks import CheckFailed, until
 from launch import ENVIRONMENT
 from service import Service
 
@@ -36,7 +37,7 @@ class Reader:
         self.seen = ""
         """All output so far."""
         self.labels: dict[str, str] = {}
-        """The labels of the first series in the last non-empty query result."""
+        """The labels of the first series in the last query result."""
         self.variables: dict[str, str] = {}
         self.functions: list[str] = []
         self.overlooks_errors = False
@@ -158,7 +159,11 @@ class Reader:
         """Runs a query restricted to this broker."""
         own = f'instance="{self.service.admin_address}"'
         narrowed = METRIC.sub(lambda found: f"{found[1]}{{{own}{',' if found[2] else '}'}", query)
-        series = self.prometheus.ask("query", query=narrowed)["result"]
+        # After a scrape that has timed out, the broker has no series until the next one.
+        try:
+            series = until("a series", lambda: self.prometheus.ask("query", query=narrowed)["result"], TIMEOUT_S)
+        except CheckFailed as failure:
+            raise RunbookMismatch(f"Prometheus has nothing for the query {query}") from failure
         lines = []
         for each in series:
             labels = {
@@ -166,13 +171,10 @@ class Reader:
             }
             words = ", ".join(f'{name}="{value}"' for name, value in sorted(labels.items()))
             lines.append(f"{{{words}}} {each['value'][1]}")
-        if series:
-            self.labels = series[0]["metric"]
+        self.labels = series[0]["metric"]
         said = "\n".join(lines) + "\n"
         self.seen += said
         self.note(f"? {query.strip()}\n{said}")
-        if not series:
-            raise RunbookMismatch(f"Prometheus has nothing for the query {query}")
         return said
 
     def note(self, text: str) -> None:
