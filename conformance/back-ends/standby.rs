@@ -28,10 +28,7 @@ pub(crate) fn all() {
     check("a canceled commit is not confirmed", || canceled_commit(&mut servers, &mut *both.journal(), Duration::ZERO));
     check("nor for a role whose defaults are all wrong", || {
         WRONG_DEFAULTS.iter().for_each(|it| drop(servers.primary.sql(&format!("ALTER ROLE oncelog SET {it}"))));
-        let mut journal = both.journal();
-        // On a busy machine, the idle timeout can strike between the login and the statement that turns it off.
-        eventually("a connection", || journal.identity().ok());
-        canceled_commit(&mut servers, &mut *journal, Duration::from_millis(600));
+        canceled_commit(&mut servers, &mut *both.journal(), Duration::from_millis(600));
         servers.primary.sql("ALTER ROLE oncelog RESET ALL");
     });
     check("a stalled commit is given up, and not canceled", || stalled_commit(&mut servers, &mut *both.journal()));
@@ -107,8 +104,14 @@ fn facts(servers: &mut Postgres) {
     assert_says(standby.journal().identity(), &["is a standby", "cluster.database"]);
 }
 
+/// On a busy machine, a role's idle timeout can strike between the login and the statement that turns it off.
+fn connect(journal: &mut dyn SharedJournal) {
+    eventually("a connection", || journal.identity().ok());
+}
+
 /// The commit must still be waiting after `delay`, whatever timeout the role has.
 fn canceled_commit(servers: &mut Postgres, journal: &mut dyn SharedJournal, delay: Duration) {
+    connect(journal);
     reset(journal);
     std::thread::sleep(delay);
     let row = successor(START, 1, 0);
@@ -123,6 +126,7 @@ fn canceled_commit(servers: &mut Postgres, journal: &mut dyn SharedJournal, dela
     assert_says(outcome, &["warned during a commit"]);
     assert_eq!(servers.primary.sql("SELECT max(number) FROM oncelog.journal_0"), "1");
     servers.standby().resume();
+    connect(journal);
     assert_eq!(journal.append(START, &row), Ok(false));
     append(journal, row.at, 0);
 }
