@@ -58,6 +58,8 @@ impl Run {
             setbacks.database = cluster.borrow_mut().copy_database(&mut self.harness).map(|copy| (copy, known()));
         } else if setbacks.bucket.is_none() && setbacks.dice.once_in(setbacks.bucket_rate) {
             setbacks.bucket = cluster.borrow_mut().copy_bucket(&mut self.harness).map(|copy| (copy, known()));
+            // A restore chooses a state by its time, so no later checkpoint may have the time of the copy.
+            self.advance(1);
         } else if setbacks.dice.once_in(setbacks.setback_rate) {
             self.set_back();
         }
