@@ -218,6 +218,7 @@ fn a_restore_overwrites_nothing_and_refuses_modified_files() {
     well(&["backup", text(&backup), "--admin", &admin]);
     refused(&["backup", text(&backup), "--admin", &admin], "is not empty");
     refused(&["restore", text(&backup), text(&own)], "is in use by");
+    refused(&["restore", text(&backup), text(&own), "--replace"], "stop it first");
     refused(&["restore", text(place.path()), text(&data)], "has no backup.json");
 
     // Corrupt one byte of a record.

@@ -85,7 +85,7 @@ pub(crate) fn restore(args: &Restore, data_dir: &Path, read_all: ReadAll<'_>) ->
     let to = OsDisk::new(data_dir).map_err(failed)?;
     let _lock = DirLock::take(data_dir).map_err(|error| {
         if error.kind() == io::ErrorKind::WouldBlock {
-            format!("{label} is in use by {}: stop it, and move its data away", dir_lock::holder(data_dir))
+            format!("{label} is in use by {}: stop it first", dir_lock::holder(data_dir))
         } else {
             failed(error)
         }
