@@ -173,6 +173,7 @@ async fn an_action_for_another_epoch_leaves_the_producer_alone() {
         let request = format!("POST /v1/transactions/b/{action} HTTP/1.1\r\n{headers}{body}");
         let response = running.raw(request.as_bytes()).await;
         assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{action} {body}: {response}");
+        assert_eq!(response.contains(&format!("epoch is {epoch_after}, not")), status == 409, "{response}");
         let transaction = broker.ops.describe_transaction("b".to_owned()).await.unwrap();
         assert_eq!(transaction.producer_epoch, epoch_after, "{action} {body}");
     }

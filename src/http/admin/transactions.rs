@@ -237,8 +237,11 @@ impl Ops {
     ) -> Result<ActionReport, OpsError> {
         rights::to_act(caller, action, id).map_err(|why| OpsError::Forbidden(why.sentence))?;
         let before = self.describe_transaction(id.to_owned()).await?;
-        if seen.producer_epoch.is_some_and(|epoch| epoch != before.producer_epoch) {
-            return Err(OpsError::Conflict("That producer has been fenced already.".to_owned()));
+        if let Some(named) = seen.producer_epoch
+            && named != before.producer_epoch
+        {
+            let current = before.producer_epoch;
+            return Err(OpsError::Conflict(format!("Nothing was done: the producer epoch is {current}, not {named}.")));
         }
         rights::to_end(caller, &before).map_err(|why| OpsError::Forbidden(why.sentence))?;
         let key = TransactionalId::from(id);
