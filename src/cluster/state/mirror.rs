@@ -319,6 +319,11 @@ impl Mirror {
         self.state.lock().directory.dirs().contains_key(oncelog_store::names::RESTORED)
     }
 
+    /// Whether some log may still lack its gap. The notes of a restore outlast its mark if a log could not be loaded.
+    pub fn has_loss_notes(&self) -> bool {
+        self.state.lock().directory.dirs().contains_key(oncelog_store::names::LOSS_NOTES)
+    }
+
     /// Returns `None` once it is no longer reported.
     pub fn possible_loss(&self) -> Option<PossibleLoss> {
         let noted = self.state.lock().directory.possible_loss();

@@ -42,6 +42,8 @@ pub struct Opening {
     topic: Arc<Topic>,
     row: PartitionRow,
     starts: Incarnations,
+    /// Whether the mirror had notes of a loss when the view was made. Only then can it have an unfinished gap.
+    had_loss_notes: bool,
 }
 
 pub struct Opened {
@@ -108,6 +110,10 @@ impl Opening {
         let facts = LogFacts::after_crash(&self.row, &self.starts);
         let (log, opened) =
             Log::open(Arc::<View>::clone(&view), Path::new(&dir), VIEW_SETTINGS, facts, &mut producers)?;
+        // A leader that cannot load a log removes the mark of a restore all the same.
+        if self.had_loss_notes && log.end_of_records()? < log.next_offset() {
+            return Err(StoreError::Busy(format!("the gap of {dir} is not finished")));
+        }
         Ok(Box::new(OpenLog {
             view,
             log,
@@ -226,7 +232,8 @@ impl LogFollower {
             let shared = Arc::clone(&log.shared);
             let starts = starts.at(topic.leader_epoch(starts.current()));
             log.rests_until_mono_ms = None;
-            Some(Opening { part: *part, shared, mirror: Arc::clone(mirror), view, topic, row, starts })
+            let had_loss_notes = mirror.has_loss_notes();
+            Some(Opening { part: *part, shared, mirror: Arc::clone(mirror), view, topic, row, starts, had_loss_notes })
         };
         Ok(self.logs.iter_mut().filter(|(_, log)| log.is_due(now)).filter_map(opening).collect())
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use oncelog_engine::log::scan::{Expected, Flaw};
+use oncelog_engine::log::segments::is_filler;
 
 use crate::StoreError;
 use crate::log::Log;
@@ -28,6 +29,10 @@ impl Log {
                 Err(Flaw::ShortHeader | Flaw::ShortBatch) => break,
                 Err(flaw) => return Err(segment.damaged(at.pos, &format!("{flaw:?}"))),
             };
+            // Only opening a log finds the record of a gap. Without it, a reader would cross a gap that must refuse it.
+            if is_filler(&header) {
+                return Err(StoreError::Busy(format!("{} goes on with a gap", path_text(&segment.path()))));
+            }
             replay_batch(&segment, &mut window, at.pos, &header, bytes, visitor)?;
             self.shared.epochs.write().record(header.leader_epoch, header.base_offset);
             index_batch(&segment, &mut at, &header, bytes, &self.settings);

@@ -1,18 +1,24 @@
 //! Consumers on followers. What one gets is kept until a leader has published it, and must then be what that leader gives.
 
 use std::collections::BTreeMap;
+use std::io::IoSlice;
+use std::path::Path;
 use std::sync::Arc;
 
+use oncelog_cluster::ClusterDisk;
+use oncelog_engine::batch::remains;
 use oncelog_engine::fetch::replicas::refusal_on_follower;
 use oncelog_engine::fetch::{FetchPosition, check_position};
+use oncelog_engine::log::loss::LossNote;
 use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_runtime::cluster::{LogFollower, Membership, Opened, Opening};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::requests::{ReadBatch, committed_of, try_read_span};
 use oncelog_runtime::owners::partition::published::{Availability, Published, SharedPartition};
 use oncelog_runtime::owners::partition::readable::bounds;
-use oncelog_store::StoreError;
+use oncelog_store::disk::Disk;
 use oncelog_store::log::ReadMode;
+use oncelog_store::{StoreError, restored};
 
 use super::{Cluster, Rates};
 use crate::hidden::HiddenFetch;
@@ -218,4 +224,36 @@ pub fn through_a_lost_append(seed: u64) {
     cluster.borrow_mut().step_reading(&harness);
     assert_eq!(harness.published(part).high_watermark, 3, "the last append is not lost");
     assert!(cluster.borrow().reading.compared > 0, "the follower has served nothing");
+}
+
+/// A leader has flushed the fillers of one log's gap, has failed to record the gap, and has removed the mark of the restore.
+pub fn through_an_unfinished_gap() {
+    let cluster = Cluster::new(0, Rates::default()).shared();
+    let mut harness = Harness::on(small_options(), Cluster::db(&cluster));
+    let parts = harness.topic("t", 2);
+    harness.load(parts[0]);
+    harness.plain("record", parts[1]).unwrap();
+    let follower = cluster.borrow_mut().start_follower();
+    cluster.borrow_mut().followers.extend(follower);
+    let served_ends = |harness: &Harness| -> Vec<Option<Offset>> {
+        let mut cluster = cluster.borrow_mut();
+        // A follower applies a group only when a later one shows that it is confirmed.
+        (0..2).for_each(|_| cluster.leader().writer.confirm().unwrap());
+        (0..40).for_each(|_| cluster.step_reading(harness));
+        let logs = &cluster.reading.readers.values().next().expect("a reader").membership.logs;
+        let views = parts.iter().map(|part| logs.want(*part).expect("a known partition").published());
+        views.map(|view| (view.availability == Availability::Open).then_some(view.high_watermark)).collect()
+    };
+    assert_eq!(served_ends(&harness), [Some(0), Some(1)]);
+
+    let disk = ClusterDisk::new(Arc::clone(&cluster.borrow_mut().leader().writer));
+    restored::put_note(&disk, &LossNote::unknown(0)).unwrap();
+    let filler = remains::gap(&(0..1_000), i32::MAX, -1);
+    let segment = disk.open(Path::new("t-0/00000000000000000000.log")).unwrap();
+    segment.write_at(&[IoSlice::new(&filler)], 0).unwrap();
+    segment.sync_data().unwrap();
+    let if_open_before = served_ends(&harness);
+    cluster.borrow_mut().reading.disconnect();
+    let if_opened_after = served_ends(&harness);
+    assert_eq!([if_open_before, if_opened_after], [[Some(0), Some(1)], [None, Some(1)]]);
 }

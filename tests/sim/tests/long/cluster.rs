@@ -110,6 +110,11 @@ fn copies_that_lag_lose_nothing_in_silence() {
 }
 
 #[test]
+fn a_follower_serves_no_fillers_of_an_unfinished_gap() {
+    assert_eq!(violation_of(0, None, reading::through_an_unfinished_gap), None);
+}
+
+#[test]
 fn a_rescue_stays_until_the_cluster_has_it_or_has_given_it_up() {
     assert_eq!(violation_of(0, None, forsaken::run), None);
 }
