@@ -15,7 +15,7 @@ scene('pictures of the main pages', async (tab) => {
     { name: 'log', address: 'topics/payments?record=0.13', last: /holds read_committed.*waits for billing-7.*settlement/, height: 900 },
     { name: 'transactions', address: 'transactions', last: 'init_producer_id', height: 760 },
     { name: 'cluster', address: 'cluster', last: /Records [1-9].*init_producer_id/, height: 840 },
-    { name: 'topics', address: 'topics', last: '5 offsets', height: 320 },
+    { name: 'topics', address: 'topics', last: '5 records', height: 320 },
   ]) {
     await tab.page.setViewportSize({ width: 1440, height });
     await tab.open(address);
