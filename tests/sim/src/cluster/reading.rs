@@ -248,7 +248,7 @@ pub fn through_an_unfinished_gap() {
 
     let disk = ClusterDisk::new(Arc::clone(&cluster.borrow_mut().leader().writer));
     restored::put_note(&disk, &LossNote::unknown(0)).unwrap();
-    let filler = remains::gap(&(0..1_000), i32::MAX, -1);
+    let filler = remains::gap(&(0..1_000), harness.parts[&parts[0]].shared.leader_epoch, -1);
     let segment = disk.open(Path::new("t-0/00000000000000000000.log")).unwrap();
     segment.write_at(&[IoSlice::new(&filler)], 0).unwrap();
     segment.sync_data().unwrap();
