@@ -220,7 +220,9 @@ fn markers_are_held_back_until_they_are_released() {
     let fault = cause(&broker, "hold-markers?transactional_id=id");
     assert_eq!((&fault["fault"], &fault["transactional_id"]), (&"hold-markers".into(), &"id".into()));
     assert_eq!(client.end_txn_retrying("other", other, true), 0, "another id's commit is none of it");
-    assert_eq!(client.end_txn("id", owner, true), CONCURRENT_TRANSACTIONS, "decided, and its markers take long");
+    let mut committer = broker.connect();
+    let ending = committer.send(3, &end_txn_request("id", owner, true));
+    crate::process::child::eventually("a decision", || (counted(&broker, "hold_markers") > 0.0).then_some(()));
     assert_eq!(committed(&mut client), [["other-0"], ["other-0"]], "nothing of it in either partition");
     assert_eq!(client.offset_fetch("g", "t", 0, true).0, UNSTABLE_OFFSET_COMMIT);
     assert_eq!(
@@ -231,7 +233,7 @@ fn markers_are_held_back_until_they_are_released() {
     assert_eq!(client.end_txn("id", owner, false), CONCURRENT_TRANSACTIONS, "what is decided stays decided");
     assert_eq!((active(&broker), counted(&broker, "hold_markers")), (1, 1.0));
     assert_eq!(cause(&broker, &format!("lift?number={}", fault["number"]))["total"], 1);
-    client.end_txn_surely("id", owner, true);
+    assert_eq!(committer.receive::<kafka_protocol::messages::EndTxnRequest>(ending).error_code, 0);
     assert_eq!(client.offset_fetch("g", "t", 0, true), (0, 7));
     check_clean(&broker, &["other-0", "held-0"]);
 }
@@ -280,12 +282,9 @@ fn markers_are_held_back_for_a_time_and_a_crash_loses_none() {
         clock.advance(499);
         assert_eq!(committed(&mut broker.connect())[0].len(), round, "{value}");
         clock.advance(4_500);
-        assert_eq!(
-            client.receive::<kafka_protocol::messages::EndTxnRequest>(ending).error_code,
-            CONCURRENT_TRANSACTIONS
-        );
         if round == 0 {
             clock.advance(2);
+            assert_eq!(client.receive::<kafka_protocol::messages::EndTxnRequest>(ending).error_code, 0);
         } else {
             broker.crash();
             let hand = clock.clone();
@@ -427,9 +426,11 @@ fn a_reset_releases_waiting_requests() {
     let mut client = broker.connect();
     let owner = begin(&mut client, "id", "held");
     cause(&broker, "hold-markers");
-    assert_eq!(client.end_txn("id", owner, true), CONCURRENT_TRANSACTIONS);
+    let ending = client.send(3, &end_txn_request("id", owner, true));
+    crate::process::child::eventually("a decision", || (counted(&broker, "hold_markers") > 0.0).then_some(()));
     cause(&broker, "reset");
-    assert_eq!(client.end_txn("id", owner, true), 0, "it was decided, and no marker is pending");
+    let ended = client.receive::<kafka_protocol::messages::EndTxnRequest>(ending);
+    assert_eq!(ended.error_code, 0, "it was decided, and no marker is pending");
     assert_eq!(series(&broker, "oncelog_transaction_markers_pending"), 0.0);
     // The reset has recreated the declared topic.
     check_clean(&broker, &[]);

@@ -151,6 +151,12 @@ impl CoordinatorState {
         }
     }
 
+    /// Whether the id's decision waits for a marker that has failed, and not only for slow ones.
+    pub fn has_failed_marker(&self, id: &TransactionalId) -> bool {
+        let decision = self.completing.get(id).and_then(|decision_id| self.pending_markers.get(decision_id));
+        decision.is_some_and(|decision| decision.parts.values().any(|part| part.state.has_failed()))
+    }
+
     fn parts_lacking_markers(&self, id: &TransactionalId) -> Vec<PartitionId> {
         let decision = self.completing.get(id).and_then(|decision_id| self.pending_markers.get(decision_id));
         let parts = decision.into_iter().flat_map(|decision| decision.parts.iter());

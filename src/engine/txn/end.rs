@@ -190,6 +190,11 @@ impl MarkerState {
         }
     }
 
+    /// Whether an attempt to write the marker has failed, and none has succeeded since.
+    pub(crate) fn has_failed(self) -> bool {
+        self.tries() > 0 || matches!(self, Self::Parked | Self::Deferred)
+    }
+
     /// See [`PendingMarkers::deadline_mono_ms`].
     pub(crate) fn has_deadline(self) -> bool {
         match self {

@@ -6,7 +6,7 @@ use oncelog_engine::{Outcome, PartitionId, Producer, Refusal};
 use super::ordering::ready;
 use crate::harness::Harness;
 use crate::harness::build::HarnessOptions;
-use crate::messages::{Command, CoordinatorMessage, Outgoing};
+use crate::messages::{Command, CoordinatorMessage, MarkerStatus, Outgoing};
 
 /// Returns a transaction of `a` on `p` whose decision is stored and whose marker is requested but not written.
 fn with_pending_marker(outcome: Outcome) -> (Harness, PartitionId, Producer, oncelog_engine::ReplyTo) {
@@ -37,9 +37,8 @@ fn waiting_is_bounded() {
         harness.send_add_group("a", a, "g"),
         harness.send_stage("a", a, "g", (p, 1)),
         harness.send_init("a", 60_000),
-        harness.send_end("a", a, Outcome::Commit),
-        ended,
     ];
+    let ends = [harness.send_end("a", a, Outcome::Commit), ended];
     harness.turn_coordinator();
     coordinator_for(&mut harness, 499);
     assert!(waiting.iter().all(|to| !harness.has_reply(*to)), "they wait");
@@ -48,8 +47,35 @@ fn waiting_is_bounded() {
         let reply = harness.status(to);
         assert_eq!(reply, Err(Refusal::ConcurrentTransactions), "{to:?}");
     }
+    coordinator_for(&mut harness, 24_499);
+    assert!(ends.iter().all(|to| !harness.has_reply(*to)), "an EndTxn waits longer for a marker that is merely slow");
+    coordinator_for(&mut harness, 1);
+    assert_eq!(ends.map(|to| harness.status(to)), [Err(Refusal::ConcurrentTransactions); 2]);
     harness.run_until_idle();
     assert_eq!(harness.end("a", a, Outcome::Commit), Ok(()), "it completes all the same");
+}
+
+#[test]
+fn an_end_succeeds_after_slow_markers_t_020() {
+    for (outcome, slow_ms) in [(Outcome::Commit, 501), (Outcome::Abort, 2_000), (Outcome::Commit, 24_999)] {
+        let (mut harness, _, _, ended) = with_pending_marker(outcome);
+        coordinator_for(&mut harness, slow_ms);
+        harness.run_until_idle();
+        assert_eq!(harness.status(ended), Ok(()), "{outcome:?} after {slow_ms} ms");
+    }
+}
+
+#[test]
+fn an_end_stops_waiting_when_a_slow_marker_fails_t_020() {
+    for failure in [MarkerStatus::Failed(Refusal::KafkaStorageError), MarkerStatus::Parked] {
+        let (mut harness, p, _, ended) = with_pending_marker(Outcome::Commit);
+        coordinator_for(&mut harness, 2_000);
+        assert!(!harness.has_reply(ended));
+        let decisions = harness.coordinator().pending_decisions().map(|(decision_id, _)| decision_id).collect();
+        harness.deliver(Outgoing::Coordinator(CoordinatorMessage::MarkersWritten(p, decisions, failure)));
+        coordinator_for(&mut harness, 500);
+        assert_eq!(harness.status(ended), Err(Refusal::ConcurrentTransactions), "{failure:?}");
+    }
 }
 
 #[test]

@@ -45,7 +45,7 @@ use oncelog_engine::txn::{Addition, Ongoing, Txn, TxnClaim};
 use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedMap, TransactionalId};
 use oncelog_metrics::FencingReason;
 
-use super::waiting::{OnCompletion, WAIT_MS, WaitingRequest, max_wait_ms};
+use super::waiting::{OnCompletion, WaitingRequest};
 use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects, Step, TrySeal};
 use crate::events::fencing::Fencing;
 use crate::events::{Decision, Event, MAX_NAMED_PARTITIONS, NamedPartition};
@@ -97,9 +97,7 @@ impl Coordinator {
             },
             Ok((EndCheck::Repeated, _)) => effects.reply(to, success(command, || self.producer_of(id))),
             Ok((EndCheck::InProgress { same: true }, _)) => {
-                let until_mono_ms = now.mono_ms.saturating_add(WAIT_MS);
-                let on_completion = OnCompletion::Succeed { outcome, command: command.clone() };
-                let waiting = WaitingRequest { to, on_completion, until_mono_ms };
+                let waiting = WaitingRequest::for_outcome(to, outcome, command.clone(), now);
                 effects.after_commit.push(AfterCommit::Wait { id: id.clone(), waiting });
             }
             Ok((EndCheck::InProgress { same: false }, _)) => {
@@ -443,9 +441,7 @@ impl Coordinator {
             match (same, decision_id) {
                 (true, None) => turn.held.push(Outgoing::Reply(to, success(&command, || next))),
                 (true, Some(_)) => {
-                    let until_mono_ms = now.mono_ms.saturating_add(max_wait_ms(&command));
-                    let waiting =
-                        WaitingRequest { to, on_completion: OnCompletion::Succeed { outcome, command }, until_mono_ms };
+                    let waiting = WaitingRequest::for_outcome(to, outcome, command, now);
                     self.waiting.entry(id.clone()).or_default().push(waiting);
                 }
                 (false, _) => turn.at_once.push(Outgoing::Coordinator(CoordinatorMessage::Request(to, command))),

@@ -11,7 +11,7 @@ use oncelog_engine::txn::end::{EndCause, MarkerState};
 use oncelog_engine::{Now, Outcome, PartitionId, Refusal, ReplyTo, TopicId, TransactionalId};
 
 use super::end_txn::EndRequest;
-use super::waiting::{OnCompletion, WaitingRequest, max_wait_ms};
+use super::waiting::WaitingRequest;
 use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects};
 use crate::audit::requested_markers;
 use crate::events::Event;
@@ -41,12 +41,8 @@ impl Coordinator {
                 self.request_end(id, number, request, effects);
             }
             (None, true, TxnState::Ended { outcome: Outcome::Abort, .. }) => {
-                let until_mono_ms = now.mono_ms.saturating_add(max_wait_ms(command));
-                let on_completion = OnCompletion::Succeed { outcome: Outcome::Abort, command: command.clone() };
-                effects.after_commit.push(AfterCommit::Wait {
-                    id: id.clone(),
-                    waiting: WaitingRequest { to, on_completion, until_mono_ms },
-                });
+                let waiting = WaitingRequest::for_outcome(to, Outcome::Abort, command.clone(), now);
+                effects.after_commit.push(AfterCommit::Wait { id: id.clone(), waiting });
             }
             (None, _, _) => effects.reply(to, Reply::Refused(Refusal::InvalidTxnState)),
         }
@@ -94,11 +90,8 @@ impl Coordinator {
                 self.request_end(&id, number, request, effects);
             }
             AdminMarkerAction::InProgress { id } => {
-                let until_mono_ms = now.mono_ms.saturating_add(max_wait_ms(&command));
-                let on_completion = OnCompletion::Succeed { outcome: mark.outcome, command };
-                effects
-                    .after_commit
-                    .push(AfterCommit::Wait { id, waiting: WaitingRequest { to, on_completion, until_mono_ms } });
+                let waiting = WaitingRequest::for_outcome(to, mark.outcome, command, now);
+                effects.after_commit.push(AfterCommit::Wait { id, waiting });
             }
         }
         Ok(())
