@@ -53,6 +53,11 @@ impl Clock {
         Self(ClockSource::Manual(Arc::new(Manual { now, watchers: Mutex::new(Vec::new()) })))
     }
 
+    /// Whether a test sets the time, which then jumps although the process runs.
+    pub fn is_manual(&self) -> bool {
+        matches!(self.0, ClockSource::Manual(_))
+    }
+
     /// Reads both clocks.
     pub fn now(&self) -> Now {
         match &self.0 {

@@ -46,7 +46,8 @@ pub enum Outcome {
 /// One reading of both clocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Now {
-    /// Monotonic milliseconds since the process started. Deadlines use this clock.
+    /// Monotonic milliseconds since the process started. Deadlines use this clock. In the coordinator it
+    /// leaves out the broker's [pauses](crate::pauses).
     pub mono_ms: i64,
     /// Milliseconds since 1970. This clock can jump, so timeouts must not depend on it (T-606).
     pub wall_ms: i64,

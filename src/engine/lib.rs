@@ -12,6 +12,7 @@
 //! | What becomes of a commit that arrives after the timeout? | `txn/lost.rs` |
 //! | What does a transaction store, and when? | `coordinator/transactions.rs` |
 //! | What do a grant, a seal and a marker do to a partition? | `partition/markers.rs` |
+//! | Which time counts against a session or a transaction? | `pauses.rs` |
 //! | Does this application repeat the work of an aborted transaction? | `probe.rs` |
 //! | Which offsets may a consumer read? | `fetch.rs` |
 //! | Why does this group rebalance? | `group/` |
@@ -39,6 +40,7 @@ pub mod known_bugs;
 mod layered;
 pub mod log;
 pub mod partition;
+pub mod pauses;
 pub mod probe;
 pub mod quota;
 pub mod refusal;

@@ -4,6 +4,7 @@
 use std::fmt;
 
 use oncelog_engine::Outcome;
+use oncelog_engine::pauses::PauseCause;
 
 /// A closed set of label values.
 pub(super) trait Label: Copy + Ord + 'static {
@@ -307,6 +308,18 @@ labels! {
         /// `meta.db`.
         MetaDb = "ledger",
         Journal = "journal",
+    }
+}
+
+impl Label for PauseCause {
+    const ALL: &'static [Self] = &[Self::Process, Self::Disk, Self::Database];
+
+    fn text(self) -> &'static str {
+        match self {
+            Self::Process => "process",
+            Self::Disk => "disk",
+            Self::Database => "database",
+        }
     }
 }
 

@@ -1,15 +1,18 @@
-//! How often the owners run, which shows how many requests share a commit.
+//! How often the owners run, which shows how many requests share a commit, and how often they cannot.
 
 use prometheus::{Error, IntCounter};
 
+use oncelog_engine::pauses::PauseCause;
+
 use super::Metrics;
-use super::series::Registrar;
+use super::series::{Counters, Registrar};
 
 #[derive(Debug)]
 pub(super) struct Rounds {
     rounds: IntCounter,
     stalls: IntCounter,
     coordinator_turns: IntCounter,
+    pauses: Counters<PauseCause>,
 }
 
 impl Rounds {
@@ -25,6 +28,11 @@ impl Rounds {
             )?,
             coordinator_turns: registrar
                 .counter("coordinator_turns_total", "Times the coordinator handled its waiting requests and timers")?,
+            pauses: registrar.counters(
+                "pauses_total",
+                "Times the broker stood still for more than a second, which sessions and transactions got back",
+                "cause",
+            )?,
         })
     }
 }
@@ -36,6 +44,10 @@ impl Metrics {
 
     pub fn round_stalled(&self) {
         self.rounds.stalls.inc();
+    }
+
+    pub fn paused(&self, cause: PauseCause) {
+        self.rounds.pauses.inc(cause);
     }
 
     pub fn coordinator_turns(&self) -> u64 {

@@ -117,6 +117,7 @@ fn each_event_updates_its_series() {
         (Metrics::transaction_overtaken, "oncelog_transactions_overtaken_total"),
         (Metrics::round_ran, "oncelog_rounds_total"),
         (Metrics::round_stalled, "oncelog_round_stalls_total"),
+        (|m| m.paused(oncelog_engine::pauses::PauseCause::Disk), "oncelog_pauses_total{cause=\"disk\"}"),
         (Metrics::coordinator_turned, "oncelog_coordinator_turns_total"),
         (
             |m| m.sequence_error(SequenceError::Concurrent),

@@ -46,6 +46,7 @@ use oncelog_runtime::owners::faults::Faults;
 use oncelog_runtime::scheduler::inbox::Inbox;
 use oncelog_runtime::scheduler::rounds::Rounds;
 use oncelog_runtime::scheduler::router::{OnBroken, Router, RouterParts};
+use oncelog_runtime::scheduler::stalls::StallWatch;
 use oncelog_store::dir_lock::{self, DirLock, LockHolder};
 use oncelog_store::disk::Disk;
 use oncelog_store::names::UNUSED;
@@ -268,7 +269,7 @@ fn start_owners(
     // Partitions that are created from now on have nothing to recover.
     let sources = PartitionSources { clean: true, ..sources };
     let router_parts = RouterParts {
-        coordinator: Inbox::new(clock.clone()),
+        coordinator: Inbox::new(clock.clone(), StallWatch::new(leadership.as_ref().map(|it| Arc::clone(&it.writer)))),
         catalog: watch::Sender::new(catalog),
         access: Arc::clone(state.access()),
         metrics: Arc::clone(events.metrics()),

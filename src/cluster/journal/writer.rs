@@ -442,6 +442,11 @@ impl Writer {
         self.renewed_mono_ms.load(Ordering::Relaxed)
     }
 
+    /// The time since then.
+    pub fn silent_ms(&self) -> i64 {
+        self.mirror.now().mono_ms.saturating_sub(self.renewed_mono_ms())
+    }
+
     /// Whether a large entry is on its way. A follower that took over now would meet the same entry.
     pub fn is_sending(&self) -> bool {
         self.mirror.now().mono_ms < self.sending_until_mono_ms.load(Ordering::Relaxed)

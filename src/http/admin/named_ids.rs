@@ -21,10 +21,10 @@ impl Ops {
         if oldest_age_ms > MIN_AGE_MS
             && let Ok((_, found)) = self.broker.find_txns(filter).await
         {
-            let now = self.broker.clock().now();
+            let now = self.broker.serving_time();
             old.extend(found.iter().map(|described| self.old_transaction(described, now)));
         }
-        if let Err(error) = self.broker.metrics().set_named_ids(&old, self.broker.clock().mono_ms()) {
+        if let Err(error) = self.broker.metrics().set_named_ids(&old, self.broker.serving_time().mono_ms) {
             tracing::warn!(%error, "cannot export the series that name transactional ids");
         }
     }

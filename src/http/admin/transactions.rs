@@ -91,7 +91,7 @@ impl Ops {
             TxnFilter { states, prefix, open_longer_than_ms, limit, visible_to: Some(caller.permissions.clone()) };
         let (total, found) = self.broker.find_txns(find).await.map_err(|_| self.no_reply_error(caller))?;
         let catalog = self.broker.catalog();
-        let now = self.broker.clock().now();
+        let now = self.broker.serving_time();
         let mut items: Vec<_> = found.iter().map(|described| self.transaction_of(described, &catalog, now)).collect();
         items.iter_mut().for_each(|transaction| caller.redact(transaction));
         Ok(Page { total, items })
@@ -108,7 +108,7 @@ impl Ops {
         let ids = vec![TransactionalId::from(id.as_str())];
         let described = self.broker.describe_txns(ids).await.map_err(unavailable)?.into_iter().next();
         let described = described.and_then(Result::ok).ok_or(OpsError::Unknown)?;
-        Ok(self.transaction_of(&described, &self.broker.catalog(), self.broker.clock().now()))
+        Ok(self.transaction_of(&described, &self.broker.catalog(), self.broker.serving_time()))
     }
 
     pub(super) fn transaction_of(&self, described: &TxnDescription, catalog: &Catalog, now: Now) -> Transaction {
@@ -154,7 +154,7 @@ impl Ops {
         let owners: SortedMap<i64, TxnDescription> =
             owners.into_iter().map(|described| (described.producer.id, described)).collect();
         let catalog = self.broker.catalog();
-        let now = self.broker.clock().now();
+        let now = self.broker.serving_time();
         let items = held.into_iter().filter_map(|(part, view)| {
             let location = named(&catalog, part)?;
             let holder = view.oldest_open.map(|open| {

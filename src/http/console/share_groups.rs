@@ -57,7 +57,7 @@ impl Console {
         caller: &Caller,
     ) -> QueueJson {
         let clients: SortedMap<_, _> = details.group.members().map(|member| (&member.id, &member.client_id)).collect();
-        let now = self.broker.clock().now();
+        let now = self.broker.serving_time();
         let mut locks = Vec::new();
         let mut given_up = Vec::new();
         for (part, window) in &details.windows {

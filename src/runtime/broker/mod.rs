@@ -35,7 +35,7 @@ use oncelog_engine::group::{GroupReply, JoinReply, JoinRequest, LeaveReply, Leav
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::Addition;
 use oncelog_engine::{
-    GroupId, MemberClaim, MemberId, Outcome, PartitionId, Producer, Refusal, SortedMap, TopicId, TransactionalId,
+    GroupId, MemberClaim, MemberId, Now, Outcome, PartitionId, Producer, Refusal, SortedMap, TopicId, TransactionalId,
 };
 use oncelog_metrics::Metrics;
 
@@ -164,6 +164,11 @@ impl Broker {
     /// Returns a topic's effective settings.
     pub fn settings_of(&self, topic: &Arc<Topic>) -> Arc<LogSettings> {
         self.settings.get(topic, &self.defaults.levels, || self.catalog())
+    }
+
+    /// The time with which the coordinator's deadlines compare.
+    pub fn serving_time(&self) -> Now {
+        self.router().coordinator.stalls.serving_time(self.clock().now())
     }
 
     pub fn clock(&self) -> &Clock {

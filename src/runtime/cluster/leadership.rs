@@ -129,7 +129,7 @@ impl Leadership {
     /// Whether no append has succeeded for a lease, so that another broker may be leading. Safety does not depend on this.
     /// It only sends clients to look for that broker.
     pub fn is_cut_off(&self) -> bool {
-        self.writer.mirror().now().mono_ms.saturating_sub(self.writer.renewed_mono_ms()) > self.lease_ms
+        self.writer.silent_ms() > self.lease_ms
     }
 
     /// Resolves with the reason at a [`check_lease`](Self::check_lease) that finds this broker cut off. A connection that

@@ -16,6 +16,7 @@ pub mod readiness;
 pub mod warnings;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 
@@ -28,6 +29,7 @@ use oncelog_engine::coordinator::unfinished::Numbered;
 use oncelog_engine::group::share::letters::Origin;
 use oncelog_engine::group::share::{Cause, DeadRun, Tally};
 use oncelog_engine::group::{Departure, DepartureReason};
+use oncelog_engine::pauses::{Pause, PauseCause};
 use oncelog_engine::txn::end::{EndCause, PendingMarkers};
 use oncelog_engine::txn::{Addition, Ongoing};
 use oncelog_engine::{
@@ -183,6 +185,20 @@ impl Events {
     #[must_use]
     pub fn with_history(self, history: Option<Arc<History>>) -> Self {
         Self { history, ..self }
+    }
+
+    pub(crate) fn paused(&self, Pause { cause, duration_ms }: Pause) {
+        self.metrics.paused(cause);
+        let why = match cause {
+            PauseCause::Process => "its process did not run, or waited for the disk",
+            PauseCause::Disk => "it waited for the disk",
+            PauseCause::Database => "it waited for the database",
+        };
+        tracing::warn!(
+            duration_ms,
+            "the broker stood still for {:.1} s, because {why}; sessions and transactions get that time back",
+            Duration::from_millis(duration_ms.unsigned_abs()).as_secs_f64()
+        );
     }
 
     /// Passes an event to every reader. It is part of each caller, where only the code for that kind of event remains.

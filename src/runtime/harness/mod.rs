@@ -21,6 +21,7 @@ use oncelog_cluster::Writer;
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::segments::partition_dir;
+use oncelog_engine::pauses::{COUNTED_MS, PauseCause, Stall};
 use oncelog_engine::{Now, Offset, PartitionId, ReplyTo, SortedMap};
 use oncelog_store::journal::{Frame, Settlement};
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
@@ -204,6 +205,18 @@ impl Harness {
             waiting.for_each(|entry| entry.mailbox.push_back(PartitionMessage::Load));
         }
         self.now = Now { mono_ms: self.now.mono_ms + ms, wall_ms: self.now.wall_ms + ms };
+    }
+
+    /// Advances the clock by a time in which the process is stopped. No timer may lose more of it than a stall may cost.
+    pub fn stand_still(&mut self, ms: i64) {
+        let stall = Stall { cause: PauseCause::Process, since_mono_ms: self.now.mono_ms };
+        self.advance(ms);
+        let Some(owner) = self.owner.as_mut() else { return };
+        let deadline = owner.deadline_mono_ms();
+        owner.note_stalls(self.now, [stall]);
+        owner.note_stalls(self.now, []);
+        let moved = deadline.map(|at| at.saturating_add((ms - COUNTED_MS).max(0)));
+        assert_eq!(owner.deadline_mono_ms(), moved, "T-615: a pause of {ms} ms counts against clients");
     }
 
     // ---- many steps ----

@@ -34,6 +34,7 @@ use crate::owners::coordinator::{CoordinatorTurn, FlushLevel};
 use crate::owners::partition::PendingFlush;
 use crate::owners::partition::published::{Availability, Published, SharedPartition};
 use crate::waiting::flush_queue::FlushQueue;
+use crate::waiting::progress::Progress;
 
 /// Entries without a waiter are written with the next frame, or after this long.
 const LAZY: Duration = Duration::from_millis(100);
@@ -71,6 +72,9 @@ pub struct GroupCommit {
     settler: Condvar,
     decided_mono_ms: AtomicI64,
     is_writing: AtomicBool,
+    pub(crate) writing_journal: Progress,
+    /// The flushes of large appends.
+    pub(crate) flushing_logs: Progress,
 }
 
 struct State {
@@ -180,6 +184,8 @@ impl GroupCommit {
             settler: Condvar::new(),
             decided_mono_ms: AtomicI64::new(i64::MIN),
             is_writing: AtomicBool::new(false),
+            writing_journal: Progress::default(),
+            flushing_logs: Progress::default(),
         }
     }
 
@@ -448,6 +454,19 @@ impl GroupCommit {
         if frame.last_entry < self.waiters.position() {
             return Err(StoreError::broken_invariant(&"a frame of the journal has overtaken another"));
         }
+        self.writing_journal.during(&self.clock, || self.flush_frame(frame, buffer))?;
+        self.state.lock().journal.written(frame);
+        self.waiters.advance_with(frame.last_entry, |waiters| {
+            let mut outbox = Vec::with_capacity(2 * waiters.len());
+            for waiter in waiters {
+                waiter.release(&mut outbox);
+            }
+            deliver(outbox);
+        });
+        Ok(())
+    }
+
+    fn flush_frame(&self, frame: &Frame, buffer: &mut Vec<u8>) -> Result<(), StoreError> {
         if frame.flushes_rows && !(self.storage.is_replicated && is_in(Bug::ReplyBeforeConfirm)) {
             self.timed(SyncedFile::MetaDb, &*self.storage.flush_rows)?;
         }
@@ -459,14 +478,6 @@ impl GroupCommit {
             // The entries are in their files and cannot be refused any more.
             written.map_err(|error| StoreError::Broken(error.why().to_owned()))?;
         }
-        self.state.lock().journal.written(frame);
-        self.waiters.advance_with(frame.last_entry, |waiters| {
-            let mut outbox = Vec::with_capacity(2 * waiters.len());
-            for waiter in waiters {
-                waiter.release(&mut outbox);
-            }
-            deliver(outbox);
-        });
         Ok(())
     }
 

@@ -18,6 +18,7 @@ use crate::messages::{Command, CoordinatorMessage};
 use crate::owners::coordinator::Coordinator;
 use crate::scheduler::rounds::Urgency;
 use crate::scheduler::router::Router;
+use crate::scheduler::stalls::StallWatch;
 
 /// Limits the messages of one turn, and so how long the first of them waits for the last.
 const MESSAGES_MAX: usize = 512;
@@ -31,6 +32,7 @@ pub struct Inbox {
     state: Mutex<InboxState>,
     changed: Wakeup,
     clock: Clock,
+    pub stalls: StallWatch,
 }
 
 #[derive(Default)]
@@ -100,8 +102,8 @@ impl Messages {
 
 impl Inbox {
     /// Creates an inbox whose messages wait until [`run`](Self::run) is called.
-    pub fn new(clock: Clock) -> Self {
-        Self { state: Mutex::default(), changed: Wakeup::default(), clock }
+    pub fn new(clock: Clock, stalls: StallWatch) -> Self {
+        Self { state: Mutex::default(), changed: Wakeup::default(), clock, stalls }
     }
 
     /// Queues a message. The caller must call [`request_turn`](Self::request_turn) after its last one.
@@ -247,6 +249,9 @@ fn turn(
     now: Now,
     router: &Router,
 ) -> Result<(), StoreError> {
+    if !router.coordinator.clock.is_manual() {
+        router.coordinator.stalls.before_turn(owner, now, router);
+    }
     let turn = owner
         .turn(messages, now, &mut |part, producer_id, number| router.partitions.try_seal(part, producer_id, number))?;
     router.metrics().coordinator_turned();

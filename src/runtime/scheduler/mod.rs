@@ -11,4 +11,5 @@ pub mod partitions;
 pub mod pending_replies;
 pub mod rounds;
 pub mod router;
+pub mod stalls;
 pub mod uploads;

@@ -611,7 +611,8 @@ impl Partitions {
                     }
                 }
             };
-            match if is_sent { Ok(()) } else { self.commits().timed(SyncedFile::Log, || flush.job.run()) } {
+            let run = || self.commits().timed(SyncedFile::Log, || flush.job.run());
+            match if is_sent { Ok(()) } else { self.commits().flushing_logs.during(&self.clock, run) } {
                 Ok(()) => {}
                 // The topic was deleted during the flush, so its data no longer matters.
                 Err(_) if slot.shared.published().availability == Availability::Gone => {}

@@ -2,6 +2,7 @@
 
 pub(crate) mod flush_queue;
 pub mod futures;
+pub(crate) mod progress;
 pub mod sleeper;
 pub mod wakeup;
 pub(crate) mod work_queue;

@@ -48,6 +48,8 @@ pub struct Run {
     /// Steps of owners, syncs and flushes so far.
     pub turns: u64,
     dice: Dice,
+    /// In some runs, decides when the broker stands still. The other runs draw no number for that.
+    pauses: Option<Dice>,
     edge: Edge,
     history: History,
     readers: Readers,
@@ -118,6 +120,7 @@ impl Run {
             harness,
             turns: 0,
             dice,
+            pauses: Some(Dice::new(!seed)).filter(|_| seed % 5 == 4),
             edge: Edge::default(),
             history: History::default(),
             readers: Readers::default(),
@@ -240,6 +243,10 @@ impl Run {
     }
 
     fn time_passes(&mut self) {
+        if let Some(ms) = self.pauses.as_mut().and_then(|dice| dice.once_in(60).then(|| dice.ms(30_000))) {
+            self.now_ms += ms;
+            return self.harness.stand_still(ms);
+        }
         // When idle, the clock jumps to the next event. Otherwise it occasionally advances a little.
         let ms = match self.edge.next_ms() {
             _ if self.dice.once_in(self.swarm.leap) => self.dice.ms(8_000),

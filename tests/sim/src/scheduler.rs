@@ -23,6 +23,7 @@ use oncelog_runtime::scheduler::inbox::{Inbox, ThreadTurn};
 use oncelog_runtime::scheduler::journal_writer::JournalWriter;
 use oncelog_runtime::scheduler::partitions::Pool;
 use oncelog_runtime::scheduler::rounds::{Placement, Runner};
+use oncelog_runtime::scheduler::stalls::StallWatch;
 use oncelog_runtime::scheduler::router::{Router, RouterParts};
 use oncelog_store::journal::Frame;
 use oncelog_store::mem_disk::PowerCut;
@@ -222,7 +223,7 @@ fn start(harness: &mut Harness, clock: &Clock) -> (Arc<Broker>, Coordinator) {
     harness.parts.clear();
     let (partitions, coordinator) = harness.recover(false).unwrap();
     let parts = RouterParts {
-        coordinator: Inbox::new(clock.clone()),
+        coordinator: Inbox::new(clock.clone(), StallWatch::new(None)),
         catalog: watch::Sender::new(Arc::clone(&harness.catalog)),
         access: Arc::default(),
         metrics: Arc::clone(harness.part_settings.events.metrics()),

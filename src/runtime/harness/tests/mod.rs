@@ -14,6 +14,7 @@ mod markers;
 mod names;
 mod ordering;
 mod passing_errors;
+mod pauses;
 mod readers;
 mod recovery_points;
 mod restarts;

@@ -456,10 +456,10 @@ impl Coordinator {
             Some(_) => {}
         }
         if let (Some(faults), Some(decision_id), Outcome::Commit) = (&self.faults, decision_id, outcome)
-            && let Some(until_mono_ms) = faults.hold_markers(id, decision_id, now)
+            && let Some(until_mono_ms) = faults.hold_markers(id, decision_id, self.clock.real_time(now))
         {
             // An injected fault delays the markers. Clients see the same as with a slow disk.
-            self.reschedule_markers(decision_id, until_mono_ms);
+            self.reschedule_markers(decision_id, until_mono_ms - self.clock.paused_ms());
         }
     }
 
@@ -522,7 +522,7 @@ const WIDE_PARTITIONS: usize = 128;
 impl Coordinator {
     /// Requests the markers that are due, grouped by partition.
     pub(super) fn send_markers(&mut self, now: Now, turn: &mut CoordinatorTurn) {
-        let has_injected_failure = self.faults.as_ref().is_some_and(|faults| faults.fails_markers(now));
+        let has_injected_failure = self.faults.as_ref().is_some_and(|faults| faults.fails_markers(self.clock.real_time(now)));
         for decision_id in self.state.due_decisions(now.mono_ms).collect::<SmallVec<[u64; 8]>>() {
             let Some(pending) = self.state.pending_markers.get(&decision_id) else { continue };
             let is_wide = pending.parts.len() > WIDE_PARTITIONS;

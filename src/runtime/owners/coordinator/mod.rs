@@ -8,6 +8,8 @@
 //!    commit fails, the layer is discarded.
 //! 3. `apply` (`effects.rs`) executes the [`Effects`] of the steps, and `send_markers` requests the markers that are due.
 //!
+//! All times in a turn are [serving time](oncelog_engine::pauses), which stands still while the broker does.
+//!
 //! An outgoing message that depends on this commit or an earlier one is *held* until the commit is flushed. These are
 //! sent at once instead:
 //!
@@ -44,6 +46,7 @@ use oncelog_engine::coordinator::{CoordinatorState, Timer};
 use oncelog_engine::group::AnyGroup;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::MarkerRequest;
+use oncelog_engine::pauses::{ServingClock, Stall};
 use oncelog_engine::{
     GroupId, Now, Offset, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TransactionalId, group,
 };
@@ -102,6 +105,7 @@ pub struct Coordinator {
     store: Box<dyn CoordinatorStore>,
     settings: CoordinatorSettings,
     events: Events,
+    clock: ServingClock,
     endings: SortedMap<TransactionalId, Ending>,
     /// The numbers of the transactions that a step of this turn has requested to end.
     ending_this_turn: SortedSet<u64>,
@@ -218,6 +222,7 @@ impl Coordinator {
             store,
             settings,
             events,
+            clock: ServingClock::default(),
             endings: SortedMap::new(),
             ending_this_turn: SortedSet::new(),
             turns: 0,
@@ -247,6 +252,7 @@ impl Coordinator {
         now: Now,
         try_seal: &mut TrySeal<'_>,
     ) -> Result<CoordinatorTurn, StoreError> {
+        let now = self.clock.serving_time(now);
         self.turns += 1;
         self.events.log_suppressed(now);
         let mut turn = CoordinatorTurn::default();
@@ -298,12 +304,27 @@ impl Coordinator {
         Ok(turn)
     }
 
-    /// Returns when the next turn is due if no message arrives.
+    /// Takes what the broker has been waiting for until `now`. Call it before the turn.
+    pub fn note_stalls(&mut self, now: Now, stalls: impl IntoIterator<Item = Stall>) {
+        if let Some(pause) = self.clock.observe(now.mono_ms, stalls) {
+            self.events.paused(pause);
+        }
+    }
+
+    pub fn clock(&self) -> &ServingClock {
+        &self.clock
+    }
+
+    /// Returns when the next turn is due if no message arrives. During a pause no deadline comes nearer.
     pub fn deadline_mono_ms(&self) -> Option<i64> {
+        if self.clock.is_paused() {
+            return None;
+        }
         let timers = self.state.deadline_mono_ms();
         let waits = self.waiting.values().flatten().map(|waiting| waiting.until_mono_ms).min();
         let retries = self.endings.values().filter_map(|ending| ending.retry_mono_ms).min();
-        [timers, waits, retries, self.remove_by_mono_ms, Some(self.next_upkeep_mono_ms)].into_iter().flatten().min()
+        let all = [timers, waits, retries, self.remove_by_mono_ms, Some(self.next_upkeep_mono_ms)];
+        all.into_iter().flatten().min().map(|at| at.saturating_add(self.clock.paused_ms()))
     }
 
     /// Returns the store's error text while commits fail because the disk is full.

@@ -36,6 +36,7 @@ use oncelog_clock::Clock;
 use crate::scheduler::gathering::CommitWaiters;
 use crate::scheduler::partitions::Slot;
 use crate::scheduler::router::Router;
+use crate::waiting::progress::Progress;
 use member::Member;
 pub use member::Placement;
 
@@ -53,6 +54,8 @@ pub struct Rounds {
     runtimes: OnceLock<Runtimes>,
     /// Until then, turns are left to the other threads. See [`STALL_MS`].
     stalled_mono_ms: AtomicI64,
+    /// No socket is read while a turn of a round waits for the disk.
+    pub(crate) running_turns: Progress,
 }
 
 struct Runtimes {
@@ -326,7 +329,9 @@ impl<'a> Runner<'a> {
             router.coordinator.turn_in_round(now, router);
         }
         router.rounds.queue.lock().take_partitions(&mut self.partitions);
-        self.partitions.drain(..).for_each(|slot| router.partitions.turn_in_round(&slot, now, router));
+        router.rounds.running_turns.during(self.clock, || {
+            self.partitions.drain(..).for_each(|slot| router.partitions.turn_in_round(&slot, now, router));
+        });
         let ended_mono_ms = self.clock.mono_ms();
         let took_ms = ended_mono_ms - now.mono_ms;
         router.metrics().round_ran();

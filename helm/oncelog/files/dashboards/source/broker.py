@@ -448,11 +448,13 @@ STORAGE = [
     series(
         "Rounds",
         "Small requests that are ready at the same time are stored in one round, so under load there are fewer rounds "
-        "than requests. A stall is a round of 50 ms or more: writes to the page cache block, or the broker lacks CPU.",
+        "than requests. A stall is a round of 50 ms or more: writes to the page cache block, or the broker lacks CPU. "
+        "In a pause, the whole broker has stood still for more than a second.",
         [
             ("sum by (instance) (rate(oncelog_rounds_total{@}[~]))", "{{instance}} rounds"),
             ("sum by (instance) (rate(oncelog_coordinator_turns_total{@}[~]))", "{{instance}} coordinator turns"),
             ("sum by (instance) (rate(oncelog_round_stalls_total{@}[~]))", "{{instance}} stalls"),
+            ("sum by (instance, cause) (rate(oncelog_pauses_total{@}[~]))", "{{instance}} pauses: {{cause}}"),
         ],
         unit="ops",
         width=12,
