@@ -92,6 +92,7 @@ impl Leader {
         let Cluster { checkpoint_interval_ms, lease_ms, .. } = config.cluster;
         let mut signing = Signing::new(Arc::clone(&leader.leadership), Pace { checkpoint_interval_ms, lease_ms });
         leader.repeat("signs", move |_| Ok(signing.step()))?;
+        leader.repeat("successors", |leadership| Ok(leadership.look_for_successor()))?;
         let rescuer = Arc::clone(&leader.rescuer);
         leader.repeat("rescue", move |_| Ok(rescuer.lock().step()))?;
         Ok(leader)

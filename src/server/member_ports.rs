@@ -64,7 +64,7 @@ fn contact(config: &Config, listening: &[(ListenerName, SocketAddr)], tunnel_por
     }
 }
 
-/// Closes connections when the lease has passed, and tunnels when they are idle, until the broker leads.
+/// Holds or closes connections when the lease has passed, and closes tunnels when they are idle, until the broker leads.
 async fn keep(following: Following, dialer: Arc<Dialer>, mut stopping: watch::Receiver<bool>) {
     let ticking = async {
         while dialer.membership.lead() != Lead::Own {
@@ -74,9 +74,11 @@ async fn keep(following: Following, dialer: Arc<Dialer>, mut stopping: watch::Re
             }
             following.sweep();
         }
+        // This releases the requests that were held until then.
+        dialer.membership.check_lease();
     };
     tokio::select! {
-        _ = async { tokio::join!(ticking, dialer.probe()) } => {}
+        _ = async { tokio::join!(ticking, dialer.probe(), dialer.report_outages()) } => {}
         _ = stopping.wait_for(|stop| *stop) => {}
     }
 }

@@ -139,6 +139,10 @@ impl Service for Handlers {
         Some(Box::pin(self.ctx.broker.leadership()?.cut_off()))
     }
 
+    fn hold(&self) -> Option<Pin<Box<dyn Future<Output = ()> + Send + '_>>> {
+        Some(Box::pin(self.ctx.broker.leadership().filter(|leadership| leadership.holds_requests())?.released()))
+    }
+
     fn outage(&self) -> Option<String> {
         self.ctx.broker.leadership()?.outage()
     }

@@ -184,12 +184,17 @@ pub trait Service: Send + Sync + 'static {
         None
     }
 
+    /// In cluster mode, returns a wait if no request may start now, because the database is away.
+    fn hold(&self) -> Option<Pin<Box<dyn Future<Output = ()> + Send + '_>>> {
+        None
+    }
+
     /// In cluster mode, why the broker's credentials may be out of date.
     fn outage(&self) -> Option<String> {
         None
     }
 
-    /// Whether it is a leader that has lost its database, and only tells clients to look for another. It logs them in for
+    /// Whether it is a leader that has lost its database, and only holds clients or sends them away. It logs them in for
     /// that. If its credentials are out of date, another broker has led, and this process serves nothing again.
     fn only_redirects(&self) -> bool {
         false

@@ -128,8 +128,16 @@ impl Service for Following {
         as_leader().or_else(|| Some(Box::pin(as_follower)))
     }
 
+    fn hold(&self) -> Option<Pin<Box<dyn Future<Output = ()> + Send + '_>>> {
+        match self.0.handlers.get() {
+            Some(handlers) => handlers.hold(),
+            None if self.0.membership().holds_requests() => Some(Box::pin(self.0.membership().released())),
+            None => None,
+        }
+    }
+
     fn outage(&self) -> Option<String> {
-        self.0.handlers.get().map_or_else(|| self.0.membership().outage(), |handlers| handlers.outage())
+        self.0.outage()
     }
 
     fn only_redirects(&self) -> bool {
@@ -168,6 +176,10 @@ impl Shared {
         self.handlers.get().filter(|handlers| handlers.outage().is_none())
     }
 
+    fn outage(&self) -> Option<String> {
+        self.handlers.get().map_or_else(|| self.membership().outage(), |handlers| handlers.outage())
+    }
+
     /// Whether this broker has led, and has lost its database.
     fn is_cut_off(&self) -> bool {
         !self.membership().is_resigning() && self.handlers.get().is_some_and(|handlers| handlers.outage().is_some())
@@ -194,7 +206,7 @@ impl Shared {
     }
 
     async fn serve(self: Arc<Self>, peer: Arc<Peer>, request: Incoming) -> Handled {
-        let served = match self.handlers.get().and_then(|handlers| handlers.outage()) {
+        let served = match self.outage() {
             _ if self.membership().is_resigning() => self.send_away(&peer, request.clone()).await,
             Some(why) => self.redirect(&peer, request.clone()).ok_or(why),
             None => self.try_serve(&peer, request.clone()).await,
@@ -205,7 +217,7 @@ impl Shared {
         })
     }
 
-    /// Answers for a leader that cannot serve. Clients look for another coordinator after an error code, but some only
+    /// Answers for a broker that cannot serve. Clients look for another coordinator after an error code, but some only
     /// try again when a connection closes.
     fn redirect(&self, peer: &Arc<Peer>, request: Incoming) -> Option<Handled> {
         match routing::route(request.api) {
@@ -235,7 +247,6 @@ impl Shared {
 
     async fn try_serve(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
         let route = routing::route(request.api);
-        self.membership().outage().map_or(Ok(()), Err)?;
         // The winner of a claim will have the answer. And an empty list is true only while another broker has the whole,
         // which its tunnel shows, if its release has one.
         let lacks_tunnel = || self.membership().view().leader().is_some_and(|leader| leader.contact.is_none());

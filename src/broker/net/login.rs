@@ -29,9 +29,14 @@ struct Login<'a, S> {
     is_raw: bool,
 }
 
-/// Call this before each message of a login. The connection is closed without an error, which clients would take as final.
-pub(super) fn check_outage(net: &Network) -> Result<(), CloseReason> {
-    if net.service.only_redirects() { Ok(()) } else { check_credentials(net) }
+/// Call this before each message of a login. It waits while requests are held. After that the connection is closed without
+/// an error, which clients would take as final.
+pub(super) async fn check_outage(net: &Network) -> Result<(), CloseReason> {
+    while !net.service.only_redirects() {
+        let Some(released) = net.service.hold() else { return check_credentials(net) };
+        released.await;
+    }
+    Ok(())
 }
 
 /// Call this before a client is told that its login has failed.
@@ -81,7 +86,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
         let correlation_id = request.correlation_id;
         let since = Instant::now();
         self.net.observer.started(api, length);
-        check_outage(self.net)?;
+        check_outage(self.net).await?;
         let (body, denial) = if api == Api::ApiVersions {
             let handled = self.net.service.call(self.peer, request).await;
             (self.versions(handled)?, None)
@@ -116,7 +121,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
     async fn raw_message(&mut self, session: &mut SaslSession<'_>) -> Result<(), CloseReason> {
         let length = usize::try_from(u32::from_be_bytes(self.four_bytes().await?)).unwrap_or(usize::MAX);
         let message = self.read_frame(&[], self.check_length(length)?).await?;
-        check_outage(self.net)?;
+        check_outage(self.net).await?;
         let (response, _) = session.exchange(&message).await?;
         let length = i32::try_from(response.len()).map_err(|_| CloseReason::ResponseTooLong(Api::SaslAuthenticate))?;
         self.send(&length.to_be_bytes(), &response).await

@@ -124,7 +124,7 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
                 // This request is alone in the pipeline, so earlier requests are complete and later ones stay unread.
                 (FrameAction::Dispatch { request, .. }, Some(session)) if SaslSession::handles(request.api) => {
                     let Incoming { api, version, correlation_id, .. } = request;
-                    super::login::check_outage(net)?;
+                    super::login::check_outage(net).await?;
                     let (body, denial) = Box::pin(session.respond(request)).await?;
                     if denial.is_some() {
                         super::login::check_credentials(net)?;
@@ -150,8 +150,8 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
     reason
 }
 
-/// Classifies the next frame, and waits for room in the pipeline and for the end of a throttle time. The frame has no memory of
-/// the budget yet, and shutdown ends the wait.
+/// Classifies the next frame, and waits for room in the pipeline, for the end of a throttle time, and for the database. The
+/// frame has no memory of the budget yet, and shutdown ends the wait.
 async fn next_frame<R: AsyncRead + Unpin>(
     reader: &mut FrameReader<'_, R>,
     peer: &Peer,
@@ -179,6 +179,10 @@ async fn next_frame<R: AsyncRead + Unpin>(
     }
     while let Some(until) = peer.state.mute.take() {
         reader.stay_muted(until).await?;
+    }
+    // Clients give up on a connection whose ApiVersions request waits, and that response depends on no state.
+    while let Some(released) = net.service.hold().filter(|_| kind.api() != Api::ApiVersions) {
+        reader.while_connected(released, None).await?;
     }
     Ok((length, kind))
 }

@@ -94,6 +94,13 @@ impl Sign {
     }
 }
 
+impl Writer {
+    /// Whether the bucket has a sign of a leader that came after this one.
+    pub fn has_later_sign(&self) -> Result<bool, Unavailable> {
+        Ok(self.mirror.bucket.signs()?.iter().any(|name| name.claim > self.floor().claim))
+    }
+}
+
 /// Writes the signs of one leader.
 pub struct Signer {
     pace: Pace,

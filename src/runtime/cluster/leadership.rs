@@ -12,15 +12,16 @@ use oncelog_cluster::findings::Finding;
 use oncelog_cluster::members::{Condition, stopped_since};
 use oncelog_cluster::{RescueFate, Writer};
 use oncelog_config::{Cluster, DatabaseReplication};
-use oncelog_engine::SortedSet;
+use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
 
 use super::applied_rules::AppliedRules;
 use super::bucket_watch::{BucketLoss, has_successor};
+use super::outage::OutageWatch;
 use super::{
-    BucketAccess, Description, KnownMembers, LeaseAlarm, Membership, RESIGNING, Standing, announce_ms, report,
+    BucketAccess, Description, KnownMembers, Membership, RESIGNING, Standing, announce_ms, report,
 };
 
 /// The pause between announcements while somebody waits for the roster.
@@ -28,7 +29,6 @@ const URGENT_MS: u64 = 10;
 const SHOW_MS: u64 = 2;
 const NO_READERS_MS: u64 = 200;
 const ROSTER_WAIT: Duration = Duration::from_millis(1_500);
-const REDIRECTING: Duration = Duration::from_secs(1);
 const UNREGISTER_WAIT: Duration = Duration::from_secs(5);
 /// How long a broker that has stopped still counts as a replica.
 pub const REGISTERED_MS: i64 = 86_400_000;
@@ -77,7 +77,11 @@ pub struct Leadership {
     lacks_standby: AtomicBool,
     checkpoint_problem: Mutex<Option<String>>,
     trim_problem: Mutex<Option<String>>,
-    lease_alarm: LeaseAlarm,
+    outage_watch: OutageWatch,
+    /// When each member last said that it lacks the database, by its certificate.
+    without_database: Mutex<SortedMap<[u8; 32], i64>>,
+    /// Whether the bucket suggests that a process outside the last roster has taken over.
+    may_be_replaced: AtomicBool,
     /// The last frame of the last rescue.
     saved_frame: AtomicI64,
     pub(crate) applied_rules: AppliedRules,
@@ -108,7 +112,9 @@ impl Leadership {
             lacks_standby: AtomicBool::new(false),
             checkpoint_problem: Mutex::new(None),
             trim_problem: Mutex::new(None),
-            lease_alarm: LeaseAlarm::default(),
+            outage_watch: OutageWatch::default(),
+            without_database: Mutex::default(),
+            may_be_replaced: AtomicBool::new(false),
             saved_frame: AtomicI64::new(0),
             applied_rules: AppliedRules::default(),
             is_roster_wanted: Mutex::new(false),
@@ -132,22 +138,68 @@ impl Leadership {
         self.writer.silent_ms() > self.lease_ms
     }
 
-    /// Resolves with the reason at a [`check_lease`](Self::check_lease) that finds this broker cut off. A connection that
-    /// begins during an outage gets its error codes first. It must close too, because its address may lead to the next leader.
+    /// Resolves with the reason at a [`check_lease`](Self::check_lease) that sends clients away.
     pub async fn cut_off(&self) -> String {
-        if self.is_cut_off() {
-            tokio::time::sleep(REDIRECTING).await;
-        }
-        self.lease_alarm.reason(|| self.outage()).await
+        self.outage_watch.cut_off(|| self.outage()).await
+    }
+
+    /// Whether requests must wait for the database.
+    pub fn holds_requests(&self) -> bool {
+        self.is_cut_off() && self.keeps_clients()
+    }
+
+    /// Resolves when they no longer must.
+    pub async fn released(&self) {
+        self.outage_watch.released(|| self.holds_requests()).await;
+    }
+
+    fn keeps_clients(&self) -> bool {
+        !self.membership.is_resigning() && !self.outage_watch.sends_away()
     }
 
     /// Call this often, on a thread that never waits for the database.
     pub fn check_lease(&self) {
-        let is_cut_off = self.is_cut_off();
-        if is_cut_off {
-            self.lease_alarm.ring();
-        }
-        self.lease_alarm.log(is_cut_off.then(|| self.outage()).flatten());
+        let mono_ms = self.writer.mirror().now().mono_ms;
+        let outage = self.is_cut_off().then(|| self.outage()).flatten();
+        let is_shared = outage.is_some() && self.is_outage_shared(mono_ms);
+        self.outage_watch.check(outage, is_shared, mono_ms);
+    }
+
+    /// A member's word counts for one lease. One that has the database again waits longer than that before it claims.
+    fn is_outage_shared(&self, mono_ms: i64) -> bool {
+        let without_database = self.without_database.lock();
+        let has_told = |member: &Description| {
+            let told_ms = member.contact.as_ref().and_then(|contact| without_database.get(&contact.certificate));
+            told_ms.is_some_and(|told_ms| mono_ms - told_ms <= self.lease_ms)
+        };
+        !self.may_be_replaced.load(Ordering::Relaxed) && self.other_members().iter().all(has_told)
+    }
+
+    fn other_members(&self) -> Vec<Description> {
+        let own = self.writer.mirror().writer_id();
+        self.membership.view().members.iter().filter(|member| member.writer != own).cloned().collect()
+    }
+
+    /// Records a member's word that it lacks the database. Returns whether it should keep its clients, because this
+    /// leader lacks the database too and keeps its own.
+    pub fn note_without_database(&self, certificate: [u8; 32]) -> bool {
+        let mono_ms = self.writer.mirror().now().mono_ms;
+        let mut without_database = self.without_database.lock();
+        without_database.retain(|_, told_ms| mono_ms - *told_ms <= self.lease_ms);
+        without_database.insert(certificate, mono_ms);
+        self.writer.silent_ms() > self.lease_ms / 2 && self.keeps_clients()
+    }
+
+    /// A broker that has joined during the outage is in no roster that this leader has read, and neither is a standby with
+    /// its node id. Only their signs of life show that they lead. This blocks, and returns the pause before the next call.
+    pub fn look_for_successor(&self) -> u64 {
+        let may_be_replaced = self.is_cut_off()
+            && match self.writer.has_later_sign() {
+                Ok(has_later_sign) => has_later_sign,
+                Err(_) => self.other_members().is_empty(),
+            };
+        self.may_be_replaced.store(may_be_replaced, Ordering::Relaxed);
+        announce_ms(self.lease_ms).unsigned_abs()
     }
 
     /// Confirms a frame unless one was confirmed since `seen`, and returns the new position. Followers then see that this

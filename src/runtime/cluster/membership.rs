@@ -21,7 +21,8 @@ use oncelog_store::meta::ClientRules;
 
 use super::bucket_watch::BucketOutage;
 use super::fitness::Unfit;
-use super::{BucketAccess, FollowedLogs, LeaseAlarm};
+use super::outage::OutageWatch;
+use super::{BucketAccess, FollowedLogs};
 use crate::events::readiness::Readiness;
 
 /// How long a follower holds a request while it reaches no leader.
@@ -90,7 +91,11 @@ pub struct Membership {
     lease_end_mono_ms: AtomicI64,
     /// Until when a follower counts as up to date. One without a row of its own has this, but no lease.
     current_until_mono_ms: AtomicI64,
-    lease_alarm: LeaseAlarm,
+    /// When half of the lease will have passed. A follower that has its database renews it before.
+    half_lease_mono_ms: AtomicI64,
+    /// Until when the leader's word counts that all members lack the database.
+    shared_outage_until_mono_ms: AtomicI64,
+    outage_watch: OutageWatch,
     /// What the broker is doing or waiting for, while it does not serve.
     pub status: Arc<Mutex<String>>,
     /// Why a take-over would need downloads.
@@ -122,7 +127,9 @@ impl Membership {
             rules: Mutex::new(None),
             lease_end_mono_ms: AtomicI64::new(i64::MIN),
             current_until_mono_ms: AtomicI64::new(i64::MIN),
-            lease_alarm: LeaseAlarm::default(),
+            half_lease_mono_ms: AtomicI64::new(i64::MIN),
+            shared_outage_until_mono_ms: AtomicI64::new(i64::MIN),
+            outage_watch: OutageWatch::default(),
             status: Arc::new(Mutex::new("looking for the cluster".to_owned())),
             cold: Mutex::new(Some("the cache is being warmed".to_owned())),
             was_warm: OnceLock::new(),
@@ -293,6 +300,17 @@ impl Membership {
 
     pub(super) fn renew(&self, end_mono_ms: i64) {
         self.lease_end_mono_ms.fetch_max(end_mono_ms, Ordering::Release);
+        self.half_lease_mono_ms.store(self.timing.now().mono_ms.midpoint(end_mono_ms), Ordering::Relaxed);
+    }
+
+    /// Whether a follower should tell the leader that it lacks the database. It begins before either's lease has passed.
+    pub fn lacks_database(&self) -> bool {
+        self.timing.now().mono_ms > self.half_lease_mono_ms.load(Ordering::Relaxed)
+    }
+
+    /// Records the word of a leader with this lease that all members lack the database.
+    pub fn note_shared_outage(&self, lease_ms: i64) {
+        self.shared_outage_until_mono_ms.store(self.timing.now().mono_ms + lease_ms, Ordering::Relaxed);
     }
 
     pub(super) fn set_current_until(&self, mono_ms: i64) {
@@ -317,21 +335,28 @@ impl Membership {
         (!self.has_lease()).then(|| format!("this broker is not up to date with the database: {}", self.status.lock()))
     }
 
-    /// Resolves with the reason at a [`check_lease`](Self::check_lease) that finds an outage.
+    /// Resolves with the reason at a [`check_lease`](Self::check_lease) that sends clients away.
     pub async fn cut_off(&self) -> String {
-        self.lease_alarm.reason(|| self.outage()).await
+        self.outage_watch.cut_off(|| self.outage()).await
+    }
+
+    /// Whether requests must wait for the database. A broker that has come to lead asks its `Leadership` instead.
+    pub fn holds_requests(&self) -> bool {
+        !self.has_lease() && !self.outage_watch.sends_away() && self.lead() != Lead::Own
+    }
+
+    /// Resolves when they no longer must.
+    pub async fn released(&self) {
+        self.outage_watch.released(|| self.holds_requests()).await;
     }
 
     /// Call this often, on a thread that never waits for the database.
     pub fn check_lease(&self) {
-        if !self.has_lease() {
-            self.lease_alarm.ring();
-        }
-        // A broker that starts has no lease yet, and a new leader logs its own outages.
-        let follows = |view: &KnownMembers| view.is_open && matches!(view.lead, Lead::Vacant | Lead::Other(_));
-        if follows(&self.view()) || self.has_lease() {
-            self.lease_alarm.log(self.lapse());
-        }
+        let mono_ms = self.timing.now().mono_ms;
+        // A broker that starts has neither a lease nor clients yet.
+        let outage = self.lapse().filter(|_| self.view.borrow().is_open);
+        let is_shared = mono_ms < self.shared_outage_until_mono_ms.load(Ordering::Relaxed);
+        self.outage_watch.check(outage, is_shared, mono_ms);
     }
 
     pub(super) fn set_cold(&self, why: Option<String>) {

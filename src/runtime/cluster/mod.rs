@@ -5,6 +5,7 @@
 //!   `fitness.rs` says whether its settings allow that, and `scrutiny.rs` whether the database does.
 //! - [`Warming`] keeps a follower's cache ready for that, and [`LogFollower`] the [`FollowedLogs`] that consumers read there.
 //! - [`Membership`] is what the ports know about the cluster, and [`Leadership`] what the running broker knows about its lead.
+//!   `outage.rs` says what both do with clients while they have no lease.
 //! - [`Checkpointer`] takes checkpoints, trims the journal and collects garbage.
 //! - [`IdleLogs`] gives logs a recovery point when their writes have paused.
 //! - [`Signing`] shows in the bucket that a leader lives, and [`Rescuer`] saves its state there when the database is away.
@@ -21,6 +22,7 @@ mod leadership;
 mod log_follower;
 mod membership;
 mod metered;
+mod outage;
 mod purger;
 mod rescuer;
 mod scrutiny;
@@ -28,10 +30,7 @@ mod signing;
 mod succession;
 mod warming;
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-
-use tokio::sync::Notify;
 
 pub use bucket_watch::BucketProbe;
 pub use candidate::{Candidacy, Candidate};
@@ -57,40 +56,6 @@ use oncelog_cluster::{Mirror, Timing, Transfers};
 use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_metrics::{ClusterGauges, Metrics};
-
-/// Wakes the connections of a broker whose lease has passed, and tells the operator.
-#[derive(Default)]
-struct LeaseAlarm {
-    connections: Notify,
-    is_logged: AtomicBool,
-}
-
-impl LeaseAlarm {
-    fn ring(&self) {
-        self.connections.notify_waiters();
-    }
-
-    /// Logs the beginning and the end of an outage.
-    fn log(&self, outage: Option<String>) {
-        match (self.is_logged.swap(outage.is_some(), Ordering::Relaxed), outage) {
-            (false, Some(why)) => {
-                tracing::warn!(why, "the database is away, slow or halted, so this broker serves no clients")
-            }
-            (true, None) => tracing::info!("the database is back"),
-            (false, None) | (true, Some(_)) => {}
-        }
-    }
-
-    /// Resolves at the first ring after which the outage still lasts.
-    async fn reason(&self, outage: impl Fn() -> Option<String>) -> String {
-        loop {
-            self.connections.notified().await;
-            if let Some(why) = outage() {
-                return why;
-            }
-        }
-    }
-}
 
 /// The time of a real process. Leases follow the system's clock even where a test sets the broker's.
 pub struct RealTiming {

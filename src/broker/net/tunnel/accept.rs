@@ -17,7 +17,7 @@ use oncelog_config::ListenerName;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::cluster::{KnownMembers, Leadership};
 
-use super::{ACCEPTED, Dialer, Hello, HttpClient, Transport};
+use super::{ACCEPTED, Dialer, Hello, HttpClient, SHARED_OUTAGE, Transport};
 use crate::api::service::Peer;
 use crate::net::admission::{LoginSlot, LoginSlots};
 use crate::net::connection;
@@ -128,11 +128,14 @@ impl TunnelPort {
             _ = &mut slot.displaced => return,
         };
         drop(slot);
-        if stream.write_all(&[ACCEPTED]).await.is_err() || stream.flush().await.is_err() {
+        let is_shared_outage = hello == Hello::WithoutDatabase
+            && presented.get().is_some_and(|certificate| self.leadership.note_without_database(*certificate));
+        let answer: &[u8] = if is_shared_outage { &[ACCEPTED, SHARED_OUTAGE] } else { &[ACCEPTED] };
+        if stream.write_all(answer).await.is_err() || stream.flush().await.is_err() {
             return;
         }
         match hello {
-            Hello::Probe => {}
+            Hello::Probe | Hello::WithoutDatabase => {}
             Hello::Http(client) => (self.http)(Box::new(stream), client).await,
             Hello::Kafka { address, listener, principal, software } => {
                 let peer = Arc::new(Peer { address, listener, principal, ..Peer::clone(&member) });

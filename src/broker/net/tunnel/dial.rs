@@ -6,16 +6,17 @@ use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use oncelog_auth::tls::{ClientStream, MemberKey};
 use oncelog_runtime::cluster::{Contact, HOLD_MS, KnownMembers, Lead, Membership};
 
-use super::{ACCEPTED, Hello};
+use super::{ACCEPTED, Hello, SHARED_OUTAGE};
 
 /// A new leader ends this pause at once.
 const RETRY: Duration = Duration::from_millis(200);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 const PROBE_PAUSE: Duration = Duration::from_secs(2);
 
 pub struct Dialer {
@@ -109,6 +110,24 @@ impl Dialer {
             let pause = if failure.is_some() { RETRY } else { PROBE_PAUSE };
             self.membership.set_reached(view.lead, failure);
             drop(timeout(pause, self.lead_ends(view.lead)).await);
+        }
+    }
+
+    /// Until this broker leads, tells the leader whenever it lacks the database, and learns whether all members do. After
+    /// a failure both send their clients away, and the probe reports the cause.
+    pub async fn report_outages(&self) {
+        while self.membership.lead() != Lead::Own {
+            let view = self.membership.view();
+            if view.is_open
+                && self.membership.lacks_database()
+                && let Ok(leader) = contact_of(&view)
+            {
+                let verdict = async { self.greet(leader, &Hello::WithoutDatabase).await?.read_u8().await };
+                if matches!(timeout(REPORT_TIMEOUT, verdict).await, Ok(Ok(SHARED_OUTAGE))) {
+                    self.membership.note_shared_outage(leader.lease_ms);
+                }
+            }
+            sleep(RETRY).await;
         }
     }
 }

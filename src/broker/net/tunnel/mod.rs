@@ -20,6 +20,7 @@ use oncelog_engine::fields::{Reader, Writer};
 /// Members of two releases talk to each other during an upgrade, so later ones may only add fields at the end.
 const VERSION: u8 = 1;
 const ACCEPTED: u8 = 1;
+const SHARED_OUTAGE: u8 = 1;
 /// A principal comes from a certificate or a token, which are shorter.
 const MAX_HELLO_BYTES: usize = 1 << 20;
 
@@ -31,6 +32,9 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send> Transport for T {}
 pub enum Hello {
     /// The follower only checks that it reaches the leader.
     Probe,
+    /// The follower lacks the database. The leader answers with a second byte if all members do. A leader of an earlier
+    /// release takes this for a probe.
+    WithoutDatabase,
     Kafka {
         address: SocketAddr,
         listener: ListenerName,
@@ -62,6 +66,7 @@ impl Hello {
         let mut out = Writer::versioned(VERSION);
         match self {
             Self::Probe => out.u8(0),
+            Self::WithoutDatabase => out.u8(0).u8(1),
             Self::Kafka { address, listener, principal, software } => {
                 let (name, version) = software.as_ref().map(|(name, version)| (&**name, &**version)).unzip();
                 out.u8(1).text(&address.to_string()).text(listener.as_str()).text(principal.as_str());
@@ -79,7 +84,7 @@ impl Hello {
     fn decode(bytes: &[u8]) -> Option<Self> {
         let mut from = Reader::versioned(bytes, VERSION)?;
         let port = match from.u8()? {
-            0 => return Some(Self::Probe),
+            0 => return Some(if from.u8() == Some(1) { Self::WithoutDatabase } else { Self::Probe }),
             1 => {
                 let address = from.text()?.parse().ok()?;
                 let listener = ListenerName::read(from.text()?)?;
