@@ -14,6 +14,9 @@ use oncelog_runtime::waiting::futures::noting_wait;
 
 /// The socket of a connection.
 pub trait Hangup: Send + Sync {
+    /// Chooses whether the connection ends with a reset, even if the process is killed.
+    fn set_reset(&self, resets: bool);
+
     /// Whether the client has closed or reset the connection, even if bytes are still unread.
     fn has_hung_up(&self) -> bool;
 }
@@ -24,12 +27,29 @@ pub struct Presence {
     /// Absent for an in-process connection.
     socket: OnceLock<Weak<dyn Hangup>>,
     is_gone: AtomicBool,
+    resets: AtomicBool,
     aborts_before: AtomicU64,
 }
 
 impl Presence {
     pub fn watch(&self, socket: Weak<dyn Hangup>) {
         self.socket.get_or_init(|| socket);
+    }
+
+    /// If the stream ends before its first response, franz-go suspects missing TLS or SASL and gives up. After a reset it
+    /// tries again. All other connections end normally, because TCP does not send a lost reset again, and a client would
+    /// then wait for its response long after a network partition has healed.
+    pub(crate) fn set_reset(&self, resets: bool) {
+        if self.resets() != resets
+            && let Some(socket) = self.socket.get().and_then(Weak::upgrade)
+        {
+            self.resets.store(resets, Ordering::Relaxed);
+            socket.set_reset(resets);
+        }
+    }
+
+    pub(crate) fn resets(&self) -> bool {
+        self.resets.load(Ordering::Relaxed)
     }
 
     /// Asks the socket, which takes a system call.

@@ -76,8 +76,6 @@ pub struct ConnectionState {
     pub credential: OnceLock<&'static str>,
     /// Set once this broker has refused a Produce as a follower.
     pub has_refused_produce: OnceLock<()>,
-    /// Set once a request other than ApiVersions is complete, and its response is written.
-    pub has_been_served: OnceLock<()>,
 }
 
 impl Peer {

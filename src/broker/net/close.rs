@@ -72,6 +72,12 @@ impl CloseReason {
         matches!(self, Self::ClientClosed)
     }
 
+    /// Whether the client may fare better on its next connection without a change of its settings.
+    pub(super) const fn may_pass(&self) -> bool {
+        use ConnectionDenial::{Displaced, NoKeys, Timeout};
+        matches!(self, Self::Stopping | Self::Refused(_) | Self::Denied(Displaced | NoKeys | Timeout(_)))
+    }
+
     /// Returns the label for metrics and logs.
     pub const fn cause(&self) -> &'static str {
         match self {

@@ -141,13 +141,6 @@ impl Network {
     pub const fn budget(&self) -> &RequestBudget {
         &self.budget
     }
-
-    /// If the stream ends before its first response, franz-go suspects missing SASL and gives up. After a reset it
-    /// asks another broker. All other connections end normally, because TCP does not send a lost reset again, and a
-    /// client would then wait for its response long after a network partition has healed.
-    pub(super) fn ends_with_reset(&self, peer: &Peer) -> bool {
-        self.service.only_redirects() && peer.state.has_been_served.get().is_none()
-    }
 }
 
 /// Serves one listener until `shutdown` becomes true or its sender is dropped. Requests in flight then have
@@ -267,23 +260,23 @@ async fn serve_connection(
         tracing::debug!(address = %peer.address, "cannot set TCP_NODELAY, so responses may be delayed: {error}");
     }
     let (read, socket) = Socket::split(stream, &peer.state.presence);
-    match accepted.slot {
+    peer.state.presence.set_reset(true);
+    let reason = match accepted.slot {
         ConnectionSlot::Admitted { permit: _permit, has_waited } => {
             if has_waited {
                 peer.state.presence.look();
             }
             let writer = ResponseWriter { stream: socket.clone(), socket: Some(socket.clone()) };
-            net.closed(peer, &connection::run(read, writer, None, peer, net, shutdown).await)
+            connection::run(read, writer, None, peer, net, shutdown).await
         }
         ConnectionSlot::Login(slot) => {
             let pending = PendingConnection { peer, net, security: &security, slot, since: Instant::now(), shutdown };
             let (Ok(reason) | Err(reason)) = Box::pin(pending.run(read, socket.clone())).await;
-            net.closed(peer, &reason);
+            reason
         }
+    };
+    if !reason.may_pass() {
+        peer.state.presence.set_reset(false);
     }
-    if net.ends_with_reset(peer)
-        && let Err(error) = socket.reset()
-    {
-        tracing::debug!(address = %peer.address, "cannot reset the connection, so it is only closed: {error}");
-    }
+    net.closed(peer, &reason);
 }

@@ -27,6 +27,7 @@ use std::os::fd::AsFd;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
@@ -60,6 +61,9 @@ pub(super) async fn write<W: AsyncWrite + Unpin>(
             }
             Err(reason) => return reason,
         }
+        if peer.state.presence.resets() && in_flight.0.iter().take(count).any(|(slot, _)| slot.api != Api::ApiVersions) {
+            peer.state.presence.set_reset(false);
+        }
         if let Some(end) = end {
             return end;
         }
@@ -67,9 +71,6 @@ pub(super) async fn write<W: AsyncWrite + Unpin>(
         output.tail.shrink_to(SHORT_RESPONSE_BYTES);
         for (slot, _) in in_flight.0.drain(..count) {
             pipeline.release(slot.api);
-            if slot.api != Api::ApiVersions {
-                peer.state.has_been_served.get_or_init(|| ());
-            }
         }
         if has_waited {
             activity.touch();
@@ -351,31 +352,46 @@ fn write_front<W: AsyncWrite + Unpin>(
 
 /// The writing half of a socket, which another thread can share without a second descriptor.
 #[derive(Clone)]
-pub(super) struct Socket(Arc<OwnedWriteHalf>);
+pub(super) struct Socket(Arc<WriteHalf>);
+
+/// The stream ends when both halves are dropped. Tokio's own half would end it earlier, and so hide a reset.
+struct WriteHalf(Option<OwnedWriteHalf>);
+
+impl Drop for WriteHalf {
+    fn drop(&mut self) {
+        if let Some(half) = self.0.take() {
+            half.forget();
+        }
+    }
+}
+
+impl WriteHalf {
+    fn stream(&self) -> &TcpStream {
+        self.0.as_ref().expect("the half is taken only when it is dropped").as_ref()
+    }
+}
 
 impl Socket {
     /// Also lets `presence` ask the socket.
     pub(super) fn split(stream: TcpStream, presence: &Presence) -> (OwnedReadHalf, Self) {
         let (read, write) = stream.into_split();
-        let write = Arc::new(write);
-        presence.watch(Arc::<OwnedWriteHalf>::downgrade(&write));
+        let write = Arc::new(WriteHalf(Some(write)));
+        presence.watch(Arc::<WriteHalf>::downgrade(&write));
         (read, Self(write))
-    }
-
-    /// Ends the connection with a reset instead of the end of the stream, unless a response is still being sent.
-    pub(super) fn reset(self) -> io::Result<()> {
-        if let Some(write) = Arc::into_inner(self.0) {
-            write.as_ref().set_zero_linger()?;
-            write.forget();
-        }
-        Ok(())
     }
 }
 
-impl Hangup for OwnedWriteHalf {
+impl Hangup for WriteHalf {
+    #[expect(deprecated, reason = "only a linger above zero blocks the thread")]
+    fn set_reset(&self, resets: bool) {
+        if let Err(error) = self.stream().set_linger(resets.then_some(Duration::ZERO)) {
+            tracing::debug!("cannot choose how a connection ends: {error}");
+        }
+    }
+
     /// `POLLRDHUP` reports the end of the stream without reading up to it. A reset is always reported.
     fn has_hung_up(&self) -> bool {
-        let mut socket = [PollFd::new(self.as_ref().as_fd(), PollFlags::from_bits_retain(nix::libc::POLLRDHUP))];
+        let mut socket = [PollFd::new(self.stream().as_fd(), PollFlags::from_bits_retain(nix::libc::POLLRDHUP))];
         loop {
             match poll(&mut socket, PollTimeout::ZERO) {
                 Err(Errno::EINTR) => {}
@@ -388,7 +404,7 @@ impl Hangup for OwnedWriteHalf {
 
 impl AsRef<TcpStream> for Socket {
     fn as_ref(&self) -> &TcpStream {
-        (*self.0).as_ref()
+        self.0.stream()
     }
 }
 
@@ -419,7 +435,7 @@ impl AsyncWrite for Socket {
         Poll::Ready(Ok(()))
     }
 
-    /// The half shuts down when its last clone is dropped.
+    /// The stream ends when the socket is dropped.
     fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))
     }

@@ -76,12 +76,12 @@ impl PendingConnection<'_> {
         socket: Option<Socket>,
         principal: Principal,
     ) -> Result<CloseReason, CloseReason> {
-        let net = self.net;
         let peer = self.peer;
         let reason = self.admit(&mut stream, socket, principal).await;
         // Send the TLS `close_notify` only if the socket accepts it at once. The connection is closed either way.
         // It would hide a reset from the client.
-        if !net.ends_with_reset(peer) {
+        let (Ok(why) | Err(why)) = &reason;
+        if !(why.may_pass() && peer.state.presence.resets()) {
             drop(timeout(Duration::ZERO, stream.shutdown()).await);
         }
         reason

@@ -34,6 +34,8 @@ struct Socket {
 }
 
 impl Hangup for Socket {
+    fn set_reset(&self, _: bool) {}
+
     fn has_hung_up(&self) -> bool {
         self.looks.fetch_add(1, Ordering::Relaxed);
         self.is_closed
