@@ -12,6 +12,7 @@
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use oncelog_runtime::messages::CoordinatorMessage;
@@ -22,6 +23,8 @@ use super::{Running, StartError, Threads};
 
 /// How long a clean shutdown waits for partitions to become idle.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long the transactions that are ending may take to do so. Some clients never repeat an EndTxn that is refused.
+const ENDING: Duration = Duration::from_secs(1);
 /// How often a hand-over looks whether requests are still under way. All clients pause meanwhile.
 const DRAIN_POLL: Duration = Duration::from_millis(10);
 /// How long the ports stay open after that. A client finds the new leader sooner after an error code than after a refused
@@ -40,7 +43,7 @@ impl Running {
         if let Some(leader) = &handing_over {
             leader.leadership.membership.begin_resigning();
         }
-        // Release waiting Fetch, JoinGroup and EndTxn requests first, or their connections would not finish.
+        // Release waiting Fetch and JoinGroup requests first, or their connections would not finish.
         self.broker.reader().begin_shutdown();
         self.broker.router().to_coordinator(CoordinatorMessage::PrepareStop);
         if let Some(leader) = handing_over {
@@ -48,7 +51,12 @@ impl Running {
             return Ok(());
         }
         self.stop.send_replace(true);
-        let finished = async { while self.tasks.join_next().await.is_some() {} };
+        let finished = async {
+            if timeout(ENDING, all_ended(&mut self.tasks)).await.is_err() {
+                self.broker.router().to_coordinator(CoordinatorMessage::RefuseUnfinished);
+                all_ended(&mut self.tasks).await;
+            }
+        };
         match &self.leader {
             None => finished.await,
             Some(leader) => tokio::select! {
@@ -60,7 +68,11 @@ impl Running {
     }
 
     async fn hand_over(self, mut leader: Leader) {
-        drop(timeout(leader.leadership.lease() / 2, self.drained()).await);
+        let patience = leader.leadership.lease() / 2;
+        if timeout(patience.min(ENDING), self.drained()).await.is_err() {
+            self.broker.router().to_coordinator(CoordinatorMessage::RefuseUnfinished);
+            drop(timeout(patience, self.drained()).await);
+        }
         self.threads.router.abandon();
         let has_resigned = leader.resign().await;
         // A leader that could not resign may have logged clients in with credentials that are out of date.
@@ -97,6 +109,10 @@ impl Running {
         self.tasks.shutdown().await;
         self.threads.abandon()
     }
+}
+
+async fn all_ended(tasks: &mut JoinSet<()>) {
+    while tasks.join_next().await.is_some() {}
 }
 
 pub(super) async fn stop_owners(threads: Threads, leader: Option<Leader>) -> Result<(), StartError> {

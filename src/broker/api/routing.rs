@@ -49,7 +49,6 @@ pub(crate) const fn route(api: Api) -> Route {
         | Api::TxnOffsetCommit
         | Api::DescribeTransactions
         | Api::OffsetCommit
-        | Api::OffsetFetch
         | Api::OffsetDelete
         | Api::JoinGroup
         | Api::SyncGroup
@@ -64,7 +63,8 @@ pub(crate) const fn route(api: Api) -> Route {
         | Api::ShareGroupHeartbeat
         | Api::AlterShareGroupOffsets
         | Api::DeleteShareGroupOffsets => Route::NotCoordinator,
-        Api::Metadata | Api::FindCoordinator => Route::Lookup,
+        // librdkafka never repeats an OffsetFetch after NOT_COORDINATOR, and its consumer then stays idle.
+        Api::Metadata | Api::FindCoordinator | Api::OffsetFetch => Route::Lookup,
         // An idempotent producer asks any broker for its id.
         Api::InitProducerId
         | Api::CreateTopics
@@ -135,11 +135,21 @@ pub(crate) fn answer(
     answered.unwrap_or_else(|close| Some(close.into()))
 }
 
+/// Whether a client may fail its transaction after NOT_COORDINATOR, as KafkaJS does. It looks the coordinator up before
+/// each such request, so only one that meets a hand-over needs to be forwarded.
+pub(crate) const fn is_never_repeated(api: Api) -> bool {
+    matches!(api, Api::AddOffsetsToTxn | Api::TxnOffsetCommit | Api::EndTxn)
+}
+
 /// Returns what a request gets instead of a closed connection when no leader answers it. FindCoordinator needs such an
 /// answer, because aiokafka gives up for good if that request's connection closes.
 pub(crate) fn answer_without_leader(call: &Call) -> Option<Handled> {
-    let has_answer = call.api == Api::FindCoordinator || route(call.api) == Route::Empty;
-    has_answer.then(|| refuse(call, Refusal::CoordinatorNotAvailable))?
+    match (route(call.api), call.api) {
+        (_, Api::OffsetFetch) => refuse(call, Refusal::CoordinatorLoadInProgress),
+        (Route::Empty, _) | (_, Api::FindCoordinator) => refuse(call, Refusal::CoordinatorNotAvailable),
+        (Route::NotCoordinator, _) => refuse(call, Refusal::NotCoordinator),
+        (Route::Local | Route::NotLeader | Route::Forward | Route::Lookup, _) => None,
+    }
 }
 
 /// Answers a request that has one error code for the whole.

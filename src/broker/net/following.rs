@@ -228,15 +228,17 @@ impl Shared {
         }
     }
 
-    /// Serves for a leader that resigns. It follows its successor for a moment, because an error doubles a client's backoff,
+    /// Serves for a leader that resigns. It forwards requests once its successor serves, because an error doubles a client's backoff,
     /// and some clients give up if a connection closes.
     async fn send_away(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
-        if let Some(handled) = self.redirect(peer, request.clone()) {
+        let meets_change = routing::is_never_repeated(request.api) && self.membership().lead() == Lead::Own;
+        if !meets_change && let Some(handled) = self.redirect(peer, request.clone()) {
             return Ok(handled);
         }
+        let route = if meets_change { Route::Forward } else { routing::route(request.api) };
         let passed_on = async {
             self.membership().view_when(|view| view.lead != Lead::Own).await;
-            self.pass_on(peer, request).await
+            self.pass_on(peer, request, route).await
         };
         tokio::select! {
             biased;
@@ -258,12 +260,11 @@ impl Shared {
         if let Some(handled) = is_answered.then(|| self.answer(peer, request.clone())).flatten() {
             return Ok(handled);
         }
-        self.pass_on(peer, request).await
+        self.pass_on(peer, request, route).await
     }
 
     /// Holds a request until a leader is reached, which may be this broker by then.
-    async fn pass_on(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
-        let route = routing::route(request.api);
+    async fn pass_on(&self, peer: &Arc<Peer>, request: Incoming, route: Route) -> Result<Handled, String> {
         let deadline = Dialer::deadline();
         let first_lead = self.membership().lead();
         loop {

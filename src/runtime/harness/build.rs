@@ -289,6 +289,8 @@ impl Harness {
     pub fn stop(&mut self) {
         self.deliver(Outgoing::Coordinator(CoordinatorMessage::PrepareStop));
         self.run_until_idle();
+        self.deliver(Outgoing::Coordinator(CoordinatorMessage::RefuseUnfinished));
+        self.run_until_idle();
         // A cluster's leader writes no recovery points.
         let parts: Vec<PartitionId> = self.parts.keys().copied().filter(|_| !self.options.is_cluster).collect();
         for part in parts {

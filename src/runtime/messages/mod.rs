@@ -92,9 +92,11 @@ pub enum CoordinatorMessage {
     SpaceAvailable,
     /// Asks the store to remove its copies of deleted rows.
     Erase,
-    /// Shutdown has begun. All waiting requests are told to retry.
+    /// Shutdown has begun. Waiting group members are told to retry, and transactions may still end.
     PrepareStop,
-    /// Like `PrepareStop`, and this turn is the last.
+    /// Like `PrepareStop`, and the requests that wait for the end of a transaction are told to retry too.
+    RefuseUnfinished,
+    /// Like `RefuseUnfinished`, and this turn is the last.
     Stop,
 }
 

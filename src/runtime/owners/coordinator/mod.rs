@@ -135,9 +135,18 @@ pub struct Coordinator {
     /// The dead-letter writer, while it waits for dead letters.
     dead_letter_writer: Option<ReplyTo>,
     disk_full: Option<String>,
-    /// Set during shutdown, when no request may be left waiting.
-    stopping: bool,
+    phase: Phase,
     faults: Option<Arc<Faults>>,
+}
+
+/// How far shutdown has come.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Phase {
+    Running,
+    /// No group member may be left waiting.
+    Draining,
+    /// No request may be left waiting.
+    Stopping,
 }
 
 /// How durable a turn's commit must be before its held messages are sent.
@@ -237,7 +246,7 @@ impl Coordinator {
             next_upkeep_mono_ms: 0,
             dead_letter_writer: None,
             disk_full: None,
-            stopping: false,
+            phase: Phase::Running,
             faults: None,
         }
     }
@@ -265,7 +274,7 @@ impl Coordinator {
             self.accept(message, now, try_seal, &mut turn, &mut steps, &mut earlier);
         }
         // A request that arrives after shutdown has begun must not be left waiting either.
-        if self.stopping && steps.iter().any(|step| matches!(step, Step::Request(..))) {
+        if self.phase != Phase::Running && steps.iter().any(|step| matches!(step, Step::Request(..))) {
             steps.push(Step::Stop);
         }
         self.complete_decisions(now, &mut turn, &mut steps);
@@ -282,7 +291,7 @@ impl Coordinator {
         for effect in effects {
             self.apply(effect, now, &mut changes, &mut turn);
         }
-        if self.stopping {
+        if self.phase == Phase::Stopping {
             self.refuse_waiters(&mut turn);
         }
         let woken = self.state.wake_share_fetches(&self.settings.groups);
@@ -396,8 +405,12 @@ impl Coordinator {
             CoordinatorMessage::Wake => {}
             CoordinatorMessage::SpaceAvailable => self.disk_full = None,
             CoordinatorMessage::Erase => self.store.request_erasure(),
-            CoordinatorMessage::PrepareStop | CoordinatorMessage::Stop => {
-                self.stopping = true;
+            CoordinatorMessage::PrepareStop => {
+                self.phase = self.phase.max(Phase::Draining);
+                steps.push(Step::Stop);
+            }
+            CoordinatorMessage::RefuseUnfinished | CoordinatorMessage::Stop => {
+                self.phase = Phase::Stopping;
                 self.refuse_unfinished(turn);
                 steps.push(Step::Stop);
             }

@@ -37,7 +37,7 @@ impl Coordinator {
                 reply(ShareReply::Acquired(state.acquire(ticket, offers, *allowance, &mut turn)));
             }
             // A shutdown closes all connections, and must not use up a delivery of their records.
-            ShareCommand::Disconnected(_) if self.stopping => {}
+            ShareCommand::Disconnected(_) if self.phase != super::Phase::Running => {}
             ShareCommand::Disconnected(connection) => state.end_sessions_of(*connection, &mut turn),
             ShareCommand::Describe(id) => reply(ShareReply::Group(state.share_group(id).cloned())),
             ShareCommand::Progress(id) => reply(ShareReply::Progress(state.share_progress(id, broker))),
