@@ -11,7 +11,7 @@ use oncelog_cluster::{Lifetime, Pace, Writer};
 use oncelog_config::{Cluster, Config};
 use oncelog_metrics::Metrics;
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::cluster::{Checkpointer, IdleLogs, Leadership, Rescuer, Schedule, Signing, Upkeep};
+use oncelog_runtime::cluster::{Checkpointer, IdleLogs, Leadership, Rescuer, Schedule, Signing, Succession, Upkeep};
 use oncelog_runtime::scheduler::partitions::Partitions;
 use oncelog_runtime::scheduler::router::{OnBroken, Router};
 use oncelog_store::StoreError;
@@ -27,6 +27,8 @@ const LATE_UPLOADS_MS: u64 = 250;
 const STALL_CHECK_MS: u64 = 1_000;
 const WITHDRAWAL: Duration = Duration::from_secs(1);
 const SUCCESSOR_POLL: Duration = Duration::from_millis(20);
+/// A successor takes tunnels only from a broker whose row has not expired.
+const POLLS_PER_RENEWAL: u32 = 50;
 /// How long followers that are stopped together with their leader may take to leave the roster.
 const FOLLOWERS_LEAVING: Duration = Duration::from_millis(250);
 /// Docker kills a process ten seconds after it has asked it to stop, and the resignation must fit in too.
@@ -299,16 +301,18 @@ impl Leader {
         }
     }
 
-    /// Waits until another broker leads after a resignation, and has the ports forward to it.
+    /// Waits until another broker serves after a resignation, and has the ports forward to it. Gives up if none is left.
     pub(super) async fn follow_successor(&self) {
-        loop {
-            let writer = Arc::clone(self.writer());
-            match on_thread("successor", move || writer.successor()).await {
-                Ok(Ok(None)) => tokio::time::sleep(SUCCESSOR_POLL).await,
-                Ok(Ok(Some(successor))) => return self.leadership.membership.follow_successor(successor),
-                Ok(Err(_)) | Err(_) => return tracing::debug!("clients are left to find the next leader themselves"),
+        for poll in 1_u32.. {
+            let leadership = Arc::clone(&self.leadership);
+            let renews = poll.is_multiple_of(POLLS_PER_RENEWAL);
+            match on_thread("successor", move || leadership.succession(renews)).await {
+                Ok(Ok(Succession::Pending)) => tokio::time::sleep(SUCCESSOR_POLL).await,
+                Ok(Ok(Succession::Serves(successor))) => return self.leadership.membership.follow_successor(*successor),
+                Ok(Ok(Succession::Nobody) | Err(_)) | Err(_) => break,
             }
         }
+        tracing::debug!("clients are left to find the next leader themselves");
     }
 }
 

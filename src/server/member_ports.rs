@@ -198,6 +198,8 @@ impl ClusterPorts {
         self.open()?;
         self.http.lead_with(admin::Port { state: State::Running(Arc::clone(ops)), gate }, console);
         self.member.membership.set_lead(Lead::Own);
+        // The last leader redirects clients until this broker's row says that it serves.
+        leadership.refresh_members();
         self.member.metrics.set_following(false, false);
         let Self { member, mut serving, tunnels, dialer, network: net, http, .. } = self;
         serving.spawn(|stopping| {

@@ -7,7 +7,8 @@
 //! 5. The journal is settled, and `meta.db` is marked clean. If an earlier step failed, the mark is not written.
 //!
 //! In cluster mode the leader resigns after step 1, and stops as in a crash. Its successor recovers in any case. A leader
-//! with followers resigns first, and then sends clients to them for a moment. One without takes a checkpoint before it resigns.
+//! with followers resigns first, and then redirects clients until one of them serves. One without
+//! takes a checkpoint before it resigns.
 
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -27,6 +28,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 const ENDING: Duration = Duration::from_secs(1);
 /// How often a hand-over looks whether requests are still under way. All clients pause meanwhile.
 const DRAIN_POLL: Duration = Duration::from_millis(10);
+/// How long a leader that has resigned waits for its successor to serve. Compose kills it after 30 s.
+const SUCCESSION: Duration = Duration::from_secs(20);
 /// How long the ports stay open after that. A client finds the new leader sooner after an error code than after a refused
 /// connection, which it first tries again with growing pauses.
 const REDIRECTING: Duration = Duration::from_millis(900);
@@ -76,12 +79,10 @@ impl Running {
         self.threads.router.abandon();
         let has_resigned = leader.resign().await;
         // A leader that could not resign may have logged clients in with credentials that are out of date.
-        let following = async {
-            if has_resigned {
-                leader.follow_successor().await;
-            }
-        };
-        drop(tokio::join!(timeout(REDIRECTING, following), sleep(REDIRECTING)));
+        if has_resigned && timeout(SUCCESSION, leader.follow_successor()).await.is_err() {
+            tracing::warn!("no other broker serves after {SUCCESSION:?}, so clients are left to find it themselves");
+        }
+        sleep(REDIRECTING).await;
         leader.leadership.membership.leave();
         sleep(LAST_ANSWERS).await;
         self.crash().await;

@@ -329,10 +329,16 @@ impl Writer {
         self.control.lock().withdraw(self.mirror.setup.node, self.mirror.setup.writer)
     }
 
-    /// Returns the broker that leads after this one has resigned, once its row says so.
-    pub fn successor(&self) -> Result<Option<Description>, Unavailable> {
-        let members = Description::all(&self.control.lock().announce(None, false)?);
-        Ok(members.into_iter().find(|member| member.leads && member.position > self.position()))
+    /// Returns the other members after a resignation. With a condition, it also renews this broker's row as a follower's.
+    pub fn remaining_members(&self, renewal: Option<Condition>) -> Result<Vec<Description>, Unavailable> {
+        let mut control = self.control.lock();
+        let roster = match renewal {
+            Some(condition) => announce(&mut **control, &self.mirror.setup, false, self.position(), condition)?,
+            None => control.announce(None, false)?,
+        };
+        let mut members = Description::all(&roster);
+        members.retain(|member| member.writer != self.mirror.setup.writer);
+        Ok(members)
     }
 
     /// Keeps of a stopped broker's row only that it is registered, and since when it is gone.

@@ -75,6 +75,8 @@ pub struct Condition {
     pub successor: Option<i32>,
     /// A command reads it here, because the bucket has it only after the next checkpoint.
     pub possible_loss: Option<PossibleLoss>,
+    /// Whether a leader does not serve yet.
+    pub is_recovering: bool,
 }
 
 /// Whether a member can write to the bucket. A follower tries that only while the leader cannot.
@@ -255,6 +257,7 @@ impl Description {
                     round_trip_us,
                     successor,
                     possible_loss: possible_loss.filter(|loss| loss.found_wall_ms >= 0),
+                    is_recovering: from.u8().is_some_and(|byte| byte != 0),
                 };
                 (Some(Contact { settings, ..contact }), condition)
             }
@@ -306,7 +309,7 @@ pub(crate) fn announce(
             body.u8(condition.fitness as u8).u8(condition.is_sending.into()).u8(condition.bucket as u8);
             body.i64(condition.round_trip_us.unwrap_or(-1)).i32(condition.successor.unwrap_or(-1));
             let loss = condition.possible_loss.unwrap_or(PossibleLoss { since_wall_ms: -1, found_wall_ms: -1 });
-            body.i64(loss.since_wall_ms).i64(loss.found_wall_ms);
+            body.i64(loss.since_wall_ms).i64(loss.found_wall_ms).u8(condition.is_recovering.into());
         }
     }
     journal.announce(Some(&Member { node: setup.node, writer: setup.writer, body: body.finish().into() }), leads)

@@ -305,6 +305,7 @@ impl Candidate {
             round_trip_us: self.round_trip_us,
             successor: None,
             possible_loss: self.follower.mirror().possible_loss(),
+            is_recovering: false,
         }
     }
 

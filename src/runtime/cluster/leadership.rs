@@ -21,7 +21,7 @@ use super::applied_rules::AppliedRules;
 use super::bucket_watch::{BucketLoss, has_successor};
 use super::outage::OutageWatch;
 use super::{
-    BucketAccess, Description, KnownMembers, Membership, RESIGNING, Standing, announce_ms, report,
+    BucketAccess, Description, KnownMembers, Lead, Membership, RESIGNING, Standing, announce_ms, report,
 };
 
 /// The pause between announcements while somebody waits for the roster.
@@ -50,6 +50,14 @@ impl Upkeep {
             Self::Trim => ("trimming fails", "the journal is trimmed again"),
         }
     }
+}
+
+/// What has become of the lead after a resignation.
+pub enum Succession {
+    /// A follower may still claim it, or has claimed it and recovers.
+    Pending,
+    Serves(Box<Description>),
+    Nobody,
 }
 
 /// All rows expire during an outage of the database. The members need a moment to renew them afterwards.
@@ -232,6 +240,7 @@ impl Leadership {
             is_sending: self.writer.is_sending(),
             bucket: if self.lacks_bucket() { BucketAccess::Fails } else { BucketAccess::Untried },
             successor,
+            is_recovering: self.membership.lead() == Lead::Recovering,
             possible_loss: self.writer.mirror().possible_loss(),
             ..Condition::default()
         });
@@ -367,6 +376,18 @@ impl Leadership {
         }
         self.handover.notify_one();
         Ok(nodes)
+    }
+
+    /// Reads the roster after a resignation, and renews this broker's row if asked to. This blocks.
+    pub fn succession(&self, renews: bool) -> Result<Succession, Unavailable> {
+        let renewal = renews.then(|| Condition { successor: *self.successor.lock(), ..Condition::default() });
+        let members = self.writer.remaining_members(renewal)?;
+        let serves = |it: &&Description| it.leads && it.position > self.writer.position() && !it.condition.is_recovering;
+        Ok(match members.iter().find(serves) {
+            Some(successor) => Succession::Serves(Box::new(successor.clone())),
+            None if members.iter().any(|member| member.condition.standing > Standing::Joining) => Succession::Pending,
+            None => Succession::Nobody,
+        })
     }
 
     pub(super) fn set_bucket_loss(&self, loss: BucketLoss) {

@@ -37,7 +37,7 @@ pub use candidate::{Candidacy, Candidate};
 pub use checkpointer::{Checkpointer, Schedule};
 pub use followed::FollowedLogs;
 pub use idle_logs::IdleLogs;
-pub use leadership::{Leadership, REGISTERED_MS, Upkeep};
+pub use leadership::{Leadership, REGISTERED_MS, Succession, Upkeep};
 pub use log_follower::{LogFollower, Opened, Opening};
 pub use membership::{HOLD_MS, KnownMembers, LINGER_MS, Lead, Membership, RESIGNING};
 pub use metered::{metered_journal, metered_objects};
