@@ -77,6 +77,8 @@ pub struct Condition {
     pub possible_loss: Option<PossibleLoss>,
     /// Whether a leader does not serve yet.
     pub is_recovering: bool,
+    /// The journal's end when a follower had caught up for the first time. It orders the starts without comparing clocks.
+    pub joined_at: i64,
 }
 
 /// Whether a member can write to the bucket. A follower tries that only while the leader cannot.
@@ -258,6 +260,7 @@ impl Description {
                     successor,
                     possible_loss: possible_loss.filter(|loss| loss.found_wall_ms >= 0),
                     is_recovering: from.u8().is_some_and(|byte| byte != 0),
+                    joined_at: from.i64().unwrap_or(0),
                 };
                 (Some(Contact { settings, ..contact }), condition)
             }
@@ -310,6 +313,7 @@ pub(crate) fn announce(
             body.i64(condition.round_trip_us.unwrap_or(-1)).i32(condition.successor.unwrap_or(-1));
             let loss = condition.possible_loss.unwrap_or(PossibleLoss { since_wall_ms: -1, found_wall_ms: -1 });
             body.i64(loss.since_wall_ms).i64(loss.found_wall_ms).u8(condition.is_recovering.into());
+            body.i64(condition.joined_at);
         }
     }
     journal.announce(Some(&Member { node: setup.node, writer: setup.writer, body: body.finish().into() }), leads)

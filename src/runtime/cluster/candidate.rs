@@ -23,7 +23,7 @@ const IDLE_POLL_MS: u64 = 25;
 const RETRY_MS: u64 = 250;
 /// After an outage of the database, the leader gets this many more leases to reconnect first.
 const OUTAGE_LEASES: i64 = 2;
-/// The head start of a follower that is nearer to the database.
+/// The head start of a follower that would be the better leader.
 const HEAD_START_MS: i64 = 250;
 const FOLLOWING: &str = "following another broker";
 
@@ -43,6 +43,7 @@ pub struct Candidate {
     /// How long it last took to read what the journal had at an announcement.
     catch_up_ms: i64,
     round_trip_us: Option<i64>,
+    joined_at: Option<i64>,
     metrics: Arc<Metrics>,
     activity: Activity,
     /// What keeps it from claiming or from serving.
@@ -106,6 +107,7 @@ impl Candidate {
             renewal: None,
             catch_up_ms: 0,
             round_trip_us: None,
+            joined_at: None,
             metrics,
             activity: Activity::Reading,
             obstacle: None,
@@ -265,7 +267,7 @@ impl Candidate {
         let mirror = self.follower.mirror();
         match who_claims_first(view, mirror.node_id(), mirror.writer_id(), standing, resigned) {
             First::This => 0,
-            First::Nearer => HEAD_START_MS.min(self.lease_ms / 4),
+            First::Better => HEAD_START_MS.min(self.lease_ms / 4),
             First::NamedOrWarm => self.lease_ms,
         }
     }
@@ -275,6 +277,7 @@ impl Candidate {
         let read = self.follower.last_read().number;
         if let Some(renewal) = self.renewal.take_if(|it| it.last <= read || is_in(Bug::LeaseRenewedWhileBehind)) {
             self.catch_up_ms = self.behind_ms(&renewal);
+            self.joined_at.get_or_insert(renewal.last);
             self.membership.set_current_until(renewal.end_mono_ms);
             if renewal.has_row {
                 self.membership.renew(renewal.end_mono_ms);
@@ -306,6 +309,7 @@ impl Candidate {
             successor: None,
             possible_loss: self.follower.mirror().possible_loss(),
             is_recovering: false,
+            joined_at: self.joined_at.unwrap_or(0),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Which follower claims a vacant lead first. All compare the same rows, so no two wait for each other.
 
-use oncelog_cluster::members::{Description, Standing};
+use oncelog_cluster::members::{Condition, Standing};
 
 use super::KnownMembers;
 
@@ -10,8 +10,9 @@ const NEARER_US: i64 = 500;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum First {
     This,
-    /// A warm follower that is nearer to the database.
-    Nearer,
+    /// A warm follower that is nearer to the database, or one that is as near and has started later. A rolling restart has
+    /// passed that one already.
+    Better,
     /// The follower that a hand-over names, or a warm one while this one is cold.
     NamedOrWarm,
 }
@@ -26,15 +27,17 @@ pub(super) fn who_claims_first(
 ) -> First {
     let row_of = |writer: i64| view.members.iter().find(|it| it.writer == writer);
     let named = resigned.and_then(row_of).and_then(|leader| leader.condition.successor);
-    let mut warm = view.followers().map(|(it, _)| it).filter(|it| it.condition.standing == Standing::Warm);
-    let own_us = row_of(writer).and_then(|own| own.condition.round_trip_us);
-    let is_nearer =
-        |it: &Description| it.condition.round_trip_us.zip(own_us).is_some_and(|(us, own)| us + NEARER_US < own);
+    let warm = || view.followers().map(|(it, _)| it.condition).filter(|it| it.standing == Standing::Warm);
+    let is_far = |it: &Condition| {
+        warm().any(|other| other.round_trip_us.zip(it.round_trip_us).is_some_and(|(us, own)| us + NEARER_US < own))
+    };
+    let is_outdone =
+        |own: &Condition| is_far(own) || warm().any(|other| other.joined_at > own.joined_at && !is_far(&other));
     match named {
         Some(named) if named == node => First::This,
         Some(_) => First::NamedOrWarm,
-        None if standing != Standing::Warm => warm.next().map_or(First::This, |_| First::NamedOrWarm),
-        None if warm.any(is_nearer) => First::Nearer,
+        None if standing != Standing::Warm => warm().next().map_or(First::This, |_| First::NamedOrWarm),
+        None if row_of(writer).is_some_and(|own| is_outdone(&own.condition)) => First::Better,
         None => First::This,
     }
 }
@@ -42,9 +45,9 @@ pub(super) fn who_claims_first(
 #[cfg(test)]
 mod tests {
     use oncelog_cluster::members::Standing::{Cold, Warm};
-    use oncelog_cluster::members::{Condition, Contact};
+    use oncelog_cluster::members::{Contact, Description};
 
-    use super::First::{NamedOrWarm, Nearer, This};
+    use super::First::{Better, NamedOrWarm, This};
     use super::*;
 
     fn row(node: i32, condition: Condition) -> Description {
@@ -64,7 +67,7 @@ mod tests {
     #[test]
     fn the_named_follower_claims_first_and_otherwise_the_nearest_warm_one() {
         for (what, successor, resigned, followers, expected) in [
-            ("one is nearer", None, None, [(Warm, Some(2_000)), (Warm, Some(300))], [Nearer, This]),
+            ("one is nearer", None, None, [(Warm, Some(2_000)), (Warm, Some(300))], [Better, This]),
             ("both are about as near", None, None, [(Warm, Some(700)), (Warm, Some(300))], [This, This]),
             ("an earlier release tells no time", None, None, [(Warm, Some(2_000)), (Warm, None)], [This, This]),
             ("the nearer one is cold", None, None, [(Warm, Some(2_000)), (Cold, Some(300))], [This, NamedOrWarm]),
@@ -81,7 +84,7 @@ mod tests {
                 Some(2),
                 None,
                 [(Warm, Some(2_000)), (Warm, Some(300))],
-                [Nearer, This],
+                [Better, This],
             ),
         ] {
             let mut members = vec![row(1, Condition { standing: Warm, successor, ..Condition::default() })];
@@ -91,6 +94,23 @@ mod tests {
             let view = KnownMembers { members: members.into(), ..KnownMembers::default() };
             let asked = |it: &Description| who_claims_first(&view, it.node, it.writer, it.condition.standing, resigned);
             assert_eq!([asked(&view.members[1]), asked(&view.members[2])], expected, "{what}");
+        }
+    }
+
+    #[test]
+    fn of_followers_that_are_about_as_near_the_one_that_started_last_claims_first() {
+        for (what, followers, expected) in [
+            ("both are near", [(Warm, 700, 9), (Warm, 300, 5)], [This, Better]),
+            ("the last is far", [(Warm, 2_000, 9), (Warm, 300, 5)], [Better, This]),
+            ("the last is cold", [(Cold, 300, 9), (Warm, 300, 5)], [NamedOrWarm, This]),
+            ("an earlier release tells no start", [(Warm, 300, 0), (Warm, 300, 5)], [Better, This]),
+        ] {
+            let member = |(node, (standing, us, joined_at))| {
+                row(node, Condition { standing, round_trip_us: Some(us), joined_at, ..Condition::default() })
+            };
+            let view = KnownMembers { members: (2..).zip(followers).map(member).collect(), ..KnownMembers::default() };
+            let asked = |it: &Description| who_claims_first(&view, it.node, it.writer, it.condition.standing, None);
+            assert_eq!([asked(&view.members[0]), asked(&view.members[1])], expected, "{what}");
         }
     }
 }
