@@ -5,6 +5,7 @@ use oncelog_wire::transactions::AddOffsets;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult, undecodable};
 use super::service::Handled;
+use super::stuck_producer;
 use super::traces::TraceFact;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
@@ -15,5 +16,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     call.trace(TraceFact::Transaction(transactional_id));
     call.trace(TraceFact::Producer(producer));
     let verdict = ctx.broker.add_to_txn(id, producer, Addition::Group(group.into()), call.client()).await;
+    if verdict.is_ok() {
+        stuck_producer::await_offsets(&call.peer.state);
+    }
     Ok(Handled::of_body(AddOffsets::response(call.version, Codes::new(ctx, call).of(verdict.err()))))
 }

@@ -71,6 +71,7 @@ mod share_groups;
 mod share_offsets;
 mod streams_group_describe;
 mod streams_group_heartbeat;
+mod stuck_producer;
 mod sync_group;
 mod throttle;
 mod topic_keys;
@@ -135,8 +136,15 @@ impl Service for Handlers {
         Some(&self.ctx.broker.router().rounds)
     }
 
-    fn cut_off(&self) -> Option<Pin<Box<dyn Future<Output = String> + Send + '_>>> {
-        Some(Box::pin(self.ctx.broker.leadership()?.cut_off()))
+    fn cut_off<'a>(&'a self, peer: &'a Peer) -> Option<Pin<Box<dyn Future<Output = String> + Send + 'a>>> {
+        let broker = &self.ctx.broker;
+        Some(Box::pin(async move {
+            tokio::select! {
+                biased;
+                Some(why) = async { Some(broker.leadership()?.cut_off().await) } => why,
+                why = stuck_producer::found(broker, &peer.state) => why,
+            }
+        }))
     }
 
     fn hold(&self) -> Option<Pin<Box<dyn Future<Output = ()> + Send + '_>>> {

@@ -14,6 +14,7 @@ use oncelog_wire::fetch_response::Payload;
 
 use super::allotment::Allotment;
 use super::presence::Presence;
+use super::stuck_producer::AwaitedOffsets;
 use super::throttle::Mute;
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -66,6 +67,7 @@ pub struct ConnectionState {
     pub txn_client: OnceLock<Arc<TxnClient>>,
     /// The first transactional id that it named, which later requests share.
     pub transactional_id: OnceLock<TransactionalId>,
+    pub awaited_offsets: AwaitedOffsets,
     /// Set once the connection has opened a share session.
     pub share_sessions: OnceLock<SessionsGuard>,
     /// Set once the client has fetched on this connection, or has committed on it as a consumer.
@@ -177,8 +179,8 @@ pub trait Service: Send + Sync + 'static {
         None
     }
 
-    /// In cluster mode, resolves with the reason once the connection's client should look for another broker.
-    fn cut_off(&self) -> Option<Pin<Box<dyn Future<Output = String> + Send + '_>>> {
+    /// Resolves with the reason once the connection must close, so that its client looks for its brokers again.
+    fn cut_off<'a>(&'a self, _peer: &'a Peer) -> Option<Pin<Box<dyn Future<Output = String> + Send + 'a>>> {
         None
     }
 

@@ -72,7 +72,7 @@ where
     let writing = responses::write(write, &pipeline, peer, net, &activity);
     tokio::pin!(reading, writing);
     let idle = async {
-        let cut_off = async { Some(net.service.cut_off()?.await) };
+        let cut_off = async { Some(net.service.cut_off(peer)?.await) };
         tokio::select! {
             biased;
             () = activity.idle(net.limits.idle_timeout()) => CloseReason::Idle(net.limits.idle_timeout()),

@@ -114,8 +114,8 @@ impl Service for Following {
         Some(&self.0.rounds)
     }
 
-    fn cut_off(&self) -> Option<Pin<Box<dyn Future<Output = String> + Send + '_>>> {
-        let as_leader = || self.0.handlers.get().and_then(|handlers| handlers.cut_off());
+    fn cut_off<'a>(&'a self, peer: &'a Peer) -> Option<Pin<Box<dyn Future<Output = String> + Send + 'a>>> {
+        let as_leader = || self.0.handlers.get().and_then(|handlers| handlers.cut_off(peer));
         let as_follower = async move {
             tokio::select! {
                 biased;

@@ -126,6 +126,11 @@ impl Ongoing {
         Self { number, started_wall_ms: now.wall_ms, since_mono_ms: now.mono_ms, ..EMPTY.clone() }
     }
 
+    pub fn groups_without_offsets(&self) -> Vec<GroupId> {
+        let with_offsets: SortedSet<&GroupId> = self.staged.keys().map(|key| &key.group).collect();
+        self.groups.iter().filter(|group| !with_offsets.contains(group)).cloned().collect()
+    }
+
     /// Returns how long the transaction has been open, across restarts.
     pub fn age_ms(&self, now: Now) -> i64 {
         now.ms_since(self.started_wall_ms, self.since_mono_ms)

@@ -270,6 +270,11 @@ impl Broker {
         expect_reply!(Reply::Txns, self.query(StateQuery::Txns(ids)).await?)
     }
 
+    /// See [`StateQuery::GroupsWithoutOffsets`].
+    pub async fn groups_without_offsets(&self, id: TransactionalId) -> Result<Vec<GroupId>, Refusal> {
+        expect_reply!(Reply::GroupIds, self.query(StateQuery::GroupsWithoutOffsets(id)).await?)
+    }
+
     /// ListTransactions, unfiltered.
     pub async fn list_txns(&self) -> Result<Vec<TxnDescription>, Refusal> {
         let txns = expect_reply!(Reply::Txns, self.query(StateQuery::AllTxns).await?)?;

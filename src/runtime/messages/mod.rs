@@ -296,6 +296,8 @@ pub enum StateQuery {
     Find(TxnFilter),
     /// The transactional ids that own these producer ids.
     Owners(Vec<i64>),
+    /// The groups that the id's open transaction has added, and for which it has no offsets.
+    GroupsWithoutOffsets(TransactionalId),
     /// The transactions that ended without their producer, and are still kept.
     Unfinished,
     /// One page of visible committed offsets, starting at this key.

@@ -14,6 +14,7 @@ use oncelog_engine::quota::QuotaChange;
 use oncelog_engine::txn::LAST_EPOCH;
 use oncelog_engine::txn::end::MarkerState;
 use oncelog_engine::txn::lost::Stage;
+use oncelog_engine::txn::{Ongoing, Txn};
 use oncelog_engine::{Now, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TopicId, TopicName, TransactionalId};
 
 use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects, FlushLevel, ROWS_PER_TURN};
@@ -328,6 +329,10 @@ impl Coordinator {
             StateQuery::Owners(producers) => {
                 let owners = producers.iter().filter_map(|producer| self.state.owner_of(*producer).cloned());
                 self.describe_txns(&owners.collect::<Vec<_>>())
+            }
+            StateQuery::GroupsWithoutOffsets(id) => {
+                let open = self.state.txns.get(id).and_then(Txn::ongoing);
+                Reply::GroupIds(open.map(Ongoing::groups_without_offsets).unwrap_or_default())
             }
             StateQuery::Unfinished => Reply::Unfinished(
                 self.state.all_unfinished().filter(|kept| !self.state.is_repeated(&kept.txn)).collect(),
