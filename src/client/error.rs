@@ -27,7 +27,7 @@ pub enum ClientError {
     LoginRefused(String),
     #[error("{what}: the connection broke: {error}")]
     Disconnected { what: &'static str, error: io::Error },
-    #[error("{what}: no response within {after:?}")]
+    #[error("{what}: no response within {after:?}; the broker's /readyz says whether it waits for its database")]
     TimedOut { what: &'static str, after: Duration },
     /// The request cannot be encoded, or the response is malformed or incomplete.
     #[error("{what}: {why}")]

@@ -9,7 +9,7 @@ use crate::Now;
 /// producer's transaction still times out.
 pub const COUNTED_MS: i64 = 1_000;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PauseCause {
     /// The coordinator has had no turn, as in a stopped process.
     Process,

@@ -109,11 +109,20 @@ pub struct DiskFaults {
     all_cached: Arc<AtomicBool>,
     is_suspended: Arc<AtomicBool>,
     struck: Arc<AtomicU64>,
+    /// The calls that wait while `stall_gate` is locked.
+    stalled: Arc<Mutex<Option<(Operation, String)>>>,
+    stall_gate: Arc<Mutex<()>>,
 }
 
 impl DiskFaults {
     pub fn add(&self, rule: Rule) {
         self.rules.lock().push(rule);
+    }
+
+    /// Makes this operation wait on all paths that contain `path`, until the result is dropped.
+    pub fn stall(&self, operation: Operation, path: &str) -> impl Drop {
+        *self.stalled.lock() = Some((operation, path.to_owned()));
+        self.stall_gate.lock()
     }
 
     /// While this is on, a non-blocking read finds every byte. The kernel may evict any page at any time, so a test that
@@ -167,6 +176,9 @@ impl DiskFaults {
             recorded.push((operation, path.to_path_buf()));
         }
         let path = path.to_string_lossy();
+        if self.stalled.lock().as_ref().is_some_and(|(stalled, part)| *stalled == operation && path.contains(part)) {
+            drop(self.stall_gate.lock());
+        }
         for rule in self.rules.lock().iter_mut() {
             if rule.operation != operation || !path.contains(&rule.path) || rule.times == Some(0) {
                 continue;

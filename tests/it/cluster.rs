@@ -286,6 +286,8 @@ fn a_leader_that_is_cut_off_sends_its_clients_away_and_goes_on_later() {
     let (broker, mut client) = leader(|_| {});
     let open = begin(&mut client, "open");
     let mut waiting = broker.connect();
+    // Without the bucket, a lone leader cannot tell that it has no successor.
+    broker.back_ends.objects.set_away(true);
     broker.back_ends.journal.set_away(true);
     waiting.send::<ProduceRequest>(9, &produce_request("t", 0, None, Batch::plain(1).bytes()));
     assert!(waiting.ended().received.is_empty(), "the request in flight gets no answer");

@@ -51,6 +51,7 @@ mod members;
 mod named_ids;
 mod names;
 mod operators;
+mod pauses;
 mod process;
 mod produce_consume;
 mod produce_files;

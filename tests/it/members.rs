@@ -4,6 +4,7 @@ mod capacity;
 mod defaults;
 mod doubt;
 mod failures;
+mod outages;
 mod replicas;
 mod settings;
 mod trust;
@@ -27,7 +28,7 @@ use oncelog_config::{
 };
 use oncelog_engine::access::{CredentialChange, ScramMechanism};
 use oncelog_runtime::audit::Author;
-use oncelog_runtime::cluster::{Contact, Description, Standing};
+use oncelog_runtime::cluster::{Contact, Description, Standing, Succession};
 use oncelog_server::{BackEnds, Dependencies, Running, StartError, start};
 use oncelog_test_support::child::{eventually, free_port, page, series};
 use oncelog_test_support::error_codes::{
@@ -240,12 +241,11 @@ fn a_handover_keeps_transactions_and_the_successors_connections() {
     follower.runtime.block_on(leader.running().handover_requested());
     let membership = Arc::clone(&leader.running().broker.leadership().unwrap().membership);
     membership.begin_resigning();
-    assert_eq!(first.end_txn("a", producer, true), NOT_COORDINATOR);
+    assert_eq!(first.add_partitions("a", producer, &[("t", 0)]), [NOT_COORDINATOR]);
     assert_eq!(first.produce("t", 0, Some("a"), &Batch::transactional(producer, 1, 1)).code, NOT_LEADER_OR_FOLLOWER);
     let found = std::thread::spawn(move || find_coordinator(&mut first));
     leader.stop();
-    // A slow machine may take longer to replace the leader than that waits.
-    assert!([(0, 2), (COORDINATOR_NOT_AVAILABLE, -1)].contains(&found.join().unwrap()));
+    assert_eq!(found.join().unwrap(), (0, 2));
     let metadata = kept.metadata(None, false);
     assert_eq!((metadata.controller_id.0, metadata.brokers.len()), (2, 1));
     assert_eq!((kept.end_txn_retrying("a", producer, true), kept.read_all("t", 0, ReadCommitted).len()), (0, 1));
@@ -291,10 +291,14 @@ fn a_leader_that_has_resigned_forwards_to_its_successor() {
     let leader = leader(|_| {});
     let _follower = follower(&leader, 2);
     let (mut client, leadership) = (leader.connect(), leader.running().broker.leadership().unwrap());
-    assert_eq!((find_coordinator(&mut client), leadership.writer.successor().unwrap()), ((0, 1), None));
+    let successor = || match leadership.succession(false).unwrap() {
+        Succession::Serves(successor) => Some(*successor),
+        Succession::Pending | Succession::Nobody => None,
+    };
+    assert_eq!((find_coordinator(&mut client), successor()), ((0, 1), None));
     leadership.membership.begin_resigning();
     leadership.writer.resign().unwrap();
-    leadership.membership.follow_successor(eventually("a successor", || leadership.writer.successor().unwrap()));
+    leadership.membership.follow_successor(eventually("a successor", successor));
     assert_eq!((find_coordinator(&mut client), client.create_topic("t", 1)), ((0, 2), 0));
     let metadata = client.metadata(None, false);
     assert_eq!((metadata.controller_id.0, metadata.brokers.len()), (2, 1));

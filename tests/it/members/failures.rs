@@ -135,9 +135,10 @@ fn await_outage(leader: &TestBroker) {
     eventually("an outage", || is_cut_off().then_some(()));
 }
 
-/// The end of the lease closes the connections that were opened before it.
+/// Without the bucket, a lone leader cannot tell that it has no successor, so it closes its connections.
 fn cut_off(leader: &TestBroker) {
     let earlier = leader.connect();
+    leader.back_ends.objects.set_away(true);
     leader.back_ends.journal.set_away(true);
     await_outage(leader);
     assert!(earlier.ended().received.is_empty());
@@ -187,8 +188,7 @@ fn a_leader_without_its_database_logs_clients_in_but_rejects_no_password() {
     let leader = leader(|config| (secure(config), config.cluster.lease_ms = 3_000).0);
     set_password(&leader, &Runtime::new().unwrap(), "right");
     assert_eq!(log_in(&mut leader.connect(), "wrong"), Some(SASL_AUTHENTICATION_FAILED));
-    leader.back_ends.journal.set_away(true);
-    await_outage(&leader);
+    cut_off(&leader);
     let mut client = eventually("a login", || {
         let mut client = leader.connect();
         log_in(&mut client, "right").map(|_| client)

@@ -11,10 +11,9 @@ use oncelog_engine::coordinator::memory::StateKind;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::group::STATE_NAMES;
 use oncelog_engine::quota::QuotaChange;
-use oncelog_engine::txn::LAST_EPOCH;
 use oncelog_engine::txn::end::MarkerState;
 use oncelog_engine::txn::lost::Stage;
-use oncelog_engine::txn::{Ongoing, Txn};
+use oncelog_engine::txn::{LAST_EPOCH, Ongoing, Txn};
 use oncelog_engine::{Now, PartitionId, Refusal, ReplyTo, SortedMap, SortedSet, TopicId, TopicName, TransactionalId};
 
 use super::{AfterCommit, CatalogChange, Coordinator, CoordinatorTurn, Effects, FlushLevel, ROWS_PER_TURN};

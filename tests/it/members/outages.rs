@@ -1,0 +1,178 @@
+//! What clients meet while the database is away, and while the leader changes.
+
+use std::io::ErrorKind;
+use std::sync::Arc;
+use std::sync::mpsc::channel;
+use std::time::Duration;
+
+use kafka_protocol::messages::{
+    AddOffsetsToTxnRequest, HeartbeatRequest, MetadataRequest, ProduceRequest, TxnOffsetCommitRequest,
+};
+use oncelog_clock::Clock;
+use oncelog_cluster::backend::Row;
+use oncelog_config::Config;
+use oncelog_server::BackEnds;
+use oncelog_test_support::child::until;
+use oncelog_test_support::error_codes::{COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR, SASL_AUTHENTICATION_FAILED};
+use parking_lot::Mutex;
+
+use super::{LONG_LEASE_MS, follower, follower_on, leader, log_in, metric, secure, set_password, spawn_follower};
+use crate::broker::TestBroker;
+use crate::pauses::short_session;
+use crate::raw::batch::Batch;
+use crate::raw::data::{Appended, produce_request};
+use crate::raw::txn::{Member, add_offsets_request, txn_offset_commit_request};
+use crate::raw::{Client, text};
+
+fn short_lease(config: &mut Config) {
+    config.cluster.lease_ms = 4_000;
+}
+
+fn await_silence(leader: &TestBroker, ms: i64) {
+    until("an outage", || leader.running().broker.leadership().unwrap().writer.silent_ms() > ms);
+}
+
+fn with_database(leader: &TestBroker) -> BackEnds {
+    BackEnds { connect: leader.back_ends.journal.unaffected(), ..leader.back_ends.connect() }
+}
+
+#[test]
+fn requests_wait_while_no_member_has_the_database() {
+    for nodes in [&[][..], &[2, 3]] {
+        let leader = leader(short_lease);
+        let followers: Vec<_> = nodes.iter().map(|node| follower(&leader, *node)).collect();
+        let [mut ender, mut writer, mut consumer, mut quitter] = [(); 4].map(|()| leader.connect());
+        let mut of_followers: Vec<Client> = followers.iter().map(|it| Client::connect(it.kafka)).collect();
+        assert_eq!(ender.create_topic("t", 1), 0);
+        let producer = ender.init_producer(Some("a"), 6_000).1;
+        let member = short_session(&mut consumer);
+        assert_eq!(ender.add_partitions("a", producer, &[("t", 0)]), [0]);
+
+        leader.back_ends.journal.set_away(true);
+        await_silence(&leader, 5_000);
+        let plain = |records| produce_request("t", 0, None, Batch::plain(records).bytes());
+        quitter.send(9, &plain(100));
+        drop(quitter);
+        let written = [1, 2, 3].map(|records| writer.send(9, &plain(records)));
+        let beat = HeartbeatRequest::default().with_group_id(text("g").into()).with_member_id(text(&member.id));
+        let beaten = consumer.send(4, &beat.with_generation_id(member.generation));
+        of_followers.push(leader.connect());
+        let asked: Vec<_> = (of_followers.iter_mut())
+            .map(|client| (client.api_versions().error_code, client.send(9, &MetadataRequest::default())))
+            .collect();
+        await_silence(&leader, 8_000);
+        leader.back_ends.journal.set_away(false);
+
+        let offsets = written.map(|sent| Appended::of(&writer.receive::<ProduceRequest>(sent)).base_offset);
+        assert_eq!(offsets, [0, 1, 3], "in order, and without the request of the client that has left");
+        assert_eq!(consumer.receive::<HeartbeatRequest>(beaten).error_code, 0);
+        assert_eq!(ender.end_txn("a", producer, true), 0);
+        for (mut client, (code, sent)) in of_followers.into_iter().zip(asked) {
+            assert_eq!((code, client.receive::<MetadataRequest>(sent).controller_id.0), (0, 1));
+        }
+        until("a count", || metric(leader.admin(), r#"oncelog_pauses_total{cause="database"}"#) > 0.0);
+    }
+}
+
+#[test]
+fn a_leader_sends_its_clients_away_unless_every_member_says_that_it_lacks_the_database() {
+    for is_gone in [false, true] {
+        let leader = leader(short_lease);
+        let lacking = follower(&leader, 2);
+        let silent = follower_on(&leader, 3, with_database(&leader), |config| config.cluster.lease_ms = LONG_LEASE_MS);
+        let mut clients = [leader.connect(), Client::connect(lacking.kafka)];
+        clients.iter_mut().for_each(|client| drop(client.metadata(None, false)));
+        leader.back_ends.journal.set_away(true);
+        if is_gone {
+            silent.started.abort();
+        }
+        for client in clients {
+            assert!(client.ended().received.is_empty());
+        }
+        // franz-go would give up after the end of the stream.
+        let mut late = Client::connect(lacking.kafka);
+        assert_eq!(late.api_versions().error_code, 0);
+        assert_eq!(late.try_call(9, &MetadataRequest::default()).unwrap_err().kind(), ErrorKind::ConnectionReset);
+        let mut late = Client::connect(lacking.kafka);
+        assert_eq!(late.offset_fetch("g", "t", 0, true).0, COORDINATOR_LOAD_IN_PROGRESS);
+    }
+}
+
+#[test]
+fn a_lone_leader_sends_its_clients_away_once_a_broker_that_it_never_saw_leads() {
+    for node in [1, 2] {
+        let leader = leader(short_lease);
+        let client = leader.connect();
+        leader.back_ends.journal.set_away(true);
+        let _stranger = spawn_follower(&leader, node, (with_database(&leader), Clock::system()), |_| {});
+        assert!(client.ended().received.is_empty(), "node {node}");
+    }
+}
+
+#[test]
+fn a_login_on_a_follower_waits_for_the_database() {
+    let leader = leader(|config| (secure(config), short_lease(config)).0);
+    let follower = follower(&leader, 2);
+    set_password(&leader, &follower.runtime, "right");
+    leader.back_ends.journal.set_away(true);
+    await_silence(&leader, 5_000);
+    let logins = ["right", "wrong"].map(|password| {
+        let mut client = Client::connect(follower.kafka);
+        std::thread::spawn(move || log_in(&mut client, password))
+    });
+    await_silence(&leader, 7_000);
+    assert!(!logins.iter().any(|login| login.is_finished()), "its credentials may be out of date");
+    leader.back_ends.journal.set_away(false);
+    assert_eq!(logins.map(|login| login.join().unwrap()), [Some(0), Some(SASL_AUTHENTICATION_FAILED)]);
+}
+
+#[test]
+fn a_follower_forwards_offset_fetch() {
+    let leader = leader(|_| {});
+    let follower = follower(&leader, 2);
+    let mut client = leader.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    let producer = client.owner("a");
+    assert_eq!(client.add_offsets("a", producer, "g"), 0);
+    assert_eq!(client.txn_offset_commit("a", producer, "g", &Member::default(), ("t", 0, 7)), 0);
+    assert_eq!(client.end_txn("a", producer, true), 0);
+    assert_eq!(Client::connect(follower.kafka).offset_fetch("g", "t", 0, true), (0, 7));
+}
+
+#[test]
+fn requests_that_meet_a_slow_handover_are_answered_by_the_successor() {
+    let mut leader = leader(|_| {});
+    let _successor = follower(&leader, 2);
+    let [mut ender, mut adder, mut stager, mut member] = [(); 4].map(|()| leader.connect());
+    assert_eq!(ender.create_topic("t", 1), 0);
+    let [ending, adding, staging] = ["ends", "adds", "stages"].map(|id| ender.owner(id));
+    assert_eq!([ender.add_offsets("ends", ending, "g"), ender.add_offsets("stages", staging, "g")], [0, 0]);
+
+    // The successor's claim passes, and its recovery takes longer than a former leader's ports stay open otherwise.
+    let leadership = leader.running().broker.leadership().unwrap();
+    let (own, seen) = (leadership.writer.mirror().writer_id(), Mutex::new(0));
+    let (slow, is_slow) = channel();
+    leader.back_ends.journal.before_append(Some(Arc::new(move |row: &Row| {
+        let mut seen = seen.lock();
+        *seen += usize::from(row.at.writer != own);
+        if *seen == 2 {
+            slow.send(()).unwrap();
+            std::thread::sleep(Duration::from_secs(3));
+        }
+    })));
+    let asked = std::thread::spawn(move || {
+        is_slow.recv().unwrap();
+        assert_eq!(member.heartbeat("g", &Member::default()), NOT_COORDINATOR);
+        let ended = ender.send_end("ends", ending, true);
+        let added = adder.send(3, &add_offsets_request("adds", adding, "g"));
+        let staged = stager.send(3, &txn_offset_commit_request("stages", staging, "g", &Member::default(), ("t", 0, 1)));
+        assert_eq!(member.metadata(None, false).controller_id.0, 2);
+        [
+            ender.received_end(ended),
+            adder.receive::<AddOffsetsToTxnRequest>(added).error_code,
+            stager.receive::<TxnOffsetCommitRequest>(staged).topics[0].partitions[0].error_code,
+        ]
+    });
+    leader.stop();
+    assert_eq!(asked.join().unwrap(), [0; 3]);
+}
