@@ -9,7 +9,6 @@ from restore import restore
 
 BROKER = {
     "bootstrap.servers": "127.0.0.1:9092",
-    "metadata.recovery.strategy": "none",  # or librdkafka can hang after a restart of the broker
 }
 consumer = Consumer({
     **BROKER,

@@ -6,7 +6,7 @@ import sys
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer
 
 rewinds = sys.argv[1] == "right"
-broker = {"bootstrap.servers": os.environ["ONCELOG_CLIENT_BOOTSTRAP"], "metadata.recovery.strategy": "none"}
+broker = {"bootstrap.servers": os.environ["ONCELOG_CLIENT_BOOTSTRAP"]}
 reading = {"group.protocol": sys.argv[2], "enable.auto.commit": False, "auto.offset.reset": "earliest"}
 consumer = Consumer({**broker, **reading, "group.id": "receipts"})
 producer = Producer({**broker, "transactional.id": "receipts-1"})

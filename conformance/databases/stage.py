@@ -28,7 +28,7 @@ class QuietClient(Client):
     """The suite's own clients do not log the kills."""
 
     def __init__(self) -> None:
-        quiet = {"metadata.recovery.strategy": "none", "log_level": 0}
+        quiet = {"log_level": 0}
         super().__init__(servers(more_settings=["faults.enabled=true"]), quiet)
 
     def faults_met(self) -> float:

@@ -32,7 +32,7 @@ class CheckFailed(Exception):
 def at(bootstrap):
     # With its default, librdkafka 2.16 forgets its only broker while that restarts, and may then wait for the forgotten one
     # for ever, in send_offsets_to_transaction, whatever the timeout. Its log of connections that come and go is expected here.
-    return {"bootstrap.servers": bootstrap, "metadata.recovery.strategy": "none", "log_level": 0}
+    return {"bootstrap.servers": bootstrap, "log_level": 0}
 
 
 def create(bootstrap, topic, partitions=3):

@@ -38,7 +38,7 @@ class Secured(Client):
             [os.environ["BROKER_BIN"]], WORK / f"{name}.data", WORK / f"{name}.broker.log", settings
         )
         self.port = self.server.port
-        super().__init__(self.server, {**client, "metadata.recovery.strategy": "none", "log_level": 0})
+        super().__init__(self.server, {**client, "log_level": 0})
 
     def refuse(self, api, error, times):
         self.server.ask("POST", f"/v1/faults/error?api={api}&error={error}&count={times}")

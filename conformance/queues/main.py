@@ -37,7 +37,7 @@ def poison(given):
     worker = Process("worker", java("conformance.Worker", broker.address))
     worker.start()
     producer = Producer({"bootstrap.servers": broker.address, "enable.idempotence": True, "log_level": 0,
-                         "reconnect.backoff.max.ms": 100, "metadata.recovery.strategy": "none"})  # fmt: skip
+                         "reconnect.backoff.max.ms": 100})  # fmt: skip
 
     def accepted():
         return {line.split()[1] for line in worker.output().splitlines() if line.startswith("accepted ")}

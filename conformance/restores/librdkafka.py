@@ -8,7 +8,7 @@ import threading
 from confluent_kafka import Consumer, KafkaException, Producer
 
 TIMEOUT_S = 60
-SETTINGS = {"bootstrap.servers": os.environ["BOOTSTRAP"], "metadata.recovery.strategy": "none"}
+SETTINGS = {"bootstrap.servers": os.environ["BOOTSTRAP"]}
 
 producers: dict[str, Producer] = {}
 seen: dict[str, list[str]] = {}
