@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use kafka_protocol::messages::FetchRequest;
 use oncelog_test_support::servers::Postgres;
 
 use super::fixture::{Cluster, JOURNAL};
@@ -11,10 +12,10 @@ use super::node::FOLLOWS;
 use super::records::{self, Open, PAIRS, TICKS};
 use super::{throughout, wait};
 use crate::child::now;
-use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::ReadCommitted;
-use crate::raw::data::produce_request;
+use crate::raw::data::{Fetched, fetch_request, produce_request};
+use crate::raw::{Client, Sent};
 
 const NOT_LEADER: i16 = 6;
 const CUT_OFF: &str = "cut off from the database";
@@ -34,32 +35,40 @@ struct Busy {
     load: Load,
     open: Open,
     client: Client,
+    held: Option<Sent>,
 }
 
 impl Busy {
     fn on(cluster: &mut Cluster<'_>) -> Self {
         let (load, open) = (Load::start(cluster.run), cluster.pairs.begin());
         load.burst(Duration::from_millis(500));
-        Self { load, open, client: Client::connect(cluster.nodes[0].process.address()) }
+        Self { load, open, client: Client::connect(cluster.nodes[0].process.address()), held: None }
     }
 
-    /// The first broker must say why it is not ready, close its connections, and send new clients away.
+    /// The first broker must say why it is not ready. It gets a request that it cannot answer yet.
     #[track_caller]
     fn expect_outage(&mut self, cluster: &mut Cluster<'_>, reason: &str) {
         cluster.nodes[0].await_unready(CUT_OFF);
-        assert!(is_sent_away(&mut self.client, cluster.lease()), "an old connection is kept");
-        let mut client = Client::connect(cluster.nodes[0].process.address());
-        assert_eq!(client.fetch(PAIRS, 0, 0, ReadCommitted).code, NOT_LEADER);
+        self.held = Some(self.client.send(12, &fetch_request(PAIRS, 0, 0, ReadCommitted)));
         cluster.nodes[0].await_unready(reason);
         wait("a metric that shows it", || cluster.nodes[0].metric("leader") == 0.0);
+        std::thread::sleep(cluster.lease() / 2);
     }
 
-    /// The first broker must go on with its state.
+    /// The first broker must go on with its state and its connections.
     #[track_caller]
-    fn expect_same_leader(self, cluster: &mut Cluster<'_>) {
+    fn expect_same_leader(mut self, cluster: &mut Cluster<'_>) {
         assert_eq!(cluster.leader(), 0);
+        self.expect_response();
         self.finish(cluster);
         cluster.nodes[0].assert_first_life();
+    }
+
+    #[track_caller]
+    fn expect_response(&mut self) {
+        if let Some(held) = self.held.take() {
+            assert_eq!(Fetched::of(&self.client.receive::<FetchRequest>(held)).code, 0);
+        }
     }
 
     #[track_caller]
@@ -94,14 +103,17 @@ pub(super) fn cut_off(cluster: &mut Cluster<'_>) {
     busy.expect_outage(cluster, CUT_OFF);
     relay.set(Link::Open);
     cluster.await_lead_of(0);
+    busy.expect_response();
     busy.load.work();
     cluster.nodes[0].assert_first_life();
 
     cluster.follow(1);
     busy.client = Client::connect(cluster.nodes[0].process.address());
     relay.set(Link::Silent);
-    busy.expect_outage(cluster, CUT_OFF);
+    cluster.nodes[0].await_unready(CUT_OFF);
     cluster.await_lead_of(1);
+    assert!(is_sent_away(&mut busy.client, cluster.lease()), "an old connection is kept");
+    assert_eq!(Client::connect(cluster.nodes[0].process.address()).fetch(PAIRS, 0, 0, ReadCommitted).code, NOT_LEADER);
     busy.load.work();
     relay.set(Link::Open);
     cluster.nodes[0].await_unready(FOLLOWS);

@@ -22,6 +22,7 @@ pub mod losses;
 mod making_way;
 pub mod members;
 mod moving;
+mod outages;
 pub mod objects;
 mod process;
 pub mod reading;

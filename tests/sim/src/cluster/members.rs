@@ -23,20 +23,20 @@ use super::process::{LEASE_MS, Process};
 use super::{Cluster, Rates, Shared};
 use crate::sizes::small_options;
 
-const TICK_MS: i64 = 100;
+pub(super) const TICK_MS: i64 = 100;
 
-struct Member {
-    candidate: Box<Candidate>,
-    membership: Arc<Membership>,
-    process: Process,
+pub(super) struct Member {
+    pub(super) candidate: Box<Candidate>,
+    pub(super) membership: Arc<Membership>,
+    pub(super) process: Process,
     paused_until_ms: i64,
 }
 
-struct World {
-    cluster: Shared,
-    harness: Harness,
-    leadership: Arc<Leadership>,
-    metrics: Arc<Metrics>,
+pub(super) struct World {
+    pub(super) cluster: Shared,
+    pub(super) harness: Harness,
+    pub(super) leadership: Arc<Leadership>,
+    pub(super) metrics: Arc<Metrics>,
 }
 
 /// Returns how many changes were answered while a member had a lease.
@@ -46,11 +46,12 @@ pub fn run(seed: u64) -> usize {
     lingering(seed);
     super::strictness::run(seed);
     super::making_way::run(seed);
+    super::outages::run(seed);
     leases(seed)
 }
 
 impl World {
-    fn new(seed: u64, rates: Rates) -> Self {
+    pub(super) fn new(seed: u64, rates: Rates) -> Self {
         let mut cluster = Cluster::new(seed, rates);
         (cluster.limits.cache_bytes, cluster.has_sound_caches) = (1 << 30, true);
         let cluster = cluster.shared();
@@ -65,7 +66,7 @@ impl World {
         Arc::new(Leadership::new(writer, cluster.membership(), &Config::builtin().cluster))
     }
 
-    fn roll(&self, sides: u64) -> u64 {
+    pub(super) fn roll(&self, sides: u64) -> u64 {
         self.cluster.borrow_mut().dice.roll(sides)
     }
 
@@ -75,7 +76,7 @@ impl World {
         process
     }
 
-    fn skip(&mut self, ms: i64) {
+    pub(super) fn skip(&mut self, ms: i64) {
         let Now { mono_ms, wall_ms } = self.harness.now;
         self.harness.now = Now { mono_ms: mono_ms + ms, wall_ms: wall_ms + ms };
         self.cluster.borrow().set_time(self.harness.now);
@@ -107,7 +108,7 @@ impl World {
         self.leadership = Self::leadership(&self.cluster);
     }
 
-    fn member(&self, node: i32) -> Option<Member> {
+    pub(super) fn member(&self, node: i32) -> Option<Member> {
         let mut process = self.process(node, FORMAT);
         process.frames_per_read = self.cluster.borrow_mut().dice.pick(&[4, 6, usize::MAX]);
         let (follower, membership) = (Follower::start(&process.setup()).ok()?, self.cluster.borrow().membership());

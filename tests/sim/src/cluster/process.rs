@@ -121,9 +121,13 @@ impl Process {
             limits: self.limits,
             sizes: crate::sizes::CLUSTER,
             format: self.format,
-            contact: Some(Contact { lease_ms: LEASE_MS, settings: self.settings.clone(), ..Contact::default() }),
+            contact: Some(Contact { lease_ms: LEASE_MS, certificate: self.certificate(), settings: self.settings.clone(), ..Contact::default() }),
             has_download_threads: false,
         }
+    }
+
+    pub(super) fn certificate(&self) -> [u8; 32] {
+        [self.number.to_le_bytes()[0]; 32]
     }
 
     pub(super) fn leads_as(&self, writer: &Arc<Writer>) {
