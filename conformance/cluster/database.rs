@@ -140,10 +140,7 @@ pub(super) fn silent(cluster: &mut Cluster<'_>) {
     busy.expect_outage(cluster, "did not respond");
     cluster.nodes[1].await_unready("did not respond");
     database.primary.resume();
-    // Both were waiting for an answer, so either may be first.
-    let leader = cluster.leader();
-    cluster.say(if leader == 0 { "the same leader went on" } else { "the follower took over" });
-    busy.finish(cluster);
+    busy.expect_same_leader(cluster);
 }
 
 pub(super) fn restart(cluster: &mut Cluster<'_>) {

@@ -38,6 +38,8 @@ pub struct Candidate {
     /// When a journal that has stayed silent may be claimed.
     claim_mono_ms: i64,
     last_frame_mono_ms: i64,
+    /// When the last step began, unless a stall has delayed the claim since the last frame.
+    step_mono_ms: Option<i64>,
     announce_mono_ms: i64,
     renewal: Option<Renewal>,
     /// How long it last took to read what the journal had at an announcement.
@@ -103,6 +105,7 @@ impl Candidate {
             lease_ms,
             claim_mono_ms: now.mono_ms + lease_ms,
             last_frame_mono_ms: now.mono_ms,
+            step_mono_ms: None,
             announce_mono_ms: now.mono_ms,
             renewal: None,
             catch_up_ms: 0,
@@ -150,6 +153,7 @@ impl Candidate {
 
     /// After an error the process must restart.
     pub fn step(mut self: Box<Self>, now: Now) -> Result<Candidacy, StoreError> {
+        self.allow_for_stall(now);
         match self.follow(now) {
             Ok(Some(pause_ms)) => return Ok(Candidacy::Follows(self, pause_ms)),
             Ok(None) => {}
@@ -172,6 +176,18 @@ impl Candidate {
             Some(why) => self.retry(why.to_string(), now),
             None => Candidacy::Follows(self, 0),
         })
+    }
+
+    /// A database that has hung, or a paused machine, has held the leader up too. It gets another lease, but only once.
+    fn allow_for_stall(&mut self, now: Now) {
+        match self.step_mono_ms {
+            Some(last_ms) if now.mono_ms - last_ms > self.lease_ms / 2 => {
+                self.claim_mono_ms = self.claim_mono_ms.max(now.mono_ms + self.lease_ms);
+                self.step_mono_ms = None;
+            }
+            Some(_) => self.step_mono_ms = Some(now.mono_ms),
+            None => {}
+        }
     }
 
     fn retry(mut self: Box<Self>, why: String, now: Now) -> Candidacy {
@@ -231,6 +247,7 @@ impl Candidate {
         self.scrutiny.end_watch();
         self.last_frame_mono_ms = self.follower.mirror().now().mono_ms;
         self.claim_mono_ms = self.last_frame_mono_ms + self.lease_ms;
+        self.step_mono_ms = Some(self.last_frame_mono_ms);
         let is_behind = self.lag_ms() > self.lease_ms;
         self.activity = if is_behind { Activity::Reading } else { Activity::Following };
     }

@@ -173,7 +173,7 @@ impl Leadership {
         self.outage_watch.check(outage, is_shared, mono_ms);
     }
 
-    /// A member's word counts for one lease. One that has the database again waits longer than that before it claims.
+    /// A member's word counts for one lease. One that has the database again waits at least that long before it claims.
     fn is_outage_shared(&self, mono_ms: i64) -> bool {
         let without_database = self.without_database.lock();
         let has_told = |member: &Description| {

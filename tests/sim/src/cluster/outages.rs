@@ -48,9 +48,7 @@ pub(super) fn run(seed: u64) {
         for mut member in std::mem::take(&mut members) {
             let at = usize::try_from(member.process.node).unwrap() - 1;
             let fate = fates[at - 1];
-            // A follower whose call has hung may claim if it is back before the leader, which the journal decides.
-            let hangs = (away[at].start..away[at].end.max(away[0].end)).contains(&now.mono_ms);
-            if fate == Fate::HasDatabase || !hangs {
+            if fate == Fate::HasDatabase || !away[at].contains(&now.mono_ms) {
                 match member.candidate.step(now).unwrap() {
                     Candidacy::Follows(candidate, _) => member.candidate = candidate,
                     Candidacy::Leads(_) => {
