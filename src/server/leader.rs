@@ -308,7 +308,9 @@ impl Leader {
             let renews = poll.is_multiple_of(POLLS_PER_RENEWAL);
             match on_thread("successor", move || leadership.succession(renews)).await {
                 Ok(Ok(Succession::Pending)) => tokio::time::sleep(SUCCESSOR_POLL).await,
-                Ok(Ok(Succession::Serves(successor))) => return self.leadership.membership.follow_successor(*successor),
+                Ok(Ok(Succession::Serves(successor))) => {
+                    return self.leadership.membership.follow_successor(*successor);
+                }
                 Ok(Ok(Succession::Nobody) | Err(_)) | Err(_) => break,
             }
         }

@@ -72,12 +72,14 @@ fn a_stalled_disk_gives_the_time_back_t_615() {
         std::thread::sleep(PAUSE);
         drop(stalled);
         assert_eq!(Appended::of(&client.receive::<ProduceRequest>(sent)).code, 0, "{operation:?} {path}");
-        let pauses = || series(&page(&broker.admin().to_string(), "/metrics").unwrap())[r#"oncelog_pauses_total{cause="disk"}"#];
+        let pauses =
+            || series(&page(&broker.admin().to_string(), "/metrics").unwrap())[r#"oncelog_pauses_total{cause="disk"}"#];
         until("a count", || pauses() > 0.0);
         assert_eq!(client.end_txn("a", producer, true), 0, "{operation:?} {path}");
     };
     std::thread::scope(|scope| {
-        for row in [(Operation::Sync, "journal", 1), (Operation::Sync, ".log", 300_000), (Operation::Write, ".log", 1)] {
+        for row in [(Operation::Sync, "journal", 1), (Operation::Sync, ".log", 300_000), (Operation::Write, ".log", 1)]
+        {
             scope.spawn(move || stall(row));
         }
     });

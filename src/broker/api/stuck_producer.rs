@@ -58,7 +58,9 @@ pub(super) async fn found(broker: &Broker, state: &ConnectionState) -> String {
         match timeout(PATIENCE, Box::pin(broker.groups_without_offsets(id.clone()))).await {
             Ok(Ok(groups)) if !groups.is_empty() && state.awaited_offsets.since.lock().is_none() => {
                 let id = id.as_str();
-                return format!("librdkafka has not sent the offsets of {id:?}, and finds their coordinator only after a reconnect");
+                return format!(
+                    "librdkafka has not sent the offsets of {id:?}, and finds their coordinator only after a reconnect"
+                );
             }
             // A refusal means that the broker is stopping, which closes the connection anyway.
             Ok(Ok(_) | Err(_)) => {}

@@ -61,7 +61,8 @@ pub(super) async fn write<W: AsyncWrite + Unpin>(
             }
             Err(reason) => return reason,
         }
-        if peer.state.presence.resets() && in_flight.0.iter().take(count).any(|(slot, _)| slot.api != Api::ApiVersions) {
+        if peer.state.presence.resets() && in_flight.0.iter().take(count).any(|(slot, _)| slot.api != Api::ApiVersions)
+        {
             peer.state.presence.set_reset(false);
         }
         if let Some(end) = end {

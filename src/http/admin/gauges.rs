@@ -119,8 +119,7 @@ impl Ops {
     pub(super) fn is_late(&self, part: PartitionId, view: &Published, wall_ms: i64) -> bool {
         let max_timeout_ms = self.config.transactions.longest_timeout_ms();
         let serves_since_ms = self.started_wall_ms.max(self.broker.router().coordinator.stalls.paused_until_wall_ms());
-        view.oldest_open
-            .is_some_and(|open| is_overdue(open.started_wall_ms, serves_since_ms, max_timeout_ms, wall_ms))
+        view.oldest_open.is_some_and(|open| is_overdue(open.started_wall_ms, serves_since_ms, max_timeout_ms, wall_ms))
             && !self.replays.write_to(part)
     }
 

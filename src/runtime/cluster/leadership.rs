@@ -12,17 +12,15 @@ use oncelog_cluster::findings::Finding;
 use oncelog_cluster::members::{Condition, stopped_since};
 use oncelog_cluster::{RescueFate, Writer};
 use oncelog_config::{Cluster, DatabaseReplication};
-use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
 
 use super::applied_rules::AppliedRules;
 use super::bucket_watch::{BucketLoss, has_successor};
 use super::outage::OutageWatch;
-use super::{
-    BucketAccess, Description, KnownMembers, Lead, Membership, RESIGNING, Standing, announce_ms, report,
-};
+use super::{BucketAccess, Description, KnownMembers, Lead, Membership, RESIGNING, Standing, announce_ms, report};
 
 /// The pause between announcements while somebody waits for the roster.
 const URGENT_MS: u64 = 10;
@@ -382,7 +380,8 @@ impl Leadership {
     pub fn succession(&self, renews: bool) -> Result<Succession, Unavailable> {
         let renewal = renews.then(|| Condition { successor: *self.successor.lock(), ..Condition::default() });
         let members = self.writer.remaining_members(renewal)?;
-        let serves = |it: &&Description| it.leads && it.position > self.writer.position() && !it.condition.is_recovering;
+        let serves =
+            |it: &&Description| it.leads && it.position > self.writer.position() && !it.condition.is_recovering;
         Ok(match members.iter().find(serves) {
             Some(successor) => Succession::Serves(Box::new(successor.clone())),
             None if members.iter().any(|member| member.condition.standing > Standing::Joining) => Succession::Pending,

@@ -56,7 +56,9 @@ impl OutageWatch {
                 why = outage,
                 "the database is away, slow or halted, so this broker serves no clients, and their requests wait"
             ),
-            Phase::SendingAway => tracing::warn!("another broker may have the database, so this one sends its clients away"),
+            Phase::SendingAway => {
+                tracing::warn!("another broker may have the database, so this one sends its clients away")
+            }
         }
         self.checked.notify_waiters();
         if next == Phase::SendingAway {

@@ -165,7 +165,8 @@ fn requests_that_meet_a_slow_handover_are_answered_by_the_successor() {
         assert_eq!(member.heartbeat("g", &Member::default()), NOT_COORDINATOR);
         let ended = ender.send_end("ends", ending, true);
         let added = adder.send(3, &add_offsets_request("adds", adding, "g"));
-        let staged = stager.send(3, &txn_offset_commit_request("stages", staging, "g", &Member::default(), ("t", 0, 1)));
+        let staged =
+            stager.send(3, &txn_offset_commit_request("stages", staging, "g", &Member::default(), ("t", 0, 1)));
         assert_eq!(member.metadata(None, false).controller_id.0, 2);
         [
             ender.received_end(ended),

@@ -23,8 +23,8 @@ use oncelog_runtime::scheduler::inbox::{Inbox, ThreadTurn};
 use oncelog_runtime::scheduler::journal_writer::JournalWriter;
 use oncelog_runtime::scheduler::partitions::Pool;
 use oncelog_runtime::scheduler::rounds::{Placement, Runner};
-use oncelog_runtime::scheduler::stalls::StallWatch;
 use oncelog_runtime::scheduler::router::{Router, RouterParts};
+use oncelog_runtime::scheduler::stalls::StallWatch;
 use oncelog_store::journal::Frame;
 use oncelog_store::mem_disk::PowerCut;
 

@@ -64,7 +64,10 @@ impl Coordinator {
     ) -> Option<SealAttempt> {
         let Command::EndTxn { ref id, producer, outcome, protocol, .. } = **command else { return None };
         let is_first = earlier.allow_end_of(producer.id, steps);
-        if !is_first || self.phase != super::Phase::Running || self.state.deadline_mono_ms().is_some_and(|at| at <= now.mono_ms) {
+        if !is_first
+            || self.phase != super::Phase::Running
+            || self.state.deadline_mono_ms().is_some_and(|at| at <= now.mono_ms)
+        {
             return None;
         }
         let Ok((EndCheck::Decide, number)) = self.state.check_end(TxnClaim { id, producer }, outcome, protocol) else {

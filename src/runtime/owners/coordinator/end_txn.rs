@@ -522,7 +522,8 @@ const WIDE_PARTITIONS: usize = 128;
 impl Coordinator {
     /// Requests the markers that are due, grouped by partition.
     pub(super) fn send_markers(&mut self, now: Now, turn: &mut CoordinatorTurn) {
-        let has_injected_failure = self.faults.as_ref().is_some_and(|faults| faults.fails_markers(self.clock.real_time(now)));
+        let has_injected_failure =
+            self.faults.as_ref().is_some_and(|faults| faults.fails_markers(self.clock.real_time(now)));
         for decision_id in self.state.due_decisions(now.mono_ms).collect::<SmallVec<[u64; 8]>>() {
             let Some(pending) = self.state.pending_markers.get(&decision_id) else { continue };
             let is_wide = pending.parts.len() > WIDE_PARTITIONS;

@@ -121,7 +121,12 @@ impl Process {
             limits: self.limits,
             sizes: crate::sizes::CLUSTER,
             format: self.format,
-            contact: Some(Contact { lease_ms: LEASE_MS, certificate: self.certificate(), settings: self.settings.clone(), ..Contact::default() }),
+            contact: Some(Contact {
+                lease_ms: LEASE_MS,
+                certificate: self.certificate(),
+                settings: self.settings.clone(),
+                ..Contact::default()
+            }),
             has_download_threads: false,
         }
     }
