@@ -83,7 +83,7 @@ fn join_all(members: &mut [Joined]) -> Vec<JoinGroupResponse> {
     let sent = members[0].send_join();
     members[0].joined(sent);
     let sent: Vec<Sent> = members[1..].iter_mut().map(Joined::send_join).collect();
-    until("a rebalance", || members[0].heartbeat() == REBALANCE_IN_PROGRESS);
+    until("all members", || members[0].client.describe_groups(4, &[GROUP]).groups[0].members.len() == members.len());
     let again = members[0].send_join();
     let mut answers = vec![members[0].joined(again)];
     answers.extend(members[1..].iter_mut().zip(sent).map(|(member, sent)| member.joined(sent)));
