@@ -16,10 +16,10 @@ CONFORMANCE = BENCH.parent / "conformance"
 if TYPE_CHECKING:
     from conformance.lib.checks import CheckFailed as CheckFailed
     from conformance.lib.checks import until
+    from conformance.lib.database import Database
     from conformance.lib.launch import Broker, Process, reserve_port
-    from conformance.observe.database import Database
 else:
-    sys.path += [str(CONFORMANCE / "lib"), str(CONFORMANCE / "observe")]
+    sys.path.append(str(CONFORMANCE / "lib"))
     from checks import CheckFailed as CheckFailed
     from checks import until
     from database import Database
