@@ -70,12 +70,18 @@ def new_cluster() -> dict[str, str]:
 
 
 class Cluster:
-    """The members keep their caches and logs beside `place`. Node 1 is the first leader."""
+    """The members keep their caches and logs beside `place`. Node 1 is the first leader.
 
-    def __init__(self, program: str, place: Path, settings: Iterable[str] = ()) -> None:
+    A caller that has its own database and bucket names them in `settings`, and gives an `environment`.
+    """
+
+    def __init__(
+        self, program: str, place: Path, settings: Iterable[str] = (), environment: Mapping[str, str] | None = None
+    ) -> None:
         # With frequent checkpoints, a broker that starts again reads both the bucket and the journal.
         common = ["cluster.checkpoint_interval_ms=5000", "cluster.cache_bytes=1000000000", *settings]
-        environment = new_cluster()
+        if environment is None:
+            environment = new_cluster()
         self.program = program
         self.members = [Member(node, program, place, common, environment) for node in NODES]
         self._leader = self.members[0]
