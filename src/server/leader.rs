@@ -301,20 +301,22 @@ impl Leader {
         }
     }
 
-    /// Waits until another broker serves after a resignation, and has the ports forward to it. Gives up if none is left.
-    pub(super) async fn follow_successor(&self) {
+    /// Waits until another broker serves after a resignation, and has the ports forward to it. Returns false if none is left.
+    pub(super) async fn follow_successor(&self) -> bool {
         for poll in 1_u32.. {
             let leadership = Arc::clone(&self.leadership);
             let renews = poll.is_multiple_of(POLLS_PER_RENEWAL);
             match on_thread("successor", move || leadership.succession(renews)).await {
                 Ok(Ok(Succession::Pending)) => tokio::time::sleep(SUCCESSOR_POLL).await,
                 Ok(Ok(Succession::Serves(successor))) => {
-                    return self.leadership.membership.follow_successor(*successor);
+                    self.leadership.membership.follow_successor(*successor);
+                    return true;
                 }
                 Ok(Ok(Succession::Nobody) | Err(_)) | Err(_) => break,
             }
         }
         tracing::debug!("clients are left to find the next leader themselves");
+        false
     }
 }
 

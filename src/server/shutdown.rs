@@ -14,7 +14,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use oncelog_runtime::messages::CoordinatorMessage;
 use oncelog_runtime::waiting::sleeper::SweepMessage;
@@ -28,11 +28,14 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 const ENDING: Duration = Duration::from_secs(1);
 /// How often a hand-over looks whether requests are still under way. All clients pause meanwhile.
 const DRAIN_POLL: Duration = Duration::from_millis(10);
-/// How long a leader that has resigned waits for its successor to serve. Compose kills it after 30 s.
+/// How long a leader that has resigned redirects clients at most. Compose kills it after 30 s.
 const SUCCESSION: Duration = Duration::from_secs(20);
-/// How long the ports stay open after that. A client finds the new leader sooner after an error code than after a refused
+/// How long the ports stay open once its successor serves. A client finds the new leader sooner after an error code than after a refused
 /// connection, which it first tries again with growing pauses.
 const REDIRECTING: Duration = Duration::from_millis(900);
+/// They stay open at least until each member of a classic group has been redirected. Sarama's heartbeats are 3 s apart, and
+/// it leaves its group if one meets a closed port.
+const HEARTBEATS: Duration = Duration::from_millis(3_500);
 /// The time for the answers to the requests that are still held then.
 const LAST_ANSWERS: Duration = Duration::from_millis(100);
 
@@ -79,10 +82,17 @@ impl Running {
         self.threads.router.abandon();
         let has_resigned = leader.resign().await;
         // A leader that could not resign may have logged clients in with credentials that are out of date.
-        if has_resigned && timeout(SUCCESSION, leader.follow_successor()).await.is_err() {
-            tracing::warn!("no other broker serves after {SUCCESSION:?}, so clients are left to find it themselves");
+        let redirecting = async {
+            let resigned = Instant::now();
+            let has_successor = has_resigned && leader.follow_successor().await;
+            sleep(REDIRECTING).await;
+            if has_successor {
+                sleep_until(resigned + HEARTBEATS).await;
+            }
+        };
+        if timeout(SUCCESSION, redirecting).await.is_err() {
+            tracing::warn!("no other broker has served in time, so clients are left to find the next leader themselves");
         }
-        sleep(REDIRECTING).await;
         leader.leadership.membership.leave();
         sleep(LAST_ANSWERS).await;
         self.crash().await;
