@@ -91,7 +91,9 @@ impl Running {
             }
         };
         if timeout(SUCCESSION, redirecting).await.is_err() {
-            tracing::warn!("no other broker has served in time, so clients are left to find the next leader themselves");
+            tracing::warn!(
+                "no other broker has served in time, so clients are left to find the next leader themselves"
+            );
         }
         leader.leadership.membership.leave();
         sleep(LAST_ANSWERS).await;

@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
-use oncelog_engine::{SortedMap, SortedSet};
+use oncelog_engine::{Now, SortedMap, SortedSet};
 use oncelog_store::StoreError;
 
 use crate::checkpoints::checkpoint::LastCheckpoint;
@@ -66,6 +66,8 @@ pub struct Writer {
     rules_frame: AtomicI64,
     /// When the last successful append began.
     renewed_mono_ms: AtomicI64,
+    /// When it ended.
+    confirmed_mono_ms: AtomicI64,
     /// Until when a large entry may take to be confirmed, with all attempts.
     sending_until_mono_ms: AtomicI64,
     journal_bytes: AtomicU64,
@@ -159,6 +161,7 @@ impl Writer {
             confirmed: AtomicI64::new(at.number),
             rules_frame: AtomicI64::new(at.number),
             renewed_mono_ms: AtomicI64::new(setup.timing.now().mono_ms),
+            confirmed_mono_ms: AtomicI64::new(setup.timing.now().mono_ms),
             sending_until_mono_ms: AtomicI64::new(i64::MIN),
             journal_bytes: AtomicU64::new(0),
             appended_bytes: AtomicU64::new(0),
@@ -226,10 +229,11 @@ impl Writer {
             self.filled_frame.store(appender.chain.confirmed.number, Ordering::Relaxed);
         }
         appender.confirmed = appender.formed;
-        let wall_ms = self.mirror.now().wall_ms;
+        let Now { mono_ms, wall_ms } = self.mirror.now();
         self.mirror.state.lock().unconfirmed.confirm(appender.confirmed.entries, appender.chain.confirmed, wall_ms);
         self.confirmed.store(appender.chain.confirmed.number, Ordering::Relaxed);
         self.renewed_mono_ms.store(began_mono_ms, Ordering::Relaxed);
+        self.confirmed_mono_ms.store(mono_ms, Ordering::Relaxed);
         self.journal_bytes.fetch_add(bytes, Ordering::Relaxed);
         self.appended_bytes.fetch_add(bytes, Ordering::Relaxed);
         Ok(())
@@ -451,6 +455,11 @@ impl Writer {
     /// The time since then.
     pub fn silent_ms(&self) -> i64 {
         self.mirror.now().mono_ms.saturating_sub(self.renewed_mono_ms())
+    }
+
+    /// When the database last confirmed a frame. Its answer may have been delayed, so no lease can rest on this.
+    pub fn confirmed_mono_ms(&self) -> i64 {
+        self.confirmed_mono_ms.load(Ordering::Relaxed)
     }
 
     /// Whether a large entry is on its way. A follower that took over now would meet the same entry.

@@ -19,7 +19,7 @@ use oncelog_store::StoreError;
 
 use super::applied_rules::AppliedRules;
 use super::bucket_watch::{BucketLoss, has_successor};
-use super::outage::OutageWatch;
+use super::outage::{GRACE_MS, OutageWatch};
 use super::{BucketAccess, Description, KnownMembers, Lead, Membership, RESIGNING, Standing, announce_ms, report};
 
 /// The pause between announcements while somebody waits for the roster.
@@ -167,7 +167,9 @@ impl Leadership {
     pub fn check_lease(&self) {
         let mono_ms = self.writer.mirror().now().mono_ms;
         let outage = self.is_cut_off().then(|| self.outage()).flatten();
-        let is_shared = outage.is_some() && self.is_outage_shared(mono_ms);
+        // Followers do not replace a leader whose appends are slow but succeed.
+        let is_only_slow = mono_ms - self.writer.confirmed_mono_ms() < self.lease_ms + GRACE_MS;
+        let is_shared = outage.is_some() && (is_only_slow || self.is_outage_shared(mono_ms));
         self.outage_watch.check(outage, is_shared, mono_ms);
     }
 

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 
 /// How long requests wait in any case. The leases of the members pass at slightly different times, and a process that was
 /// stopped needs a moment to renew its own.
-const GRACE_MS: i64 = 500;
+pub(super) const GRACE_MS: i64 = 500;
 /// How long a connection that begins while clients are sent away stays open, so that it gets its error codes first.
 const REDIRECTING: Duration = Duration::from_secs(1);
 
@@ -36,7 +36,7 @@ pub(super) struct OutageWatch {
 }
 
 impl OutageWatch {
-    /// `outage` says why the broker has no lease, and `is_shared` whether all other members lack the database too.
+    /// `outage` says why the broker has no lease, and `is_shared` whether no other broker can serve either.
     pub(super) fn check(&self, outage: Option<String>, is_shared: bool, mono_ms: i64) {
         let mut phase = self.phase.lock();
         let before = *phase;

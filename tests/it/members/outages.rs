@@ -75,6 +75,23 @@ fn requests_wait_while_no_member_has_the_database() {
 }
 
 #[test]
+fn requests_wait_while_each_append_takes_longer_than_the_lease() {
+    let leader = leader(short_lease);
+    let _with_database =
+        follower_on(&leader, 2, with_database(&leader), |config| config.cluster.lease_ms = LONG_LEASE_MS);
+    let mut client = leader.connect();
+    let (slow, is_slow) = channel();
+    leader.back_ends.journal.before_append(Some(Arc::new(move |_: &Row| {
+        _ = slow.send(());
+        std::thread::sleep(Duration::from_millis(4_010));
+    })));
+    is_slow.iter().take(3).for_each(drop);
+    let sent = client.send(9, &MetadataRequest::default());
+    leader.back_ends.journal.before_append(None);
+    assert_eq!(client.receive::<MetadataRequest>(sent).controller_id.0, 1);
+}
+
+#[test]
 fn a_leader_sends_its_clients_away_unless_every_member_says_that_it_lacks_the_database() {
     for is_gone in [false, true] {
         let leader = leader(short_lease);
