@@ -134,6 +134,8 @@ pub(super) fn bind(setting: &str, at: &HostPort) -> Result<TcpSocket, StartError
     let address = found.next().ok_or_else(|| StartError(format!("{setting} = {at} names no address")))?;
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }.map_err(failed)?;
     socket.set_reuseaddr(true).map_err(failed)?;
+    // Connections inherit this. Its probes keep a load balancer from forgetting one that is idle.
+    socket.set_keepalive(true).map_err(failed)?;
     socket.bind(address).map_err(|error| {
         let is_taken = error.kind() == std::io::ErrorKind::AddrInUse;
         let StartError(what) = failed(error);
@@ -182,4 +184,26 @@ fn collide(one: SocketAddr, other: SocketAddr) -> bool {
     let one_ip = one.ip().to_canonical();
     let other_ip = other.ip().to_canonical();
     one.port() == other.port() && (one_ip == other_ip || one_ip.is_unspecified() || other_ip.is_unspecified())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn connections_of_clients_and_of_members_have_keepalive() {
+        let any_port = HostPort::new("127.0.0.1", 0);
+        let mut config = Config::builtin();
+        config.listeners.open(ListenerName::External).bind = any_port.clone();
+        config.admin.bind = any_port.clone();
+        config.console.bind = oncelog_config::ConsoleBind::Required(any_port.clone());
+        config.cluster.bind = any_port;
+        let mut ports = BoundSockets::bind(&config).unwrap().listen().unwrap();
+        let (_, for_clients) = ports.clients.listeners.remove(0);
+        for (port, listener) in [("listeners", for_clients), ("cluster.bind", listen_for_tunnels(&config).unwrap())] {
+            let _peer = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+            let (accepted, _) = listener.accept().await.unwrap();
+            assert!(TcpSocket::from_std_stream(accepted.into_std().unwrap()).keepalive().unwrap(), "{port}");
+        }
+    }
 }
