@@ -237,7 +237,6 @@ fn no_producer_id_is_handed_out_twice() {
         let mut stage = Stage::new(way);
         let mut client = stage.broker.connect();
         let mut all: Vec<i64> = (0..ids_before).map(|_| new_id(&mut client).id).collect();
-        assert_eq!(all, Vec::from_iter(0..ids_before), "a new directory begins at 0");
         all.push(new_id(&mut stage.save()).id);
         stage.broker.crash();
         stage.broker.start_again(|_| {});
@@ -300,4 +299,23 @@ fn only_a_stopped_single_nodes_data_is_marked() {
     refused(&["mark-restored", text(stage.place.path())], "holds no data of oncelog");
     let cluster = Stage::new(Way::Bucket);
     refused(&["mark-restored", text(&cluster.broker.config().data_dir)], "oncelog cluster restore");
+}
+
+/// T-752. With the same id, the batches of one producer would count as retries of the other's.
+#[test]
+fn a_new_directory_or_cluster_repeats_no_producer_id_of_an_earlier_one() {
+    let mut handed_out = BTreeSet::new();
+    for is_cluster in [false, false, true, true, false] {
+        let broker = TestBroker::with(|config| {
+            if is_cluster {
+                cluster::enable(config);
+            }
+        });
+        let mut client = broker.connect();
+        for id in [None, Some("shop"), None] {
+            let (code, producer) = client.init_producer(id, 60_000);
+            assert_eq!(code, 0);
+            assert!(handed_out.insert(producer.id), "{producer:?} is among {handed_out:?}");
+        }
+    }
 }

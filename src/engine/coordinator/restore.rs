@@ -26,11 +26,11 @@ pub struct Replaced {
     pub aborted: Option<Ongoing>,
 }
 
-/// Returns the first producer id of a run that is not its directory's first.
+/// Returns the first producer id of a run.
 ///
-/// The rows may be an old copy, so `stored_end` does not tell which ids were handed out. The clock does: a run begins at the
-/// time in microseconds, and no broker hands out a million ids a second. If the stored ids are ahead of the clock, as after an
-/// import, the time still separates two runs that begin from the same rows.
+/// The rows may be an old copy, or new while the clients of an earlier directory still run, so `stored_end` does not tell which
+/// ids are in use. The clock does: a run begins at the time in microseconds, and no broker hands out a million ids a second. If
+/// the stored ids are ahead of the clock, as after an import, the time still separates two runs that begin from the same rows.
 fn first_producer_id(stored_end: i64, wall_ms: i64) -> i64 {
     let by_clock = wall_ms.saturating_mul(1_000).clamp(0, LAST_ID_BY_CLOCK);
     if by_clock >= stored_end {
@@ -40,7 +40,7 @@ fn first_producer_id(stored_end: i64, wall_ms: i64) -> i64 {
 }
 
 impl CoordinatorState {
-    /// Skips the producer ids that an earlier run may have handed out after these rows were copied.
+    /// Skips the producer ids that an earlier run may have handed out without these rows knowing.
     pub fn skip_producer_ids(&mut self, now: Now) {
         if is_in(Bug::ProducerIdRepeated) {
             return;

@@ -67,11 +67,6 @@ impl Incarnations {
         self.earlier.last().map(|range| range.last)
     }
 
-    /// Whether no broker has started on the directory before.
-    pub fn is_first(&self) -> bool {
-        self.earlier.iter().all(|range| range.last < range.first)
-    }
-
     /// Returns the history of a log whose current leader epoch is `epoch`.
     #[must_use]
     pub fn at(&self, epoch: i32) -> Self {

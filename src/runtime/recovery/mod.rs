@@ -68,9 +68,7 @@ impl PartitionRecovery<'_> {
     /// service until its pending markers are written.
     pub fn run(mut self, partitions: &Partitions) -> Result<(), StoreError> {
         let is_restored = oncelog_store::restored::is_marked(self.disk)?;
-        if is_restored || !self.settings.starts.is_first() {
-            self.coordinator.skip_producer_ids(self.now);
-        }
+        self.coordinator.skip_producer_ids(self.now);
         let notes = self.complete_notes(is_restored)?;
         if is_restored {
             fence_clients(self.coordinator, self.store, &self.settings.events, self.now)?;

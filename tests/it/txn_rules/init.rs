@@ -114,7 +114,7 @@ fn checks_that_precede_the_state_check() {
         for (timeout_ms, epoch) in [(1, 0), (900_000, 1)] {
             let (code, given) = client.init_for(version, Some(&id), timeout_ms, NOBODY);
             assert_eq!((code, given.epoch), (0, epoch), "T-109: {timeout_ms}; what was refused fenced nobody (T-115)");
-            assert!(given.id >= 0 && given.id < 1 << 40);
+            assert!(given.id >= 0 && !ids.contains(&given.id));
         }
     }
     for version in [3, 4] {
