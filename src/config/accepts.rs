@@ -177,7 +177,10 @@ fn are_words(list: &str, words: &[&str]) -> bool {
 pub fn is_level(text: &str) -> bool {
     let plain = |word: &str| ["off", "error", "warn", "info", "debug", "trace"].contains(&word);
     let directive = |word: &str| word.split_once('=').map_or_else(|| plain(word), |(_, level)| plain(level));
-    text.split(',').all(directive) && tracing_subscriber::EnvFilter::try_new(text).is_ok()
+    // `EnvFilter` cuts a directive that begins with whitespace at the wrong bytes, and panics if one is inside a character.
+    let is_trimmed = |word: &str| word.trim() == word;
+    text.split(',').all(|word| is_trimmed(word) && directive(word))
+        && tracing_subscriber::EnvFilter::try_new(text).is_ok()
 }
 
 /// Formats a value without quotes.

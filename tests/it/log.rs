@@ -1,10 +1,10 @@
 //! The level and the format of a broker's log.
 
 use kafka_protocol::messages::FindCoordinatorRequest;
-use oncelog_test_support::child::{Server, eventually, free_port, page};
+use oncelog_test_support::child::{Server, eventually, free_port, page, run};
 
 use crate::backup::{said, well};
-use crate::process::serve;
+use crate::process::{oncelog, serve};
 use crate::raw::data::Isolation;
 use crate::raw::http::request;
 use crate::raw::text;
@@ -65,6 +65,8 @@ fn a_refused_change_leaves_the_level_as_it_is() {
     for query in [
         "",
         "level=degub",
+        "level=info,%E3%80%80h2=debug",
+        "level=%C2%A0h%C3%A9=debug",
         "level=oncelog::audit%5B%7Baction%7D%5D=off",
         &format!("level={}=debug", "a".repeat(1_024)),
         "level=debug&duration_ms=0",
@@ -80,6 +82,18 @@ fn a_refused_change_leaves_the_level_as_it_is() {
 
     let (_server, admin) = serve_with(&["admin.read_only=true"]);
     assert!(said(&["log-level", "debug", "--admin", &admin]).stderr.contains("admin.read_only"));
+}
+
+#[test]
+fn a_level_with_a_wide_space_is_refused_at_startup() {
+    let dir = tempfile::TempDir::new().unwrap();
+    for level in ["info,\u{3000}h2=debug", "warn,\u{2003}a=off", "warn, hé=debug"] {
+        let by_flag = run(oncelog(dir.path()).args(["serve", "--set", &format!("log.level={level}")]));
+        let by_variable = run(oncelog(dir.path()).arg("serve").env("ONCELOG_LOG__LEVEL", level));
+        for said in [by_flag, by_variable] {
+            assert!(said.code.is_some() && said.stderr.contains("log.level is"), "{level:?}: {said:?}");
+        }
+    }
 }
 
 #[test]

@@ -138,4 +138,18 @@ mod tests {
             assert_eq!(targets.would_enable(target, &line), is_logged, "{level}: {target}");
         }
     }
+
+    #[test]
+    fn no_text_panics_and_a_valid_level_gives_a_filter() {
+        let pieces =
+            ["", " ", "\u{a0}", "\u{3000}", "\n", "é", "h2", "oncelog::net", "info", ",", "=", "[", "]", "[{", "}]"];
+        let mut fronts = vec![String::new()];
+        for _ in 0..4 {
+            fronts = fronts.iter().flat_map(|front| pieces.map(|piece| format!("{front}{piece}"))).collect();
+        }
+        for front in fronts {
+            let level = format!("{front}=debug");
+            assert!(!oncelog_config::is_level(&level) || filter_of(&level).is_ok(), "{level:?}");
+        }
+    }
 }
