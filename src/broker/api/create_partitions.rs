@@ -1,5 +1,7 @@
 //! CreatePartitions (37).
 
+use std::sync::Arc;
+
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse};
@@ -21,7 +23,8 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: CreatePartitionsRequest = call.decode()?;
     let (requested, denied) = split(request.topics, |topic| call.rights(ctx).topic(Operation::Alter, &topic.name));
     let denied = denied_once(denied.into_iter().map(|(topic, refusal)| (topic.name.to_string(), refusal)));
-    let specs: Vec<GrowTopic> = requested.iter().map(spec).collect();
+    let registered = super::nodes::brokers(ctx).registered.iter().copied().collect();
+    let specs: Vec<GrowTopic> = requested.iter().map(|topic| spec(topic, &registered)).collect();
     let grown = if specs.is_empty() {
         Ok(Vec::new())
     } else {
@@ -53,12 +56,12 @@ fn unavailable(ctx: &Ctx, refusal: Refusal) -> (Refusal, String) {
     (Refusal::RequestTimedOut, "The broker cannot create partitions at present.".to_owned())
 }
 
-fn spec(topic: &CreatePartitionsTopic) -> GrowTopic {
+fn spec(topic: &CreatePartitionsTopic, registered: &Arc<[i32]>) -> GrowTopic {
     let assignments = topic
         .assignments
         .as_ref()
         .map(|assignments| assignments.iter().map(|one| one.broker_ids.iter().map(|id| id.0).collect()).collect());
-    GrowTopic { name: topic.name.to_string(), count: topic.count, assignments }
+    GrowTopic { name: topic.name.to_string(), count: topic.count, assignments, registered: Arc::clone(registered) }
 }
 
 fn topic_result(name: String) -> CreatePartitionsTopicResult {

@@ -1,5 +1,7 @@
 //! CreateTopics (19).
 
+use std::sync::Arc;
+
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use kafka_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
@@ -27,7 +29,10 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let rights = call.rights(ctx);
     let (requested, denied) = split(request.topics, |topic| rights.cluster_or_topic(Operation::Create, &topic.name));
     let denied = denied_once(denied.into_iter().map(|(topic, refusal)| (topic.name.to_string(), refusal)));
-    let specs: Vec<CreateTopic> = requested.iter().map(|topic| spec(topic, request.validate_only)).collect();
+    let brokers = super::nodes::brokers(ctx);
+    let registered = brokers.registered.iter().copied().collect();
+    let specs: Vec<CreateTopic> =
+        requested.iter().map(|topic| spec(topic, &registered, request.validate_only)).collect();
     let given = if call.version >= SETTINGS_SINCE { given(&specs) } else { SortedMap::new() };
     let replicas: SortedMap<String, Replicas> =
         specs.iter().map(|spec| (spec.name.clone(), Replicas::requested(spec))).collect();
@@ -41,7 +46,6 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let hides_settings = |name: &str| {
         call.version >= SETTINGS_SINCE && !rights.allow(Operation::DescribeConfigs, ResourceType::Topic, name)
     };
-    let brokers = super::nodes::brokers(ctx);
     // This is what Metadata shows, which may differ from what was requested (M-230).
     let factor = |name: &str| i16::try_from(brokers.replicas_of(replicas.get(name), 0).len()).unwrap_or(i16::MAX);
     let topics = results.into_iter().chain(denied).map(|(name, result)| match result {
@@ -82,13 +86,14 @@ fn unavailable() -> (Refusal, String) {
     (Refusal::RequestTimedOut, "The broker cannot create topics at present.".to_owned())
 }
 
-fn spec(topic: &CreatableTopic, validate_only: bool) -> CreateTopic {
+fn spec(topic: &CreatableTopic, registered: &Arc<[i32]>, validate_only: bool) -> CreateTopic {
     let brokers = |ids: &[kafka_protocol::messages::BrokerId]| ids.iter().map(|id| id.0).collect();
     CreateTopic {
         name: topic.name.to_string(),
         partitions: Some(topic.num_partitions),
         replication_factor: topic.replication_factor,
         assignments: topic.assignments.iter().map(|one| (one.partition_index, brokers(&one.broker_ids))).collect(),
+        registered: Arc::clone(registered),
         configs: (topic.configs.iter())
             .map(|config| (config.name.to_string(), config.value.as_ref().map(ToString::to_string)))
             .collect(),

@@ -26,7 +26,7 @@ pub enum Replication {
     Refuse,
     /// The topic gets one replica, and the response reports that.
     Clamp,
-    /// All members of the cluster count as replicas of everything, so any factor and any node id is accepted.
+    /// All members of the cluster count as replicas of everything, so any factor is accepted.
     Cluster,
 }
 

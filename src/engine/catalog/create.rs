@@ -23,6 +23,8 @@ pub struct CreateTopic {
     pub replication_factor: i16,
     /// The replicas of each partition, in request order. Empty if the broker assigns them.
     pub assignments: Vec<(i32, Vec<i32>)>,
+    /// The brokers that a cluster had registered at the time of the request. Only they may be in `assignments`.
+    pub registered: Arc<[i32]>,
     /// A null value is rejected.
     pub configs: Vec<(String, Option<String>)>,
     /// Whether to run the same checks without creating the topic (M-227).
@@ -45,6 +47,7 @@ impl CreateTopic {
             partitions: None,
             replication_factor: -1,
             assignments: Vec::new(),
+            registered: Arc::default(),
             configs: Vec::new(),
             validate_only: false,
             by: Creator::Client,
@@ -300,7 +303,7 @@ fn check_assignments(spec: &CreateTopic, defaults: &Defaults) -> Result<i32, Cat
         if !numbers.insert(*number) {
             return Err(bad_assignment(format!("Partition {number} is assigned twice.")));
         }
-        check_brokers(brokers, defaults)?;
+        check_brokers(brokers, &spec.registered, defaults)?;
     }
     // The set is sorted, and must be exactly 0 to n - 1.
     if (0..).zip(&numbers).any(|(expected, number)| expected != *number) {
@@ -318,22 +321,26 @@ fn bad_assignment(message: String) -> CatalogError {
     CatalogError::new(Refusal::InvalidReplicaAssignment, message)
 }
 
-/// Validates one partition's replicas. On a single broker the list must be exactly that broker (M-224).
-pub(super) fn check_brokers(brokers: &[i32], defaults: &Defaults) -> Result<(), CatalogError> {
-    let node_id = defaults.node_id;
-    match brokers {
-        [only] if *only == node_id => Ok(()),
-        [_, ..] if defaults.replication != Replication::Refuse => {
-            let distinct: SortedSet<&i32> = brokers.iter().filter(|id| **id >= 0).collect();
-            let wrong = || bad_assignment("A partition is assigned to a broker twice, or to a negative id.".to_owned());
-            if distinct.len() == brokers.len() { Ok(()) } else { Err(wrong()) }
-        }
-        [] => Err(bad_assignment("A partition is assigned to no broker.".to_owned())),
-        _ => match brokers.iter().find(|broker| **broker != node_id) {
-            Some(unknown) => Err(bad_assignment(format!("The broker {unknown} is not registered."))),
-            None => Err(bad_assignment(format!("A partition is assigned to broker {node_id} twice."))),
-        },
+/// Validates one partition's replicas, which must be different brokers that exist (M-224).
+pub(super) fn check_brokers(brokers: &[i32], registered: &[i32], defaults: &Defaults) -> Result<(), CatalogError> {
+    if brokers.is_empty() {
+        return Err(bad_assignment("A partition is assigned to no broker.".to_owned()));
     }
+    let mut seen = SortedSet::new();
+    for broker in brokers {
+        let is_known = match defaults.replication {
+            Replication::Refuse => *broker == defaults.node_id,
+            Replication::Clamp => *broker >= 0,
+            Replication::Cluster => registered.contains(broker),
+        };
+        if !is_known {
+            return Err(bad_assignment(format!("The broker {broker} is not registered.")));
+        }
+        if !seen.insert(broker) {
+            return Err(bad_assignment(format!("A partition is assigned to broker {broker} twice.")));
+        }
+    }
+    Ok(())
 }
 
 /// Truncates the name, which can have any length.

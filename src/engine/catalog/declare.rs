@@ -53,7 +53,7 @@ impl DeclarationPlan {
         let current = topic.partition_count();
         match spec.partitions {
             Some(count) if count > current => {
-                self.grow.push(GrowTopic { name: spec.name.clone(), count, assignments: None });
+                self.grow.push(GrowTopic::to(&spec.name, count));
             }
             Some(declared) if declared < current => {
                 self.differences.push(Difference::MorePartitions { topic: topic.name.clone(), current, declared });

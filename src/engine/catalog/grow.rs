@@ -14,6 +14,15 @@ pub struct GrowTopic {
     pub count: i32,
     /// The replicas of each new partition, or `None` if the broker assigns them.
     pub assignments: Option<Vec<Vec<i32>>>,
+    /// The brokers that a cluster had registered at the time of the request. Only they may be in `assignments`.
+    pub registered: Arc<[i32]>,
+}
+
+impl GrowTopic {
+    /// Returns a request that leaves the replicas to the broker.
+    pub fn to(name: &str, count: i32) -> Self {
+        Self { name: name.to_owned(), count, assignments: None, registered: Arc::default() }
+    }
 }
 
 impl Catalog {
@@ -25,18 +34,12 @@ impl Catalog {
             Some(i64::from(spec.count.saturating_sub(current).max(0)))
         };
         let requested = specs.iter().filter_map(added).fold(0, i64::saturating_add);
-        let plan = |spec: &GrowTopic| self.check_grow(&spec.name, spec.count, spec.assignments.as_deref(), defaults);
-        plan_each(specs, |spec| &spec.name, requested, plan)
+        plan_each(specs, |spec| &spec.name, requested, |spec| self.check_grow(spec, defaults))
     }
 
     /// Validates growing a topic to `count` partitions and returns the number to add.
-    pub(crate) fn check_grow(
-        &self,
-        name: &str,
-        count: i32,
-        assignments: Option<&[Vec<i32>]>,
-        defaults: &Defaults,
-    ) -> Result<i32, CatalogError> {
+    pub(crate) fn check_grow(&self, spec: &GrowTopic, defaults: &Defaults) -> Result<i32, CatalogError> {
+        let GrowTopic { name, count, assignments, registered } = spec;
         let topic = self.topic(name).ok_or_else(|| no_such_topic(name))?;
         let current = topic.partition_count();
         let added = count.saturating_sub(current);
@@ -61,7 +64,7 @@ impl Catalog {
             let message = format!("{added} partition(s) are added, but {} are assigned.", assignments.len());
             return Err(CatalogError::new(Refusal::InvalidReplicaAssignment, message));
         }
-        assignments.iter().try_for_each(|brokers| check_brokers(brokers, defaults))?;
+        assignments.iter().try_for_each(|brokers| check_brokers(brokers, registered, defaults))?;
         Ok(added)
     }
 

@@ -162,6 +162,7 @@ mod tests {
             partitions: Some(1),
             replication_factor: 1,
             assignments: Vec::new(),
+            registered: Arc::default(),
             configs: Vec::new(),
             validate_only: false,
             by: Creator::Client,

@@ -112,7 +112,7 @@ impl Console {
     }
 
     async fn grow(&self, by: &Author, name: &str, count: i32) -> ApiResult {
-        let spec = GrowTopic { name: name.into(), count, assignments: None };
+        let spec = GrowTopic::to(name, count);
         self.broker.grow_topics(Some(by), vec![spec], false).await?.into_iter().try_for_each(|(_, grown)| grown)?;
         self.done()
     }

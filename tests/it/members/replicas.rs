@@ -1,8 +1,8 @@
 //! The lists of replicas, as tools compare them with what they have asked for.
 
 use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
-use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
-use kafka_protocol::messages::create_topics_request::CreatableTopic;
+use kafka_protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
+use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, BrokerId, CreatePartitionsRequest, CreateTopicsRequest, UnregisterBrokerRequest,
 };
@@ -71,6 +71,36 @@ fn a_stopped_broker_stays_a_replica_until_it_is_unregistered() {
     assert_eq!(stopped, [vec![1, 2, 3], vec![1, 2], vec![3]]);
     assert_eq!([unregister(3).error_code, unregister(3).error_code], [0, BROKER_ID_NOT_REGISTERED]);
     assert_eq!(lists(&mut client, "t", 0), [vec![1, 2], vec![1, 2], vec![]]);
+}
+
+/// Asks whether a new topic, and a third partition of `t`, may have these replicas.
+fn assign(client: &mut Client, nodes: &[i32]) -> [i16; 2] {
+    let nodes: Vec<BrokerId> = nodes.iter().copied().map(BrokerId).collect();
+    let topic = CreatableTopic::default().with_name(text("new").into()).with_num_partitions(-1);
+    let assignment = CreatableReplicaAssignment::default().with_broker_ids(nodes.clone());
+    let topic = topic.with_replication_factor(-1).with_assignments(vec![assignment]);
+    let created = client.call(7, &CreateTopicsRequest::default().with_topics(vec![topic]).with_validate_only(true));
+    let assignment = CreatePartitionsAssignment::default().with_broker_ids(nodes);
+    let more = CreatePartitionsTopic::default().with_name(text("t").into()).with_count(3);
+    let more = vec![more.with_assignments(Some(vec![assignment]))];
+    let grown = client.call(3, &CreatePartitionsRequest::default().with_topics(more).with_validate_only(true));
+    [created.topics[0].error_code, grown.results[0].error_code]
+}
+
+/// M-224, M-234
+#[test]
+fn new_partitions_may_be_assigned_only_to_registered_brokers() {
+    let leader = leader(|_| {});
+    let (followers, mut client) = (without_racks(&leader), leader.connect());
+    create(&mut client, "t", 2);
+    followers[1].started.abort();
+    eventually("a broker less", || (client.metadata(Some(&["t"]), false).brokers.len() == 2).then_some(()));
+    let refused = INVALID_REPLICA_ASSIGNMENT;
+    for (nodes, code) in [([1, 2], 0), ([3, 2], 0), ([1, 4], refused), ([10, 2], refused), ([0, 1], refused)] {
+        assert_eq!(assign(&mut client, &nodes), [code; 2], "{nodes:?}");
+    }
+    assert_eq!(client.call(0, &UnregisterBrokerRequest::default().with_broker_id(BrokerId(3))).error_code, 0);
+    assert_eq!(assign(&mut client, &[3, 2]), [refused; 2]);
 }
 
 #[test]

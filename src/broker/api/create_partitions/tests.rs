@@ -10,7 +10,8 @@ use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 #[test]
 fn the_request_is_converted() {
     let topic = CreatePartitionsTopic::default().with_name(StrBytes::from_static_str("t").into()).with_count(3);
-    let expected = GrowTopic { name: "t".to_owned(), count: 3, assignments: None };
+    let spec = |topic: &CreatePartitionsTopic| spec(topic, &[1, 2].into());
+    let expected = GrowTopic { registered: [1, 2].into(), ..GrowTopic::to("t", 3) };
     assert_eq!(spec(&topic.clone().with_assignments(None)), expected);
     let one = CreatePartitionsAssignment::default().with_broker_ids(vec![BrokerId(1), BrokerId(2)]);
     let assigned = topic.clone().with_assignments(Some(vec![one, CreatePartitionsAssignment::default()]));

@@ -33,11 +33,12 @@ fn the_request_is_converted() {
         partitions: Some(-1),
         replication_factor: -1,
         assignments: vec![(3, vec![1])],
+        registered: [1, 2].into(),
         configs: vec![("a".to_owned(), None), ("b".to_owned(), Some(String::new()))],
         validate_only: true,
         by: Creator::Client,
     };
-    assert_eq!(spec(&topic, true), expected);
+    assert_eq!(spec(&topic, &expected.registered, true), expected);
 }
 
 /// M-226, C-113: the codec omits the fields that a version lacks, instead of failing.

@@ -206,6 +206,34 @@ fn metadata_lookups() {
 }
 
 #[test]
+fn only_a_broker_that_drops_replicas_accepts_unknown_ones() {
+    let registered: Arc<[i32]> = [1, 2, 5].into();
+    // The columns are for a single node, one that accepts any replication factor, and a cluster.
+    for (brokers, accepted) in [
+        (&[1][..], [true, true, true]),
+        (&[5, 2], [false, true, true]),
+        (&[3], [false, true, false]),
+        (&[1, 2, i32::MAX], [false, true, false]),
+        (&[2, 2], [false; 3]),
+        (&[1, -1], [false; 3]),
+        (&[], [false; 3]),
+    ] {
+        let modes = [Replication::Refuse, Replication::Clamp, Replication::Cluster];
+        for (replication, is_accepted) in modes.into_iter().zip(accepted) {
+            let defaults = Defaults { replication, ..defaults() };
+            let expected = (!is_accepted).then_some(Refusal::InvalidReplicaAssignment);
+            let new = CreateTopic { registered: Arc::clone(&registered), ..assigned(&[(0, brokers)]) };
+            let refusal = held().check_create(&new, &defaults).err().map(|why| why.refusal);
+            assert_eq!(refusal, expected, "M-224 {replication:?} {brokers:?}");
+            let assignments = Some(vec![brokers.to_vec()]);
+            let more = GrowTopic { assignments, registered: Arc::clone(&registered), ..GrowTopic::to("a.b", 2) };
+            let refusal = held().check_grow(&more, &defaults).err().map(|why| why.refusal);
+            assert_eq!(refusal, expected, "M-234 {replication:?} {brokers:?}");
+        }
+    }
+}
+
+#[test]
 fn growing_follows_m_234() {
     let one: &[i32] = &[1];
     type Line<'a> = (&'a str, i32, Option<&'a [&'a [i32]]>, Result<i32, Refusal>);
@@ -224,7 +252,7 @@ fn growing_follows_m_234() {
     ];
     for (name, count, assignments, expected) in table {
         let owned = assignments.map(|lists| lists.iter().map(|list| list.to_vec()).collect::<Vec<_>>());
-        let got = held().check_grow(name, count, owned.as_deref(), &defaults());
+        let got = held().check_grow(&GrowTopic { assignments: owned, ..GrowTopic::to(name, count) }, &defaults());
         assert_eq!(got.map_err(|r| r.refusal), expected, "M-234 {name} {count} {assignments:?}");
     }
 }
@@ -232,7 +260,7 @@ fn growing_follows_m_234() {
 /// M-234: topics succeed or fail independently, and a duplicated name fails.
 #[test]
 fn create_partitions_is_validated_as_a_whole() {
-    let grow = |name: &str, count| GrowTopic { name: name.to_owned(), count, assignments: None };
+    let grow = GrowTopic::to;
     let plan = |specs: &[GrowTopic]| {
         let planned = held().plan_grow(specs, &defaults()).into_iter();
         planned.map(|(name, planned)| (name, planned.map_err(|refused| refused.refusal))).collect::<Vec<_>>()
@@ -282,7 +310,7 @@ fn a_volume_that_ignores_case_refuses_names_that_it_would_confuse() {
         }
         ["Low", "Mixe", "mixed-2", "journal"].into_iter().for_each(|name| assert_eq!(created(&catalog, name), None));
         assert_eq!(created(&catalog.without(&"Mixed".into()), "mixed"), None);
-        let grown = |name| catalog.check_grow(name, 2, None, &defaults).err().map(|why| why.refusal);
+        let grown = |name| catalog.check_grow(&GrowTopic::to(name, 2), &defaults).err().map(|why| why.refusal);
         assert_eq!(["TWIN", "Twin", "Mixed", "lower"].map(grown), [refusal, refusal, None, None]);
         let planned = catalog.plan_create(&[spec("new"), spec("NEW")], |_| Ok(()), &defaults);
         let refusals: Vec<_> = planned.into_iter().map(|(_, plan)| plan.err().map(|why| why.refusal)).collect();
