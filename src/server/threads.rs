@@ -1,7 +1,7 @@
 //! Starts the background threads of a broker. `shutdown` stops them.
 
 use std::sync::Arc;
-use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::sync::mpsc::{RecvTimeoutError, TryRecvError, channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -140,7 +140,7 @@ impl Threads {
                 if !matches!(stopped.recv_timeout(wait), Err(RecvTimeoutError::Timeout)) {
                     return;
                 }
-                next = watch.turn(clock.now(), &router);
+                next = watch.turn(clock.now(), &router, &|| stopped.try_recv() == Err(TryRecvError::Disconnected));
             }
         })?;
         self.space_monitor = Some((stop, thread));

@@ -6,6 +6,7 @@
 //! freed space.
 
 use std::io::{self, IoSlice};
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,6 +23,7 @@ const LOW_DIVISOR: u64 = 20;
 const LOW_MAX_BYTES: u64 = 256 << 20;
 /// The reserve is at most the disk's size divided by this.
 const RESERVE_DIVISOR: u64 = 100;
+/// The reserve is written and flushed in parts of this size, because a stop waits for the part that is under way.
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// The configured limits.
@@ -92,6 +94,8 @@ pub enum ReserveRenewal {
     Created,
     /// No new reserve is needed, or there is too little free space for it.
     NotDue,
+    /// The broker stops. The partial file is removed.
+    Interrupted,
     /// The reserve could not be written. The partial file is removed if possible.
     Failed(io::Error),
 }
@@ -206,7 +210,7 @@ impl Space {
     /// because the file is filled with pseudo-random bytes. A file system might not allocate space for holes or zeros.
     ///
     /// Only a failed directory flush is returned as an error.
-    pub fn renew_reserve(&self) -> Result<ReserveRenewal, StoreError> {
+    pub fn renew_reserve(&self, is_stopping: &dyn Fn() -> bool) -> Result<ReserveRenewal, StoreError> {
         let bytes = {
             let state = self.state.lock();
             let is_there = match state.reserve {
@@ -218,8 +222,14 @@ impl Space {
             }
             state.thresholds.reserve
         };
-        if let Err(error) = self.fill(bytes) {
-            return Ok(ReserveRenewal::Failed(self.remove_unfinished().err().unwrap_or(error)));
+        match self.fill(bytes, is_stopping) {
+            Ok(ControlFlow::Continue(())) => {}
+            Ok(ControlFlow::Break(())) => {
+                return Ok(self
+                    .remove_unfinished()
+                    .map_or_else(ReserveRenewal::Failed, |()| ReserveRenewal::Interrupted));
+            }
+            Err(error) => return Ok(ReserveRenewal::Failed(self.remove_unfinished().err().unwrap_or(error))),
         }
         let _reserve_lock = self.reserve_lock.lock();
         if let Err(error) = self.disk.rename(&unfinished(), Path::new(RESERVE)) {
@@ -238,12 +248,15 @@ impl Space {
     }
 
     /// Writes the reserve under a temporary name, so that a partial file is never mistaken for a complete one.
-    fn fill(&self, bytes: u64) -> io::Result<()> {
+    fn fill(&self, bytes: u64, is_stopping: &dyn Fn() -> bool) -> io::Result<ControlFlow<()>> {
         let file = self.disk.create(&unfinished())?;
         let mut chunk = vec![0_u8; CHUNK_BYTES];
         let mut pos = 0_u64;
         let mut draw = 0x9E37_79B9_7F4A_7C15_u64;
         while pos < bytes {
+            if is_stopping() {
+                return Ok(ControlFlow::Break(()));
+            }
             for word in chunk.chunks_exact_mut(8) {
                 draw ^= draw << 13;
                 draw ^= draw >> 7;
@@ -252,9 +265,10 @@ impl Space {
             }
             let len = usize::try_from(bytes - pos).unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES);
             file.write_at(&[IoSlice::new(chunk.get(..len).unwrap_or_default())], pos)?;
+            file.sync_data()?;
             pos = pos.saturating_add(u64::try_from(len).unwrap_or(u64::MAX));
         }
-        file.sync_data()
+        Ok(ControlFlow::Continue(()))
     }
 
     /// The thresholds as of the last measurement.

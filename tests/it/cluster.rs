@@ -64,6 +64,7 @@ const LOCAL: &[(&str, &[&str])] = &[
     (
         "only a single node has a reserve and relaxed durability, opens its port early, and can keep its epoch in a restart",
         &[
+            "full_disk::a_stop_does_not_wait",
             "full_disk::the_disk_reserve",
             "limits::the_producers_of_an_idle",
             "listeners::the_port_opens_before",

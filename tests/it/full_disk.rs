@@ -110,6 +110,16 @@ fn the_disk_reserve_exists_soon_after_startup() {
     eventually("a file of 3 MiB", || full().map(drop));
 }
 
+#[test]
+fn a_stop_does_not_wait_for_the_disk_reserve() {
+    // This takes far longer to write than a stop does.
+    let mut broker = TestBroker::with(|config| config.storage.reserve_bytes = 1 << 30);
+    let data = broker.config().data_dir.clone();
+    eventually("the beginning of the reserve", || fs::metadata(data.join("reserve.bin.tmp")).ok());
+    broker.stop();
+    assert!(!data.join("reserve.bin").exists() && !data.join("reserve.bin.tmp").exists());
+}
+
 /// Where a small file system is mounted, for [`a_volume_filled_to_the_last_block_c_66`].
 const SMALL_VOLUME: &str = "ONCELOG_TEST_SMALL_VOLUME";
 

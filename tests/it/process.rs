@@ -32,7 +32,7 @@ pub(crate) fn serve(settings: &[&str]) -> Server {
 
 /// Like `serve`, with environment variables.
 pub(crate) fn serve_among(settings: &[&str], variables: &[(&str, &str)]) -> Server {
-    // Otherwise each broker computes and flushes 64 MiB, and its shutdown waits for that.
+    // Otherwise each broker computes and flushes 64 MiB.
     // With the console's default port taken, it would also search every process for the holder. A later setting wins.
     let settings = [&["storage.reserve_bytes=1048576", "console.bind=127.0.0.1:0"], settings].concat();
     Server::among(Path::new(PROGRAM), &settings, variables)

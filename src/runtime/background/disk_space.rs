@@ -56,7 +56,7 @@ impl SpaceMonitor {
     }
 
     /// Runs the periodic checks if they are due, and returns the monotonic time of the next run.
-    pub fn turn(&mut self, now: Now, router: &Router) -> i64 {
+    pub fn turn(&mut self, now: Now, router: &Router, is_stopping: &dyn Fn() -> bool) -> i64 {
         if now.mono_ms < self.next_mono_ms {
             return self.next_mono_ms;
         }
@@ -67,20 +67,20 @@ impl SpaceMonitor {
         }
         self.measure(now, router);
         if now.mono_ms >= self.renew_mono_ms {
-            self.renew(now, router);
+            self.renew(now, router, is_stopping);
         }
         router.partitions.retry_after_full_disk(router);
         router.partitions.backups().expire(now, self.last_level, |part| router.unlink_kept_files(part));
         self.next_mono_ms
     }
 
-    fn renew(&mut self, now: Now, router: &Router) {
-        match self.space.renew_reserve() {
+    fn renew(&mut self, now: Now, router: &Router, is_stopping: &dyn Fn() -> bool) {
+        match self.space.renew_reserve(is_stopping) {
             Ok(ReserveRenewal::Created) => {
                 self.pause_ms = 0;
                 tracing::info!("disk space reserved for commits and aborts on a full disk");
             }
-            Ok(ReserveRenewal::NotDue) => {}
+            Ok(ReserveRenewal::NotDue | ReserveRenewal::Interrupted) => {}
             Ok(ReserveRenewal::Failed(error)) => {
                 self.pause_ms = self.pause_ms.saturating_mul(2).clamp(INTERVAL_MS, MAX_PAUSE_MS);
                 self.renew_mono_ms = now.mono_ms.saturating_add(self.pause_ms);

@@ -117,9 +117,9 @@ fn a_missing_reserve_is_reported_until_it_is_created() {
 }
 
 fn renewed(space: &Space) -> bool {
-    match space.renew_reserve().unwrap() {
+    match space.renew_reserve(&|| false).unwrap() {
         ReserveRenewal::Created => true,
-        ReserveRenewal::NotDue => false,
+        ReserveRenewal::NotDue | ReserveRenewal::Interrupted => false,
         ReserveRenewal::Failed(error) => panic!("{error}"),
     }
 }
@@ -133,13 +133,29 @@ fn a_partial_reserve_is_removed() {
         let space = Space::new(Arc::new(disk.clone()), limits);
         space.measure().unwrap();
         disk.faults().add(Rule { after, ..Rule::once(operation, "", DiskFault::NoSpace) });
-        assert!(matches!(space.renew_reserve(), Ok(ReserveRenewal::Failed(_))));
+        assert!(matches!(space.renew_reserve(&|| false), Ok(ReserveRenewal::Failed(_))));
         assert_eq!(disk.used_bytes(), 0, "{operation:?}");
         assert!(renewed(&space));
         // A failed directory flush affects all files, so it is fatal.
         assert!(space.spend_reserve().unwrap());
-        disk.faults().add(Rule { after: 1, ..Rule::once(Operation::Sync, "", DiskFault::Io) });
-        assert!(matches!(space.renew_reserve(), Err(StoreError::Broken(_))));
+        disk.faults().add(Rule { after: 4, ..Rule::once(Operation::Sync, "", DiskFault::Io) });
+        assert!(matches!(space.renew_reserve(&|| false), Err(StoreError::Broken(_))));
+    }
+}
+
+#[test]
+fn a_stop_waits_for_one_part_of_the_reserve() {
+    use crate::faults::Operation::{Create, Remove, Sync, Write};
+    for parts in [0, 1, 3] {
+        let disk = MemDisk::default();
+        let space = Space::new(Arc::new(disk.clone()), SpaceLimits { reserve_bytes: 4 * MIB, ..SpaceLimits::OFF });
+        space.measure().unwrap();
+        disk.faults().start_recording();
+        let renewal = space.renew_reserve(&|| disk.used_bytes() >= parts as u64 * MIB);
+        assert!(matches!(renewal, Ok(ReserveRenewal::Interrupted)), "{renewal:?}");
+        let done: Vec<_> = disk.faults().recorded().into_iter().map(|(operation, _)| operation).collect();
+        assert_eq!(done, [vec![Create], [Write, Sync].repeat(parts), vec![Remove]].concat());
+        assert!(disk.used_bytes() == 0 && renewed(&space));
     }
 }
 

@@ -193,7 +193,6 @@ fn a_copy_is_not_opened_before_it_is_whole() {
 fn a_stop_is_not_forgotten_on_the_way() {
     // Shutdown is requested both before and after the broker notices that the directory is missing.
     for waits in [false, true] {
-        // A shutdown waits for the flush of a new reserve, which can take long on a busy disk.
         let (mut server, data) = set_so_with_record(&["storage.reserve_bytes=0"]);
         rename(&data, &server.dir().join("away"));
         if waits {

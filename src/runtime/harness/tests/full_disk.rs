@@ -33,7 +33,7 @@ impl Harness {
 
     fn renew_reserve(&self) {
         self.part_settings.space.measure().unwrap();
-        assert!(matches!(self.part_settings.space.renew_reserve(), Ok(ReserveRenewal::Created)));
+        assert!(matches!(self.part_settings.space.renew_reserve(&|| false), Ok(ReserveRenewal::Created)));
     }
 
     /// Runs until the markers are requested.
