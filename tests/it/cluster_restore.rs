@@ -329,6 +329,9 @@ fn a_copy_becomes_a_new_cluster_and_the_original_is_only_read() {
     assert_refused(copy(&own_database, FORCED), "the database holds a cluster");
     assert_refused(copy(&with_empty_database(&original.back_ends), FORCED), "choose an empty prefix");
     assert_refused(copy(&MemBackEnds::default(), FINAL), "not a final move");
+    let shared = MemBackEnds::default();
+    shared.objects.put("exports/monday.tar", "x".into()).unwrap();
+    copy(&shared, PLAIN).unwrap();
 
     let (mut rehearsal, _) = leader(long_lease);
     stop(&mut rehearsal);

@@ -57,6 +57,10 @@ fn is_word(text: &str) -> bool {
     (1..=48).contains(&text.len()) && text.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c))
 }
 
+pub(super) fn has_parameter(request: &Parts, name: &str) -> bool {
+    request.uri.query().unwrap_or_default().split('&').any(|pair| pair.split('=').next() == Some(name))
+}
+
 /// Returns what no message may repeat: the key's id, the signature and the tokens.
 fn secrets_of(request: &Parts) -> Vec<&str> {
     let headers = SECRET_HEADERS.iter().filter_map(|name| request.headers.get(*name)?.to_str().ok());
@@ -101,14 +105,12 @@ impl Failure {
 
     /// The library would take any page for an empty listing. A deletion of many objects reports its errors with status 200.
     pub(super) fn of_answer(request: &Parts, response: &Response, body: &[u8]) -> Option<Self> {
-        let query = request.uri.query().unwrap_or_default();
-        let has = |name: &str| query.split('&').any(|pair| pair.split('=').next() == Some(name));
         let text = || String::from_utf8_lossy(body);
         let code = if !response.status().is_success() {
             words(&text(), "<Code>").next().unwrap_or_default().to_owned()
-        } else if has("list-type") {
+        } else if has_parameter(request, "list-type") {
             return Self::of_listing(&text());
-        } else if has("delete") {
+        } else if has_parameter(request, "delete") {
             words(&text(), "<Code>").find(|code| *code != "NoSuchKey")?.to_owned()
         } else {
             return None;

@@ -18,6 +18,8 @@ use super::check_name;
 
 /// What a bad sector gives. The standard library has no kind for it.
 const EIO: i32 = 5;
+/// What a symbolic link gives that leads to itself.
+const ELOOP: i32 = 40;
 const MOVED: &str = "a directory was moved or removed during the listing";
 
 /// The folder itself is never created: if it is missing, its volume probably is too.
@@ -33,8 +35,8 @@ fn if_present<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 
 /// The other errors are those of a shared volume whose server is away.
 fn outage_of(error: &io::Error) -> Outage {
-    use ErrorKind::{PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
-    let is_lasting = [PermissionDenied, ReadOnlyFilesystem, StorageFull, QuotaExceeded].contains(&error.kind());
+    use ErrorKind::{QuotaExceeded, ReadOnlyFilesystem, StorageFull};
+    let is_lasting = is_closed(error) || [ReadOnlyFilesystem, StorageFull, QuotaExceeded].contains(&error.kind());
     if is_lasting {
         Outage::Lasting
     } else if error.raw_os_error() == Some(EIO) {
@@ -44,9 +46,15 @@ fn outage_of(error: &io::Error) -> Outage {
     }
 }
 
-/// Unfinished objects and the file system's own entries are none.
-fn is_object(name: &str) -> bool {
-    !name.starts_with('.') && name != "lost+found"
+/// Whether the error is one that somebody else's entry can give for good.
+fn is_closed(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::InvalidFilename)
+        || error.raw_os_error() == Some(ELOOP)
+}
+
+/// Unfinished objects, the file system's own entries and names that are not UTF-8 are no objects.
+fn object_name(entry: &fs::DirEntry) -> Option<String> {
+    entry.file_name().into_string().ok().filter(|name| !name.starts_with('.') && name != "lost+found")
 }
 
 /// Yields the entries of a directory with their names.
@@ -54,8 +62,7 @@ fn entries(directory: &Path) -> io::Result<Vec<(String, fs::DirEntry)>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
-        let name = entry.file_name().to_string_lossy().into_owned();
-        if is_object(&name) {
+        if let Some(name) = object_name(&entry) {
             found.push((name, entry));
         }
     }
@@ -69,13 +76,21 @@ fn identity(directory: &Path) -> io::Result<Option<(u64, u64)>> {
     Ok(if_present(fs::metadata(directory))?.filter(fs::Metadata::is_dir).map(|found| (found.dev(), found.ino())))
 }
 
+/// Follows a symbolic link, unless it leads where nobody can go.
+fn followed(path: &Path) -> io::Result<Option<fs::Metadata>> {
+    match fs::metadata(path) {
+        Err(error) if is_closed(&error) => if_present(fs::symlink_metadata(path)),
+        found => if_present(found),
+    }
+}
+
 /// Visits the objects below a directory, whose names get `prefix` in front. An object may be deleted meanwhile. But
 /// nothing here removes a directory, and one that disappears would leave the listing cut short.
 fn walk(directory: &Path, prefix: &str, visit: Visit<'_>) -> io::Result<ControlFlow<()>> {
     let before = identity(directory)?;
     for (name, entry) in entries(directory)? {
         let flow = match if_present(entry.metadata())? {
-            Some(found) if found.is_dir() => walk(&entry.path(), &format!("{prefix}{name}/"), visit)?,
+            Some(found) if found.is_dir() => walk_if_open(&entry.path(), &format!("{prefix}{name}/"), visit)?,
             Some(found) => visit(Listed { name: format!("{prefix}{name}"), bytes: found.len() }),
             None => ControlFlow::Continue(()),
         };
@@ -89,15 +104,21 @@ fn walk(directory: &Path, prefix: &str, visit: Visit<'_>) -> io::Result<ControlF
     Ok(ControlFlow::Continue(()))
 }
 
+/// A directory that cannot be entered counts as one object, whose name ends with a slash. So it neither fails the listing
+/// of its neighbors nor passes for empty.
+fn walk_if_open(directory: &Path, prefix: &str, visit: Visit<'_>) -> io::Result<ControlFlow<()>> {
+    match walk(directory, prefix, visit) {
+        Err(error) if is_closed(&error) => Ok(visit(Listed { name: prefix.to_owned(), bytes: 0 })),
+        walked => walked,
+    }
+}
+
 /// Lists a part of a directory, which may have millions of files. See [`walk`] for what can happen meanwhile.
 fn first_files(directory: &Path, after: &str, most: usize) -> io::Result<Vec<Listed>> {
     let Some(before) = identity(directory)? else { return Ok(Vec::new()) };
     let mut first = BinaryHeap::new();
     for entry in fs::read_dir(directory)? {
-        let name = entry?.file_name().to_string_lossy().into_owned();
-        if is_object(&name) && name.as_str() > after {
-            first.push(name);
-        }
+        first.extend(object_name(&entry?).filter(|name| name.as_str() > after));
         if first.len() > most {
             first.pop();
         }
@@ -105,7 +126,7 @@ fn first_files(directory: &Path, after: &str, most: usize) -> io::Result<Vec<Lis
     let last = first.peek().filter(|_| first.len() == most).cloned();
     let mut listed = Vec::new();
     for name in first.into_sorted_vec() {
-        let found = if_present(fs::metadata(directory.join(&name)))?.filter(fs::Metadata::is_file);
+        let found = followed(&directory.join(&name))?.filter(fs::Metadata::is_file);
         listed.extend(found.map(|found| Listed { name, bytes: found.len() }));
     }
     if identity(directory)? != Some(before) {
@@ -214,8 +235,8 @@ impl Objects for Folder {
         self.call("listed", || {
             let mut names = Vec::new();
             for (name, entry) in entries(&self.0)? {
-                let is_directory = identity(&entry.path())?.is_some();
-                if is_directory && walk(&entry.path(), "", &mut |_| ControlFlow::Break(()))?.is_break() {
+                let is_directory = followed(&entry.path())?.is_some_and(|found| found.is_dir());
+                if is_directory && walk_if_open(&entry.path(), "", &mut |_| ControlFlow::Break(()))?.is_break() {
                     names.push(name);
                 }
             }
@@ -235,6 +256,54 @@ impl Objects for Folder {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Makes directories whose path is longer than the system allows. Unlike permissions, that stops root too.
+    fn make_too_deep(directory: &Path) {
+        let outer = directory.with_file_name("outer");
+        fs::create_dir(directory).unwrap();
+        for _ in 0..20 {
+            fs::create_dir(&outer).unwrap();
+            fs::rename(directory, outer.join("d".repeat(250))).unwrap();
+            fs::rename(&outer, directory).unwrap();
+        }
+    }
+
+    #[test]
+    fn no_foreign_file_fails_a_listing() {
+        use std::os::unix::ffi::OsStrExt;
+        use std::os::unix::fs::{PermissionsExt, symlink};
+        let strays: [fn(&Path); 5] = [
+            |place| symlink("loop", place.join("loop")).unwrap(),
+            |place| symlink("nowhere", place.join("dangling")).unwrap(),
+            |place| fs::write(place.join(std::ffi::OsStr::from_bytes(&[0xff; 200])), "").unwrap(),
+            |place| make_too_deep(&place.join("deep")),
+            |place| {
+                fs::create_dir(place.join("private")).unwrap();
+                fs::set_permissions(place.join("private"), fs::Permissions::from_mode(0o000)).unwrap();
+            },
+        ];
+        for (number, make) in strays.iter().enumerate() {
+            let root = tempfile::TempDir::new().unwrap();
+            let folder = Folder(root.path().to_owned());
+            folder.put("id/data/1", Bytes::new()).unwrap();
+            ["", "id", "id/data"].iter().for_each(|place| make(&folder.0.join(place)));
+            assert!(folder.folders().unwrap().contains(&"id".to_owned()), "{number}");
+            assert_eq!(folder.list("id/data").unwrap()[0].name, "1", "{number}");
+            assert_eq!(folder.list_after("id/data", "", 10).unwrap().len(), 1, "{number}");
+        }
+    }
+
+    #[test]
+    fn a_directory_that_cannot_be_listed_is_foreign_only_beside_a_cluster() {
+        let root = tempfile::TempDir::new().unwrap();
+        let bucket: std::sync::Arc<dyn Objects> = std::sync::Arc::new(Folder(root.path().to_owned()));
+        fs::create_dir(root.path().join("exports")).unwrap();
+        std::os::unix::fs::symlink("checkpoints", root.path().join("exports/checkpoints")).unwrap();
+        let clusters = || oncelog_cluster::Bucket::clusters_among(&bucket, &bucket.folders().unwrap());
+        assert!(clusters().is_err());
+        bucket.put(&format!("id/checkpoints/{0:020}-{0:020}-{0:020}", 1), Bytes::new()).unwrap();
+        assert_eq!(clusters().unwrap(), ["id"]);
+    }
 
     #[test]
     fn a_listing_during_which_a_directory_goes_away_is_an_error() {

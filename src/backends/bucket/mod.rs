@@ -3,6 +3,7 @@
 mod failure;
 mod folder;
 mod keys;
+mod listing;
 mod role_keys;
 mod s3;
 mod settings;

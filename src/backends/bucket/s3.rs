@@ -98,11 +98,10 @@ impl S3 {
         }
     }
 
-    /// Only an empty page that is also the last one says no.
+    /// Foreign keys may begin with the object's name. Only a page that lacks it and is also the last one says no.
     async fn is_listed(&self, path: &Path) -> Result<bool, Failure> {
-        let options = PaginatedListOptions { max_keys: Some(1), ..PaginatedListOptions::default() };
-        let page = self.store.list_paginated(Some(path.as_ref()), options).await?;
-        Ok(!page.result.objects.is_empty() || page.page_token.is_some())
+        let page = self.store.list_paginated(Some(path.as_ref()), PaginatedListOptions::default()).await?;
+        Ok(page.result.objects.iter().any(|object| object.location == *path) || page.page_token.is_some())
     }
 
     /// A server with real directories goes on listing one after its last object is deleted.
@@ -133,10 +132,11 @@ fn is_missing(error: &object_store::Error) -> bool {
     Failure::of_library(error).has_code("NoSuchKey") || error.to_string().contains("NoSuchKey")
 }
 
-/// Returns the part of `path` below `folder`.
+/// Returns the part of `path` below `folder`, if it is a name that the other calls take.
 fn below<'a>(folder: &Path, path: &'a Path) -> Option<&'a str> {
     let rest = path.as_ref().strip_prefix(folder.as_ref())?;
-    if folder.as_ref().is_empty() { Some(rest) } else { rest.strip_prefix('/') }
+    let name = if folder.as_ref().is_empty() { rest } else { rest.strip_prefix('/')? };
+    check_name(name).is_ok().then_some(name)
 }
 
 impl Objects for S3 {

@@ -19,7 +19,8 @@ use parking_lot::Mutex;
 use reqwest::{Body, Client, Method, Proxy, Request, Response, Url};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::failure::Failure;
+use super::failure::{Failure, has_parameter};
+use super::listing::without_odd_keys;
 
 /// How long a request may be without progress.
 pub(super) const PATIENCE: Duration = Duration::from_secs(8);
@@ -59,9 +60,12 @@ impl Transport {
             Request::new(head.method.clone(), Url::parse(&head.uri.to_string()).map_err(|_| Failure::NotS3)?);
         *request.headers_mut() = head.headers.clone();
         let mut response = self.send(request, body).await?;
-        let body = download(&mut response).await?;
+        let mut body = download(&mut response).await?;
         if let Some(failure) = Failure::of_answer(&head, &response, &body) {
             return Err(failure);
+        }
+        if has_parameter(&head, "list-type") {
+            body = without_odd_keys(&String::from_utf8_lossy(&body)).into();
         }
         let mut answer = HttpResponse::new(body.into());
         *answer.status_mut() = response.status();

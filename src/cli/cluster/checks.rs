@@ -40,15 +40,20 @@ pub(in crate::cli) fn check(settings: &Cluster, report: &mut Report<'_>) {
                 report.fail("it cannot be compared with the database", why);
             }
         }
-        None if folders.is_empty() => {
-            report.ok("it is empty like the database, so the first broker creates the cluster")
-        }
-        None => report.fail("it is not empty, but the database is", EMPTY_DATABASE.to_owned()),
+        None => match is_unused(settings, &folders) {
+            Ok(true) => report.ok("it is empty like the database, so the first broker creates the cluster"),
+            Ok(false) => report.fail("it is not empty, but the database is", EMPTY_DATABASE.to_owned()),
+            Err(why) => report.fail("its directories cannot be listed", why),
+        },
         Some(_) => report.fail(
             "it has no checkpoint of the database's cluster",
             "the bucket does not hold the cluster of this database: check cluster.bucket and its prefix".to_owned(),
         ),
     }
+}
+
+fn is_unused(settings: &Cluster, folders: &[String]) -> Result<bool, String> {
+    Ok(Bucket::used_among(&open_bucket(settings)?, folders).map_err(|error| error.why)?.is_empty())
 }
 
 /// Brokers ignore another cluster in their prefix, but a restore into an empty database cannot tell which one is meant.

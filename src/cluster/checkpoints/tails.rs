@@ -57,7 +57,8 @@ impl TailName {
     pub(crate) fn parse(name: &str) -> Option<Self> {
         let numbers: Vec<i64> = name.split('-').map(|text| text.parse().ok()).collect::<Option<_>>()?;
         let [base, after, last, wall_ms] = numbers.try_into().ok()?;
-        Some(Self { base, after, last, wall_ms })
+        // A foreign name such as 2026-01-02-03 has four numbers too.
+        Some(Self { base, after, last, wall_ms }).filter(|parsed| parsed.to_string() == name)
     }
 }
 

@@ -410,12 +410,16 @@ fn missing_checkpoint(journal: &mut dyn SharedJournal, newest: Option<Position>)
 fn find_cluster(setup: &Setup, journal: &mut dyn SharedJournal) -> Result<Bucket, JoinError> {
     let folders = setup.objects.folders()?;
     let mut identity = journal.identity()?;
-    if identity.is_none() && folders.is_empty() {
+    if let Some(identity) = identity.as_ref().filter(|identity| folders.contains(&identity.id)) {
+        return Ok(Bucket::of(setup, &identity.id));
+    }
+    let is_unused = Bucket::used_among(&setup.objects, &folders)?.is_empty();
+    if identity.is_none() && is_unused {
         journal.create(&setup.fresh_id, &first_row(Position::default(), setup.timing.now().wall_ms))?;
         identity = journal.identity()?;
     }
     match identity {
-        Some(identity) if folders.is_empty() || folders.contains(&identity.id) => Ok(Bucket::of(setup, &identity.id)),
+        Some(identity) if is_unused => Ok(Bucket::of(setup, &identity.id)),
         Some(_) => Err(StoreError::Busy(
             "the bucket holds another cluster than the database: check cluster.bucket and cluster.database".to_owned(),
         )

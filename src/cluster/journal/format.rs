@@ -151,7 +151,7 @@ impl fmt::Display for ObjectName {
 
 /// Parses a name of three numbers.
 pub(crate) fn numbers(name: &str) -> Option<[i64; 3]> {
-    let number = |text: &str| text.parse().ok().filter(|_| text.len() == 20);
+    let number = |text: &str| text.parse().ok().filter(|_| text.len() == 20 && !text.starts_with('+'));
     name.split('-').map(number).collect::<Option<Vec<i64>>>()?.try_into().ok()
 }
 

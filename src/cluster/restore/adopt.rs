@@ -111,7 +111,7 @@ fn begin_draft(
     bucket: &Bucket,
 ) -> Result<Option<(Position, Manifest)>, StoreError> {
     let id = bucket.id();
-    let folders = setup.objects.folders()?;
+    let folders = Bucket::used_among(&setup.objects, &setup.objects.folders()?)?;
     let newest = bucket.manifests()?.pop().map(|at| bucket.manifest(at).map(|it| (at, it))).transpose()?;
     // Every checkpoint of a broker, and every restore, leaves another list than an adoption does.
     let is_unused = newest.as_ref().is_none_or(|(_, it)| matches!(it.checkpoints[..], [only] if only.is_root));

@@ -47,7 +47,7 @@ pub(super) fn plan<'a>(
     }
     let original = database::find_bucket(&setup.objects, None)?.used_by(setup);
     let mut copy = Bucket::new(Arc::clone(target), &setup.fresh_id).used_by(setup);
-    let folders = target.folders()?;
+    let folders = Bucket::used_among(target, &target.folders()?)?;
     if let Some(id) = folders.first() {
         let begun = Bucket::new(Arc::clone(target), id).used_by(setup);
         if folders.len() == 1 && begun.is_copy_of(&original)? && begun.manifests()?.is_empty() {

@@ -21,7 +21,7 @@ use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::tails::{TailName, reaches};
 use crate::journal::format::{FORMAT, ObjectName, Page, Retained, numbers};
 use crate::restore::signs::Sign;
-use crate::services::backend::{Objects, Position, Unavailable};
+use crate::services::backend::{Objects, Outage, Position, Unavailable};
 use crate::{Setup, Sizes};
 
 const CHECKPOINTS: &str = "checkpoints";
@@ -47,6 +47,11 @@ fn position_text(at: &Position) -> String {
     format!("{:020}-{:020}-{:020}", at.number, at.writer, at.lap)
 }
 
+/// No cluster id begins with a dot, and the back ends refuse to list such a name.
+fn may_be_id(folder: &str) -> bool {
+    !folder.starts_with('.')
+}
+
 impl Bucket {
     pub fn new(objects: Arc<dyn Objects>, id: &str) -> Self {
         let threads = oncelog_store::Sizes::REAL.threads;
@@ -64,13 +69,41 @@ impl Bucket {
     /// Returns those of the prefix's `folders` that have a checkpoint. The others hold no cluster that could be restored.
     pub fn clusters_among(objects: &Arc<dyn Objects>, folders: &[String]) -> Result<Vec<String>, Unavailable> {
         let mut clusters = Vec::new();
-        // No cluster id begins with a dot, and the back ends refuse to list such a name.
-        for folder in folders.iter().filter(|folder| !folder.starts_with('.')) {
-            if !Self::new(Arc::clone(objects), folder).manifests()?.is_empty() {
-                clusters.push(folder.clone());
+        let mut refusal = None;
+        for folder in folders.iter().filter(|folder| may_be_id(folder)) {
+            match Self::new(Arc::clone(objects), folder).manifests() {
+                Ok(manifests) if manifests.is_empty() => {}
+                Ok(_) => clusters.push(folder.clone()),
+                Err(error) if error.outage == Outage::Lasting => refusal = Some(error),
+                Err(error) => return Err(error),
             }
         }
-        Ok(clusters)
+        // Beside a cluster, a folder that may not be listed is somebody else's. Without one, it may be the cluster.
+        match refusal {
+            Some(error) if clusters.is_empty() => Err(error),
+            Some(_) | None => Ok(clusters),
+        }
+    }
+
+    /// Returns those of the prefix's `folders` in which a cluster, an adoption or a copy has left anything that counts.
+    pub fn used_among(objects: &Arc<dyn Objects>, folders: &[String]) -> Result<Vec<String>, Unavailable> {
+        let mut used = Vec::new();
+        for folder in folders.iter().filter(|folder| may_be_id(folder)) {
+            if Self::new(Arc::clone(objects), folder).is_used()? {
+                used.push(folder.clone());
+            }
+        }
+        Ok(used)
+    }
+
+    fn is_used(&self) -> Result<bool, Unavailable> {
+        Ok(!self.manifests()?.is_empty()
+            || !self.rescues()?.is_empty()
+            || !self.signs()?.is_empty()
+            || !self.tails()?.is_empty()
+            || !self.data_from(ObjectName::default(), self.sizes.listed_objects)?.objects.is_empty()
+            || self.is_draft()?
+            || self.objects.get(&self.copying_name(), None)?.is_some())
     }
 
     pub(crate) fn of(setup: &Setup, id: &str) -> Self {

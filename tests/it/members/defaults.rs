@@ -62,7 +62,9 @@ fn only_another_cluster_in_the_prefix_blocks_a_restore() {
     crash(&mut broker);
     let id = bucket(&broker.back_ends).id().to_owned();
     let other = format!("other/checkpoints/{0:020}-{0:020}-{0:020}", 1);
-    let rows: [(&[&str], bool); 5] = [
+    let signed = format!("other/checkpoints/{0:+020}-{0:020}-{0:020}", 1);
+    let rows: [(&[&str], bool); 6] = [
+        (&[&signed], true),
         (&[&format!(".{other}")], true),
         (&["exports/monday.tar"], true),
         (&["+first/a", "zz/data/b"], true),
@@ -81,6 +83,31 @@ fn only_another_cluster_in_the_prefix_blocks_a_restore() {
             let mut names = [id.as_str(), "other"];
             names.sort_unstable();
             assert_refused(restored, &format!("({})", names.join(", ")));
+        }
+    }
+}
+
+#[test]
+fn only_the_objects_of_a_cluster_keep_a_new_one_out_of_the_prefix() {
+    let numbers = format!("{0:020}-{0:020}-{0:020}", 1);
+    for (stray, is_founded) in [
+        ("exports/monday.tar".to_owned(), true),
+        ("flink/checkpoints/job/chk-1/_metadata".to_owned(), true),
+        ("logs/tails/2026-01-02-03".to_owned(), true),
+        ("zz/data/b".to_owned(), true),
+        (format!("other/checkpoints/{numbers}"), false),
+        (format!("other/rescues/{numbers}"), false),
+        (format!("other/signs/{numbers}"), false),
+        (format!("other/data/{numbers}"), false),
+        (format!("other/tails/{numbers}-{:020}", 1), false),
+        ("other/draft".to_owned(), false),
+        ("other/copying".to_owned(), false),
+    ] {
+        let back_ends = MemBackEnds::default();
+        back_ends.objects.put(&stray, "x".into()).unwrap();
+        // The second broker finds the cluster in the database, and nothing of it in the bucket yet.
+        for _ in 0..2 {
+            assert_eq!(Follower::join(&back_ends.setup(&TempDir::new().unwrap())).is_ok(), is_founded, "{stray}");
         }
     }
 }
