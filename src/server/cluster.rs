@@ -84,6 +84,8 @@ impl BackEnds {
         let unusable = |error| format!("the cache in {} cannot be used: {error}", dir.display());
         let cache = OsDisk::new(&cache_root).map_err(unusable)?;
         let limits = limits(config, cache.free_bytes().map_err(unusable)?)?;
+        // The cache's files stay open until newer ones push them out, so they must leave enough for connections.
+        let max_open_chunks = Sizes::REAL.max_open_chunks.min(cache.sizes().open_logs);
         let random = uuid::Uuid::new_v4();
         Ok(Setup {
             connect: self.connect,
@@ -95,7 +97,7 @@ impl BackEnds {
             writer: (random.as_u64_pair().1 >> 1).cast_signed().max(1),
             fresh_id: topic_id_text(TopicId(*uuid::Uuid::new_v4().as_bytes())),
             limits,
-            sizes: Sizes::REAL,
+            sizes: Sizes { max_open_chunks, ..Sizes::REAL },
             format: FORMAT,
             contact: None,
             has_download_threads: false,

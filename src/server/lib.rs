@@ -16,6 +16,7 @@ mod listener_security;
 mod member_ports;
 mod missing_data;
 mod observer;
+mod open_files;
 mod program;
 mod published_settings;
 mod recovery;

@@ -60,7 +60,7 @@ use super::serving::{Serving, Shared};
 use super::settings::PartitionSources;
 use super::shutdown::stop_owners;
 use super::sockets::{self, BoundSockets, Ports};
-use super::{Dependencies, Running, StartError, Threads, check, declared, declared_access};
+use super::{Dependencies, Running, StartError, Threads, check, declared, declared_access, open_files};
 
 /// How many times to retry if the data directory is already locked.
 const LOCK_TRIES: u32 = 20;
@@ -145,6 +145,7 @@ pub(super) async fn open(
     };
     let on_broken = if let Some(leader) = &leader { leader.rescuing_before(on_broken) } else { on_broken };
     let leadership = leader.as_ref().map(|leader| Arc::clone(&leader.leadership));
+    let disk = Arc::clone(&recovered.sources.disk);
     let (threads, mut broker) =
         start_owners(&config, clock, recovered, Arc::clone(&shared.rounds), leadership, on_broken)?;
     broker.set_property("listeners", sockets::as_property(&listening));
@@ -159,6 +160,7 @@ pub(super) async fn open(
         stop_owners(threads, leader).await?;
         return Err(error);
     }
+    open_files::warn_if_too_few(&*disk, broker.catalog().iter().map(|topic| topic.parts.len()).sum());
 
     // 9. Listen.
     progress.is_listening.store(true, Ordering::SeqCst);

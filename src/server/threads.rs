@@ -29,7 +29,7 @@ use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
 use oncelog_store::space::Space;
 
-use super::{StartError, Threads};
+use super::{StartError, Threads, open_files};
 
 /// The size of the pool for partition turns and flushes. Its threads mostly wait for the disk, and file systems benefit
 /// from this many concurrent flushes.
@@ -83,7 +83,9 @@ impl Threads {
             let router = Arc::clone(router);
             let levels = config.broker_levels();
             let interval_ms = config.topics.retention_check_interval_ms;
-            thread("retention", move || retention::drive(&messages, &levels, interval_ms, &clock, &router))?
+            thread("retention", move || {
+                retention::drive(&messages, &levels, interval_ms, &clock, &router, open_files::are_short)
+            })?
         };
         let waker = Arc::downgrade(router);
         let woken = sweeps.clone();

@@ -8,7 +8,9 @@ use std::sync::{Arc, LazyLock, OnceLock};
 use nix::sys::resource::{UsageWho, getrusage};
 use rustix::fs::{Advice, AtFlags, Dir, Mode, OFlags, Stat, StatxFlags};
 use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
+use rustix::process::{Resource, getrlimit};
 
+use crate::Sizes;
 use crate::disk::{Disk, File, SyncAll, write_and_sync};
 
 /// The limit on slices per system call (`IOV_MAX`).
@@ -24,6 +26,7 @@ pub struct OsDisk {
     /// Its type. This is asked once, because a file server that is away cannot answer.
     file_system: Option<i128>,
     sync_all: SyncAll,
+    open_logs: usize,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,6 +52,8 @@ impl OsDisk {
             root_fd: Arc::new(root_fd),
             access: OFlags::RDWR,
             sync_all: SyncAll::default(),
+            // The other half is for connections and all other files.
+            open_logs: open_files_limit() / 2,
         })
     }
 
@@ -130,6 +135,10 @@ impl Disk for OsDisk {
 
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         self.open_with(path, OFlags::RDWR | OFlags::CREATE | OFlags::TRUNC)
+    }
+
+    fn sizes(&self) -> Sizes {
+        Sizes { open_logs: self.open_logs, ..Sizes::REAL }
     }
 
     fn size(&self, path: &Path) -> io::Result<u64> {
@@ -259,6 +268,11 @@ const EXT4: i128 = 0xEF53;
 const XFS: i128 = 0x5846_5342;
 const NFS: i128 = 0x6969;
 const SMB: [i128; 2] = [0xFF53_4D42, 0xFE53_4D42];
+
+/// Returns how many files the process may have open.
+pub fn open_files_limit() -> usize {
+    getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX)
+}
 
 /// Whether the directory is known to be on NFS or SMB.
 pub fn is_on_network(root: &Path) -> bool {

@@ -1,7 +1,7 @@
 //! The sizes at which the store changes its course.
 
-/// A [`Disk`](crate::disk::Disk) says which sizes suit it. A real one always has [`Sizes::REAL`]. A simulated one
-/// can be given small sizes, so that a short run crosses every limit.
+/// A [`Disk`](crate::disk::Disk) says which sizes suit it. A real one has [`Sizes::REAL`], with `open_logs` from
+/// the process's limit. A simulated one can be given small sizes, so that a short run crosses every limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sizes {
     /// The size of a new half of the journal. It is small to keep startup fast.
@@ -25,6 +25,8 @@ pub struct Sizes {
     pub hidden_scan_bytes: usize,
     /// How many threads may wait for the disk side by side. With one, the order of operations is the same in every run.
     pub threads: usize,
+    /// How many logs may have a file open during recovery. A broker with more partitions may run short of files.
+    pub open_logs: usize,
 }
 
 impl Sizes {
@@ -39,5 +41,6 @@ impl Sizes {
         sync_all_files: 32,
         hidden_scan_bytes: 16 << 20,
         threads: 8,
+        open_logs: usize::MAX,
     };
 }

@@ -4,6 +4,7 @@ mod bad_starts;
 pub(crate) mod copies;
 mod idle;
 mod missing_data_dir;
+mod open_files;
 mod replaced_program;
 mod restarts;
 mod run;

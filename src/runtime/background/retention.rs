@@ -5,6 +5,7 @@
 //! wakes idle partitions. The owner decides what to delete when it handles the message.
 //!
 //! The thread also closes the sealed segments that readers have opened, and lets verified batches and idle producers expire.
+//! While the process is short of files, it has idle partitions close theirs too.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 
@@ -109,6 +110,15 @@ fn has_expired(
     }
 }
 
+/// Asks each partition that has not used its file since the previous call to close it.
+fn close_idle_files(router: &Router) {
+    for (part, slot) in router.partitions.all() {
+        if slot.shared.reader().is_some_and(|reader| reader.has_idle_file()) {
+            router.partitions.send_background(part, PartitionMessage::CloseFile, router);
+        }
+    }
+}
+
 /// Sweeps after every `interval_ms` and on request, until it receives `Stop`.
 pub fn drive(
     messages: &Receiver<SweepMessage>,
@@ -116,6 +126,7 @@ pub fn drive(
     interval_ms: i64,
     clock: &Clock,
     router: &Router,
+    are_files_short: fn() -> bool,
 ) {
     let mut due_mono_ms = clock.now().mono_ms.saturating_add(interval_ms);
     let mut forget_mono_ms = clock.now().mono_ms.saturating_add(FORGET_INTERVAL_MS);
@@ -145,6 +156,9 @@ pub fn drive(
             forget_mono_ms = now.mono_ms.saturating_add(FORGET_INTERVAL_MS);
         }
         drop(readers);
+        if !router.partitions.commits().is_replicated() && are_files_short() {
+            close_idle_files(router);
+        }
         if router.partitions.expire_producers(now.mono_ms.saturating_sub(expired_mono_ms), router) {
             expired_mono_ms = now.mono_ms;
         }

@@ -478,6 +478,14 @@ impl Harness {
         }
     }
 
+    /// Asks the open partition that `choice` picks to close its file, as a broker does that is short of files.
+    pub fn close_file(&mut self, choice: usize) {
+        let picked = choice.checked_rem(self.parts.len()).and_then(|index| self.parts.iter().nth(index));
+        if let Some((part, _)) = picked.filter(|(_, entry)| entry.lifecycle.is_loaded()) {
+            self.deliver(Outgoing::Partition(*part, PartitionMessage::CloseFile));
+        }
+    }
+
     /// Opens a partition that was not used since startup.
     pub fn load(&mut self, part: PartitionId) {
         self.deliver(Outgoing::Partition(part, PartitionMessage::Load));

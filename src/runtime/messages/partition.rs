@@ -46,6 +46,8 @@ pub enum PartitionMessage {
     ApplyRetention,
     /// Nothing was appended for a while. The owner writes a recovery point if that is worth it.
     Idle,
+    /// Files run short, and this partition has not used its own for a while.
+    CloseFile,
     /// Deletes all records below `offset`. An offset of -1 means the high watermark.
     DeleteRecords {
         offset: Offset,
@@ -102,6 +104,7 @@ impl PartitionMessage {
             | Self::Configure(_)
             | Self::ApplyRetention
             | Self::Idle
+            | Self::CloseFile
             | Self::DeleteRecords { .. }
             | Self::Trim(_)
             | Self::LogStartStored { .. }

@@ -142,9 +142,12 @@ impl PartitionRecovery<'_> {
         }
         let settings = self.settings;
         let now = self.now;
+        let are_too_many = sources.len() > self.disk.sizes().open_logs;
         let load = |(part, source): (PartitionId, PartitionSource)| {
             let shared = Arc::new(SharedPartition::unloaded(source.leader_epoch(settings)));
             let owner = PartitionOwner::load(part, source.clone(), settings.clone(), Arc::clone(&shared), now);
+            let owner =
+                owner.and_then(|owner| if are_too_many { owner.close_file().map(|()| owner) } else { Ok(owner) });
             match owner {
                 // A log that was opened only for its gap is closed at once, because there may be more logs than descriptors.
                 Ok(owner) if !needed.contains(&part) => (part, owner.into_source(), Ok(None)),

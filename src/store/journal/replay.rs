@@ -103,28 +103,47 @@ fn apply(
 
 type WrittenLogs = SortedMap<PartitionId, (Redo, ReplayedLog)>;
 
+/// Idle logs close their files, so the journal can have more logs than may be open. It is then read in several passes.
 fn write(disk: &Arc<dyn Disk>, stored: &StoredJournal, rows: &LoadedRows) -> Result<WrittenLogs, StoreError> {
     let topics: SortedMap<_, _> = rows.topics.iter().map(|topic| (topic.id, &topic.name)).collect();
-    let parts: SortedMap<_, _> = rows.parts.iter().map(|(part, row)| (*part, row)).collect();
+    let mut parts: SortedMap<_, _> = rows.parts.iter().map(|(part, row)| (*part, row)).collect();
     let mut logs = WrittenLogs::new();
     let displaced = displaced(&**disk, &rows.topics)?;
-    stored.each(&mut |entry| {
-        let Entry::Log { part, end, batches } = entry else { return Ok(()) };
-        // A partition's id is never used again, so one without a row has been deleted.
-        let Some((row, topic)) = parts.get(&part).and_then(|row| Some((**row, topics.get(&row.topic)?))) else {
-            return Ok(());
-        };
-        let (redo, replayed) = match logs.entry(part) {
-            Occupied(log) => log,
-            Vacant(log) => log.insert((
-                Redo::new(Arc::clone(disk), stored_dir(&**disk, topic.as_str(), row.index)?, row),
-                ReplayedLog { damage: displaced.get(&part).cloned().map(Damage::of_content), ..ReplayedLog::default() },
-            )),
-        };
-        replayed.end = end.offset;
-        replayed.attempt(|| redo.write(end, batches))
-    })?;
-    Ok(logs)
+    loop {
+        let most_logs = logs.len().saturating_add(disk.sizes().open_logs);
+        let mut has_more = false;
+        stored.each(&mut |entry| {
+            let Entry::Log { part, end, batches } = entry else { return Ok(()) };
+            // A partition's id is never used again, so one without a row has been deleted.
+            let Some((row, topic)) = parts.get(&part).and_then(|row| Some((**row, topics.get(&row.topic)?))) else {
+                return Ok(());
+            };
+            let is_full = logs.len() >= most_logs;
+            let (redo, replayed) = match logs.entry(part) {
+                Occupied(log) => log,
+                Vacant(_) if is_full => {
+                    has_more = true;
+                    return Ok(());
+                }
+                Vacant(log) => log.insert((
+                    Redo::new(Arc::clone(disk), stored_dir(&**disk, topic.as_str(), row.index)?, row),
+                    ReplayedLog {
+                        damage: displaced.get(&part).cloned().map(Damage::of_content),
+                        ..ReplayedLog::default()
+                    },
+                )),
+            };
+            replayed.end = end.offset;
+            replayed.attempt(|| redo.write(end, batches))
+        })?;
+        if !has_more {
+            return Ok(logs);
+        }
+        for (part, (redo, _)) in &mut logs {
+            parts.remove(part);
+            redo.close_file()?;
+        }
+    }
 }
 
 fn finish(

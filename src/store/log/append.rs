@@ -85,9 +85,9 @@ impl Log {
         Ok(self.commit(&plan, created))
     }
 
-    /// Whether `bytes` that end with this batch can be appended without reading, creating or flushing a file.
+    /// Whether `bytes` that end with this batch can be appended without opening, reading, creating or flushing a file.
     pub fn can_append_inline(&self, last: Option<&Header>, bytes: u64, now_ms: i64) -> bool {
-        self.stats.filter(|stats| !self.is_overdue(stats)).is_some_and(|stats| match last {
+        self.stats.filter(|stats| !self.is_overdue(stats) && self.active.is_open()).is_some_and(|stats| match last {
             Some(last) => {
                 !stats.must_roll(&Header { base_offset: self.next_offset, ..*last }, bytes, &self.settings, now_ms)
             }
@@ -134,7 +134,17 @@ impl Log {
     /// Flushes the active segment, parts of which may be durable only in the journal. A cluster's journal needs no such
     /// help, and the flush would send it bytes that are on their way to the bucket.
     pub fn sync_active(&self) -> Result<(), StoreError> {
-        if self.active.disk().is_replicated() { Ok(()) } else { self.active.sync() }
+        if self.active.disk().is_replicated() { Ok(()) } else { self.active.sync_if_open() }
+    }
+
+    /// Closes the log's files until their next use. The flush comes first, because sync jobs and the journal take
+    /// a closed segment for durable. A cluster's logs have no files of their own.
+    pub fn close_file(&self) -> Result<(), StoreError> {
+        if !self.active.disk().is_replicated() {
+            self.active.sync_if_open()?;
+            self.shared.segments().iter().for_each(|segment| segment.close_file());
+        }
+        Ok(())
     }
 
     /// Records that all jobs up to `end` are durable, in their segment or in the journal.

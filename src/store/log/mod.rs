@@ -143,7 +143,7 @@ impl SharedLog {
 ///    `open_damaged` (`salvage.rs`) returns a reader for its intact prefix. After a restore, `leave_gap` follows
 ///    (`restore_gaps.rs`), for which `peak_rate` (`traffic.rs`) gives the estimate.
 /// 2. Write (`append.rs`), in each turn: `append`, `record_aborted` for each abort marker, then `take_unsynced`.
-///    `record_synced` follows once that job's bytes are durable.
+///    `record_synced` follows once that job's bytes are durable. An idle log may `close_file`.
 /// 3. Write a recovery point (`recovery_point.rs`), periodically: `write_recovery_point` returns a new recovery point. At shutdown, `close_time_index`
 ///    precedes the last one.
 /// 4. Delete old segments (`retention.rs`): `expired`, `roll` if the active segment has expired too, and a recovery point.

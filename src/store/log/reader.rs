@@ -105,6 +105,11 @@ impl LogReader {
         self.shared.segments().iter().rev().skip(1).for_each(|segment| segment.close_file());
     }
 
+    /// Whether the active segment holds a file that was neither read nor written since the previous call.
+    pub fn has_idle_file(&self) -> bool {
+        self.shared.segments().last().is_some_and(|segment| segment.is_idle())
+    }
+
     /// Makes the next reads verify their batches again. The broker cannot see another program load a page from the
     /// device.
     pub fn forget_checks(&self) {

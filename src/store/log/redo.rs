@@ -74,6 +74,11 @@ impl Redo {
         Ok(())
     }
 
+    /// Flushes and closes the file that has been written to.
+    pub(crate) fn close_file(&mut self) -> Result<(), StoreError> {
+        self.written.take().map_or(Ok(()), |segment| segment.sync())
+    }
+
     /// Truncates the log at its first unproven marker and flushes it.
     pub fn finish(&self, tail: Tail, flush: Flush) -> Result<(), StoreError> {
         let flushes = flush == Flush::Each;

@@ -55,6 +55,8 @@ pub(super) struct Segment {
     bytes: AtomicU64,
     /// The file is opened on first use and is never closed while it has unflushed bytes.
     file: Mutex<Option<Arc<dyn File>>>,
+    /// Whether anybody has asked for the file since [`is_idle`](Self::is_idle) last looked.
+    used: AtomicBool,
     synced: Mutex<SyncState>,
     largest: Mutex<Largest>,
     /// Whether the indexes have been rebuilt. A second rebuild would not help.
@@ -119,6 +121,7 @@ impl Segment {
             removed: AtomicBool::new(false),
             bytes: AtomicU64::new(bytes),
             file: Mutex::new(None),
+            used: AtomicBool::new(false),
             synced: Mutex::new(SyncState::Trusted),
             largest: Mutex::new(Largest::Unknown),
             rebuilt: AtomicBool::new(false),
@@ -184,6 +187,7 @@ impl Segment {
     }
 
     pub(super) fn handle(&self, mode: ReadMode) -> Result<Handle, StoreError> {
+        self.used.store(true, Ordering::Relaxed);
         let mut slot = self.file.lock();
         if let Some(file) = &*slot {
             return Ok(Handle::File(Arc::clone(file)));
@@ -224,7 +228,12 @@ impl Segment {
         self.file.lock().is_some()
     }
 
-    /// Closes the file of a sealed segment, all of which is on disk.
+    /// Whether the file is open, and nobody has used it since the previous call.
+    pub(super) fn is_idle(&self) -> bool {
+        !self.used.swap(false, Ordering::Relaxed) && self.is_open()
+    }
+
+    /// Closes the file of a segment, all of which is on disk.
     pub(super) fn close_file(&self) {
         let file = self.file.lock().take();
         drop(file);

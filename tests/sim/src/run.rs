@@ -194,6 +194,9 @@ impl Run {
                 if self.dice.once_in(self.swarm.trims) && self.harness.broken.is_none() {
                     self.trim();
                 }
+                if self.cluster.is_none() && self.harness.broken.is_none() && self.dice.once_in(40) {
+                    self.harness.close_file(self.dice.index(1_000));
+                }
                 self.back_up_or_restore();
                 self.copy_or_set_back();
                 self.trouble();

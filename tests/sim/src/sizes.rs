@@ -16,6 +16,7 @@ pub const STORE: oncelog_store::Sizes = oncelog_store::Sizes {
     sync_all_files: 2,
     hidden_scan_bytes: 200,
     threads: 1,
+    open_logs: 2,
 };
 
 pub const CLUSTER: oncelog_cluster::Sizes = oncelog_cluster::Sizes {

@@ -2,6 +2,7 @@
 
 mod access;
 mod admin_aborts;
+mod closed_files;
 mod coordinator_full_disk;
 mod damaged;
 mod early_ends;

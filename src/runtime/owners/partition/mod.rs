@@ -178,6 +178,11 @@ impl PartitionOwner {
         self.log.sync_now()
     }
 
+    /// Gives the log's file back until its next use. An open transaction keeps it, so that its marker cannot lack one.
+    pub(crate) fn close_file(&self) -> Result<(), StoreError> {
+        if self.engine.open_transactions().next().is_some() { Ok(()) } else { self.log.close_file() }
+    }
+
     /// Applies new topic settings from the next append on.
     fn configure(&mut self, config: PartitionConfig) {
         self.source.configure(config);

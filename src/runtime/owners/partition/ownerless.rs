@@ -58,6 +58,7 @@ fn reply_without_owner(
         | PartitionMessage::Unlink
         | PartitionMessage::Compact(_)
         | PartitionMessage::Idle
+        | PartitionMessage::CloseFile
         | PartitionMessage::Load
         | PartitionMessage::Drop
         | PartitionMessage::Close => None,

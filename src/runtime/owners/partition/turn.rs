@@ -224,6 +224,7 @@ impl PartitionOwner {
             PartitionMessage::Configure(config) => self.configure(config),
             PartitionMessage::ApplyRetention => self.retain(now, buffer)?,
             PartitionMessage::Idle if buffer.batches.is_empty() => self.write_idle_point(turn)?,
+            PartitionMessage::CloseFile if buffer.batches.is_empty() => self.close_file()?,
             PartitionMessage::DeleteRecords { offset, to } => self.delete_records(offset, to, buffer, turn)?,
             PartitionMessage::Trim(trim) => self.trim(*trim, turn)?,
             PartitionMessage::LogStartStored { log_start, point, to } => {
@@ -233,7 +234,7 @@ impl PartitionOwner {
             PartitionMessage::Unlink => self.unlink(turn),
             PartitionMessage::Compact(request) => self.compact(*request, now, buffer)?,
             PartitionMessage::Close => self.close(buffer, turn)?,
-            PartitionMessage::Idle | PartitionMessage::Load | PartitionMessage::Drop => {}
+            PartitionMessage::Idle | PartitionMessage::CloseFile | PartitionMessage::Load | PartitionMessage::Drop => {}
         }
         Ok(())
     }

@@ -124,6 +124,7 @@ impl PartitionOwner {
             | PartitionMessage::AdminMarker { .. }
             | PartitionMessage::Describe(_)
             | PartitionMessage::Idle
+            | PartitionMessage::CloseFile
             | PartitionMessage::Load
             | PartitionMessage::Drop
             | PartitionMessage::Close) => turn.at_once.extend(reply_unopened(self.part, message)),
