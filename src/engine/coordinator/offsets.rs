@@ -16,7 +16,7 @@ use super::share_groups::ShareProgress;
 use crate::group::share::Window;
 use crate::group::share::letters::{REDRIVE_SUFFIX, takes_letters};
 use crate::group::streams::StreamsGroup;
-use crate::group::{AnyGroup, GroupConfig, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
+use crate::group::{AnyGroup, CommitKind, GroupConfig, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
 use crate::txn::ConsumerOffset;
 use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, SortedMap, SortedSet};
 
@@ -113,11 +113,11 @@ impl CoordinatorState {
     ) -> Result<(), Refusal> {
         match self.groups.get(id) {
             Some(AnyGroup::Consumer(group)) => {
-                group.may_commit(claim, offsets.iter().map(|(part, _)| *part))?;
+                group.may_commit(CommitKind::Plain, claim, offsets.iter().map(|(part, _)| *part))?;
                 self.admit_offsets(id, offsets)?;
             }
             Some(AnyGroup::Streams(group)) => {
-                group.may_commit(claim, offsets.iter().map(|(part, _)| *part), self.catalog())?;
+                group.may_commit(CommitKind::Plain, claim, offsets.iter().map(|(part, _)| *part), self.catalog())?;
                 self.admit_offsets(id, offsets)?;
             }
             Some(AnyGroup::Classic(group)) => {

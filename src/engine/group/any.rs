@@ -4,7 +4,7 @@ use super::consumer::{ConsumerGroup, ConsumerPolicy};
 use super::offsets::claims_nothing;
 use super::share::{SHARE, ShareGroup};
 use super::streams::{STREAMS, StreamsGroup};
-use super::{CONSUMER, Group, GroupDescription, GroupListing, GroupRow, OffsetAge, Subscription};
+use super::{CONSUMER, CommitKind, Group, GroupDescription, GroupListing, GroupRow, OffsetAge, Subscription};
 use crate::catalog::Catalog;
 use crate::{MemberClaim, Now, PartitionId, Refusal, TopicName};
 
@@ -195,8 +195,8 @@ impl AnyGroup {
         match self {
             Self::Classic(group) => group.may_stage(claim),
             Self::Consumer(_) | Self::Streams(_) if claims_nothing(claim) => Ok(()),
-            Self::Consumer(group) => group.may_commit(claim, parts),
-            Self::Streams(group) => group.may_commit(claim, parts, catalog),
+            Self::Consumer(group) => group.may_commit(CommitKind::Transactional, claim, parts),
+            Self::Streams(group) => group.may_commit(CommitKind::Transactional, claim, parts, catalog),
             Self::Share(_) => Err(Refusal::GroupIdNotFound),
         }
     }

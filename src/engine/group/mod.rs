@@ -52,6 +52,7 @@ pub use messages::{
     GroupConfig, GroupReply, JoinReply, JoinRequest, JoinVersion, JoinedMember, LeaveReply, LeavingMember, SyncReply,
     SyncRequest,
 };
+pub(crate) use offsets::CommitKind;
 pub use offsets::{OffsetAge, Subscription, commit_to_unknown};
 pub use roster::Member;
 pub use row::{GroupRow, RowState};

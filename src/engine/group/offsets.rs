@@ -22,6 +22,13 @@ impl Subscription {
     }
 }
 
+/// Whether offsets come with OffsetCommit or with TxnOffsetCommit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum CommitKind {
+    Plain,
+    Transactional,
+}
+
 /// The times that determine when an offset expires (O-617).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OffsetAge {

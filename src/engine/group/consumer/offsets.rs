@@ -3,16 +3,17 @@
 use std::sync::Arc;
 
 use super::ConsumerGroup;
-use crate::group::OffsetAge;
+use crate::group::{CommitKind, OffsetAge};
 use crate::{MemberClaim, Now, PartitionId, Refusal, SortedSet, TopicName};
 
 impl ConsumerGroup {
     pub(crate) fn may_commit(
         &self,
+        commit: CommitKind,
         claim: &MemberClaim,
         parts: impl Iterator<Item = PartitionId>,
     ) -> Result<(), Refusal> {
-        self.may_commit_for(claim, parts.map(Some))
+        self.may_commit_for(commit, claim, parts.map(Some))
     }
 
     pub fn subscribed_topics(&self) -> SortedSet<TopicName> {

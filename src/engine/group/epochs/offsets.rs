@@ -1,17 +1,19 @@
 //! Which client may commit or fetch offsets, and when they expire (O-610, O-612, O-627, O-644, T-245).
 
 use super::{EpochGroup, EpochMember, Kind};
-use crate::group::OffsetAge;
+use crate::group::{CommitKind, OffsetAge};
 use crate::{MemberClaim, Now, Refusal};
 
 impl<K: Kind> EpochGroup<K> {
     /// Checks the member of an OffsetCommit or TxnOffsetCommit. `items` has the item that reads each partition, if any.
     ///
     /// A member's epoch can rise at any heartbeat, so a commit may carry an older one. That is accepted for items that
-    /// the member has held ever since, because no other member can have worked on them meanwhile. The same limit
-    /// applies while it is revoking, because it may have released other items without getting a new epoch.
+    /// the member has held ever since, because no other member can have worked on them meanwhile. A transaction
+    /// has the same limit while the member is revoking, because it may have released other items without getting a new
+    /// epoch. A plain commit does not, because clients commit all that they have ever read, and do not repeat a refused one.
     pub(in crate::group) fn may_commit_for(
         &self,
+        commit: CommitKind,
         claim: &MemberClaim,
         mut items: impl Iterator<Item = Option<K::Item>>,
     ) -> Result<(), Refusal> {
@@ -21,8 +23,9 @@ impl<K: Kind> EpochGroup<K> {
         let member = self.member(&claim.member, None)?;
         let since = |item: Option<K::Item>| member.held_since(item?);
         let has_kept = |item| since(item).is_some_and(|since| since <= claim.generation);
-        let is_reconciled = claim.generation == member.epoch && member.revoking.is_empty();
-        let is_current = is_reconciled || (claim.generation <= member.epoch && items.all(has_kept));
+        let is_epoch_enough = commit == CommitKind::Plain || member.revoking.is_empty();
+        let is_current = (claim.generation == member.epoch && is_epoch_enough)
+            || (claim.generation <= member.epoch && items.all(has_kept));
         if claim.generation >= 0 && is_current { Ok(()) } else { Err(stale(member)) }
     }
 

@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 use super::epochs::{self, EpochGroup, EpochMember, EpochStep, Kind};
 use super::roster::member_bytes;
-use super::{AnyGroup, OffsetAge};
+use super::{AnyGroup, CommitKind, OffsetAge};
 use crate::catalog::{Catalog, CreateTopic};
 use crate::known_bugs::{Bug, is_in};
 use crate::{InstanceId, MemberClaim, MemberId, Now, PartitionId, Refusal, SortedMap, SortedSet, TopicName};
@@ -176,6 +176,7 @@ impl StreamsGroup {
     /// A partition is fenced by the active task that reads it (G-807).
     pub(crate) fn may_commit(
         &self,
+        commit: CommitKind,
         claim: &MemberClaim,
         parts: impl Iterator<Item = PartitionId>,
         catalog: &Catalog,
@@ -186,7 +187,7 @@ impl StreamsGroup {
             let subtopology = if is_in(Bug::OffsetFencedByPartitionNumber) { 0 } else { reader };
             Some(Task { subtopology, partition }.in_role(Role::Active))
         };
-        self.may_commit_for(claim, parts.map(duty))
+        self.may_commit_for(commit, claim, parts.map(duty))
     }
 
     pub fn subscribed_topics(&self) -> SortedSet<TopicName> {

@@ -141,6 +141,17 @@ impl Bench {
 }
 
 #[test]
+fn a_revoking_member_commits_for_other_tasks_only_outside_transactions() {
+    let mut bench = Bench::new(2);
+    bench.create("u", 1);
+    assert_eq!(bench.tells(joining("a", "t")), "2: 0_0 0_1");
+    bench.tells(joining("b", "t"));
+    assert_eq!(bench.tells(beat("a", 2)), "2: 0_0");
+    assert!(!bench.commits("a", 2, "t0 u0"), "G-807");
+    assert_eq!(bench.commit(&claim("a", 2), &bench.parts("t0 u0")), Ok(()), "G-807");
+}
+
+#[test]
 fn invalid_topologies_are_refused() {
     for (text, why) in [
         ("__consumer_offsets", "may not use"),

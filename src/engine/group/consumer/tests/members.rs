@@ -229,7 +229,7 @@ fn only_a_member_that_kept_a_partition_commits_with_an_old_epoch() {
 }
 
 #[test]
-fn a_member_that_revokes_twice_in_one_epoch_cannot_commit_what_it_has_released() {
+fn a_member_that_revokes_twice_in_one_epoch_commits_what_it_has_released_only_outside_transactions() {
     let mut bench = Bench::new(6);
     assert_eq!(bench.says(joining("a", "t")), "2: t0 t1 t2 t3 t4 t5");
     bench.says(joining("b", "t"));
@@ -237,13 +237,26 @@ fn a_member_that_revokes_twice_in_one_epoch_cannot_commit_what_it_has_released()
     bench.says(joining("c", "t"));
     assert_eq!(bench.acks("a", 2, "t0 t1 t2"), "2: t0 t1");
     assert_eq!(bench.says(beat("b", 3)), "4: t3 t4");
-    for (parts, expected) in [("t0 t1 t2", Ok(())), ("t3", Err(Refusal::StaleMemberEpoch))] {
-        assert_eq!(bench.may_stage(&claim("a", 2), &bench.parts(parts)), expected, "T-245, O-610 {parts}");
+    let stale = Err(Refusal::StaleMemberEpoch);
+    for (epoch, parts, staged, committed) in [
+        (2, "t0 t1 t2", Ok(()), Ok(())),
+        (2, "t3", stale, Ok(())),
+        (2, "t0 t1 t2 t3 t4 t5", stale, Ok(())),
+        (1, "t3", stale, stale),
+        (3, "t0", stale, stale),
+    ] {
+        let (claim, parts) = (claim("a", epoch), bench.parts(parts));
+        assert_eq!(bench.may_stage(&claim, &parts), staged, "T-245 {epoch} {parts:?}");
+        assert_eq!(bench.commit(&claim, &parts), committed, "O-610 {epoch} {parts:?}");
     }
 }
 
 impl Bench {
-    fn commit(&mut self, claim: &MemberClaim, parts: &SortedSet<PartitionId>) -> Result<(), Refusal> {
+    pub(in crate::group) fn commit(
+        &mut self,
+        claim: &MemberClaim,
+        parts: &SortedSet<PartitionId>,
+    ) -> Result<(), Refusal> {
         let position = || ConsumerOffset { offset: 1, leader_epoch: -1, metadata: String::new() };
         let offsets: Vec<_> = parts.iter().map(|part| (*part, position())).collect();
         let result = self.state.commit_offsets(&group(), claim, &offsets, None, self.now());
