@@ -34,7 +34,7 @@ impl StallWatch {
         let last_turn_mono_ms = self.last_turn_mono_ms.swap(now.mono_ms, Ordering::Relaxed);
         let process = Stall { cause: PauseCause::Process, since_mono_ms: last_turn_mono_ms };
         let storage = match &self.writer {
-            Some(writer) => Stall { cause: PauseCause::Database, since_mono_ms: now.mono_ms - writer.silent_ms() },
+            Some(writer) => Stall { cause: PauseCause::Database, since_mono_ms: writer.confirmed_mono_ms() },
             None => {
                 let commits = router.partitions.commits();
                 let waits = [&commits.writing_journal, &commits.flushing_logs, &router.rounds.running_turns];
