@@ -312,7 +312,9 @@ impl Shared {
 
     async fn tunnel_of(&self, peer: &Peer, deadline: Instant) -> Result<Reached, String> {
         let idle = self.idle.lock().remove(&peer.connection);
-        if let Some((mut tunnel, _)) = idle.filter(|(tunnel, _)| tunnel.lead == self.membership().lead()) {
+        // After an outage the leader's row may still be missing, and the dialer waits for it.
+        let view = self.membership().view();
+        if let Some((mut tunnel, _)) = idle.filter(|(tunnel, _)| tunnel.lead == view.lead && view.leader().is_some()) {
             // The leader sends nothing unasked, so a tunnel that can be read is closed.
             if timeout(Duration::ZERO, tunnel.stream.read_u8()).await.is_err() {
                 return Ok(Reached::Leader(tunnel));
