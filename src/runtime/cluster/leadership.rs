@@ -84,6 +84,8 @@ pub struct Leadership {
     checkpoint_problem: Mutex<Option<String>>,
     trim_problem: Mutex<Option<String>>,
     outage_watch: OutageWatch,
+    /// The certificate of each other member, by its node id. A member whose row may only have expired in an outage stays.
+    others: Mutex<SortedMap<i32, Option<[u8; 32]>>>,
     /// When each member last said that it lacks the database, by its certificate.
     without_database: Mutex<SortedMap<[u8; 32], i64>>,
     /// Whether the bucket suggests that a process outside the last roster has taken over.
@@ -110,7 +112,7 @@ impl Leadership {
         let wants_standby = settings.database_replication == DatabaseReplication::Standby;
         let last_read_mono_ms = Some(writer.mirror().now().mono_ms);
         let roster_gaps = Mutex::new(RosterGaps { last_read_mono_ms, ..RosterGaps::default() });
-        Self {
+        let leadership = Self {
             writer,
             membership,
             lease_ms,
@@ -119,6 +121,7 @@ impl Leadership {
             checkpoint_problem: Mutex::new(None),
             trim_problem: Mutex::new(None),
             outage_watch: OutageWatch::default(),
+            others: Mutex::default(),
             without_database: Mutex::default(),
             may_be_replaced: AtomicBool::new(false),
             saved_frame: AtomicI64::new(0),
@@ -131,7 +134,9 @@ impl Leadership {
             handover: Notify::new(),
             successor: Mutex::default(),
             skipped: Mutex::default(),
-        }
+        };
+        leadership.note_others(&leadership.membership.view(), true);
+        leadership
     }
 
     pub fn lease(&self) -> Duration {
@@ -176,16 +181,22 @@ impl Leadership {
     /// A member's word counts for one lease. One that has the database again waits at least that long before it claims.
     fn is_outage_shared(&self, mono_ms: i64) -> bool {
         let without_database = self.without_database.lock();
-        let has_told = |member: &Description| {
-            let told_ms = member.contact.as_ref().and_then(|contact| without_database.get(&contact.certificate));
+        let has_told = |certificate: &Option<[u8; 32]>| {
+            let told_ms = certificate.and_then(|certificate| without_database.get(&certificate));
             told_ms.is_some_and(|told_ms| mono_ms - told_ms <= self.lease_ms)
         };
-        !self.may_be_replaced.load(Ordering::Relaxed) && self.other_members().iter().all(has_told)
+        !self.may_be_replaced.load(Ordering::Relaxed) && self.others.lock().values().all(has_told)
     }
 
-    fn other_members(&self) -> Vec<Description> {
+    fn note_others(&self, view: &KnownMembers, is_roster_whole: bool) {
         let own = self.writer.mirror().writer_id();
-        self.membership.view().members.iter().filter(|member| member.writer != own).cloned().collect()
+        let mut others = self.others.lock();
+        if is_roster_whole {
+            others.clear();
+        }
+        for member in view.members.iter().filter(|member| member.writer != own) {
+            others.insert(member.node, member.contact.as_ref().map(|contact| contact.certificate));
+        }
     }
 
     /// Records a member's word that it lacks the database. Returns whether it should keep its clients, because this
@@ -204,7 +215,7 @@ impl Leadership {
         let may_be_replaced = self.is_cut_off()
             && match self.writer.has_later_sign() {
                 Ok(has_later_sign) => has_later_sign,
-                Err(_) => self.other_members().is_empty(),
+                Err(_) => self.others.lock().is_empty(),
             };
         self.may_be_replaced.store(may_be_replaced, Ordering::Relaxed);
         announce_ms(self.lease_ms).unsigned_abs()
@@ -249,7 +260,9 @@ impl Leadership {
         if let Some(roster) = roster {
             let view = self.membership.view();
             self.applied_rules.check(&self.writer, &view.members);
-            self.update_strictness(roster, &view)?;
+            let is_roster_whole = self.roster_gaps.lock().note_roster(self.writer.mirror().now().mono_ms);
+            self.note_others(&view, is_roster_whole);
+            self.update_strictness(roster, &view, is_roster_whole)?;
             // This leader has outlived a fail-over, so the next one need not be in doubt.
             self.writer.note_timeline(roster.timeline)?;
             self.writer.note_standby(roster.has_synchronous_standby)?;
@@ -274,12 +287,11 @@ impl Leadership {
 
     /// The cluster becomes stricter once all its live members are. It becomes less strict under a leader that is, which
     /// only `cluster.relax_acls` allows.
-    fn update_strictness(&self, roster: &Roster, view: &KnownMembers) -> Result<(), StoreError> {
+    fn update_strictness(&self, roster: &Roster, view: &KnownMembers, is_roster_whole: bool) -> Result<(), StoreError> {
         let stored = self.writer.mirror().strictness();
         let own = self.membership.settings().strictness;
         let of_members: Vec<_> = view.members.iter().filter_map(|member| Some(member.settings()?.strictness)).collect();
         let least = of_members.iter().copied().fold(own, Ord::min);
-        let is_roster_whole = self.roster_gaps.lock().note_roster(self.writer.mirror().now().mono_ms);
         if own < stored {
             let change = "the cluster enforces ACLs less strictly from now on, as cluster.relax_acls allows";
             tracing::warn!(target: "oncelog::audit", setting = own.as_str(), "{change}");

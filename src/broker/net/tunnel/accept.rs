@@ -103,12 +103,22 @@ impl TunnelPort {
         mut shutdown: watch::Receiver<bool>,
     ) {
         let presented = OnceLock::new();
-        let is_member = |certificate| self.is_member(*presented.get_or_init(|| certificate));
+        let is_known = async |certificate| {
+            self.leadership.membership.has_known(presented.get_or_init(|| certificate))
+                || self.is_member(certificate).await
+        };
         let greeting = async {
             stream.set_nodelay(true)?;
             let (read, write) = Socket::split(stream, &member.state.presence);
-            let mut stream = self.dialer.key.accept(tokio::io::join(read, write), is_member).await?;
-            Hello::read(&mut stream).await.map(|hello| (stream, hello))
+            let mut stream = self.dialer.key.accept(tokio::io::join(read, write), is_known).await?;
+            let hello = Hello::read(&mut stream).await?;
+            // A member whose row has expired may only say that it lacks the database.
+            match presented.get() {
+                Some(certificate) if hello == Hello::WithoutDatabase || self.is_member(*certificate).await => {
+                    Ok((stream, hello))
+                }
+                Some(_) | None => Err(io::Error::from(io::ErrorKind::PermissionDenied)),
+            }
         };
         let greeted = tokio::select! {
             greeted = Box::pin(timeout(HANDSHAKE_TIMEOUT, greeting)) => greeted.unwrap_or_else(|late| Err(late.into())),
