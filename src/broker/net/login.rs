@@ -29,7 +29,7 @@ struct Login<'a, S> {
     is_raw: bool,
 }
 
-/// Call this before each message of a login. It waits while requests are held. After that the connection is closed without
+/// Call this before each SASL message. It waits while requests are held. After that the connection is closed without
 /// an error, which clients would take as final.
 pub(super) async fn check_outage(net: &Network) -> Result<(), CloseReason> {
     while !net.service.only_redirects() {
@@ -86,11 +86,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Login<'_, S> {
         let correlation_id = request.correlation_id;
         let since = Instant::now();
         self.net.observer.started(api, length);
-        check_outage(self.net).await?;
         let (body, denial) = if api == Api::ApiVersions {
             let handled = self.net.service.call(self.peer, request).await;
             (self.versions(handled)?, None)
         } else {
+            check_outage(self.net).await?;
             session.respond(request).await?
         };
         if denial.is_some() {
