@@ -27,6 +27,8 @@ use crate::{Setup, Sizes};
 const CHECKPOINTS: &str = "checkpoints";
 const RESCUES: &str = "rescues";
 const RECEIPTS: &str = "restores";
+/// The content of the mark of a draft, by which it differs from a foreign key with its name.
+const DRAFT: &[u8] = b"An adoption is not final yet.\n";
 
 /// `data` has its methods for pieces and pages, `unreadable` tells one failing object from an outage, and `usage` compares a
 /// manifest with the objects.
@@ -102,8 +104,7 @@ impl Bucket {
             || !self.signs()?.is_empty()
             || !self.tails()?.is_empty()
             || !self.data_from(ObjectName::default(), self.sizes.listed_objects)?.objects.is_empty()
-            || self.is_draft()?
-            || self.objects.get(&self.copying_name(), None)?.is_some())
+            || self.is_draft()?)
     }
 
     pub(crate) fn of(setup: &Setup, id: &str) -> Self {
@@ -157,11 +158,11 @@ impl Bucket {
 
     /// Whether the checkpoints are those of an adoption that is not final. This holds whatever database is used.
     pub(crate) fn is_draft(&self) -> Result<bool, Unavailable> {
-        Ok(self.objects.get(&self.draft_name(), None)?.is_some())
+        Ok(self.objects.get(&self.draft_name(), None)?.is_some_and(|text| text == DRAFT))
     }
 
     pub(crate) fn mark_draft(&self) -> Result<(), Unavailable> {
-        self.objects.put(&self.draft_name(), Bytes::from_static(b"An adoption is not final yet.\n"))
+        self.objects.put(&self.draft_name(), Bytes::from_static(DRAFT))
     }
 
     pub(crate) fn end_draft(&self) -> Result<(), Unavailable> {

@@ -101,10 +101,12 @@ fn only_the_objects_of_a_cluster_keep_a_new_one_out_of_the_prefix() {
         (format!("other/data/{numbers}"), false),
         (format!("other/tails/{numbers}-{:020}", 1), false),
         ("other/draft".to_owned(), false),
-        ("other/copying".to_owned(), false),
+        ("notes/draft".to_owned(), true),
+        ("notes/copying".to_owned(), true),
     ] {
         let back_ends = MemBackEnds::default();
-        back_ends.objects.put(&stray, "x".into()).unwrap();
+        let content = if stray == "other/draft" { "An adoption is not final yet.\n" } else { "x" };
+        back_ends.objects.put(&stray, content.into()).unwrap();
         // The second broker finds the cluster in the database, and nothing of it in the bucket yet.
         for _ in 0..2 {
             assert_eq!(Follower::join(&back_ends.setup(&TempDir::new().unwrap())).is_ok(), is_founded, "{stray}");
