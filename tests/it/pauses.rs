@@ -133,10 +133,11 @@ fn a_connection_without_a_response_ends_with_a_reset() {
 fn only_a_librdkafka_producer_whose_offsets_do_not_follow_is_disconnected() {
     let broker = TestBroker::start();
     assert_eq!(broker.connect().create_topic("t", 1), 0);
+    let long_id = "hangs".repeat(100);
     let rows: [(&str, &str, &[&str], &[&str]); 4] = [
         ("sends them", "librdkafka", &["g"], &["g"]),
         ("another client", "kgo", &["g"], &[]),
-        ("hangs", "confluent-kafka-python", &["g"], &[]),
+        (&long_id, "confluent-kafka-python", &["g"], &[]),
         ("hangs at its second group", "librdkafka", &["g", "h"], &["g"]),
     ];
     let [sender, other, first, second] = rows.map(|(id, software, added, sent)| {

@@ -15,9 +15,9 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let id = call.transactional_id(transactional_id);
     call.trace(TraceFact::Transaction(transactional_id));
     call.trace(TraceFact::Producer(producer));
-    let verdict = ctx.broker.add_to_txn(id, producer, Addition::Group(group.into()), call.client()).await;
+    let verdict = ctx.broker.add_to_txn(id.clone(), producer, Addition::Group(group.into()), call.client()).await;
     if verdict.is_ok() {
-        stuck_producer::await_offsets(&call.peer.state);
+        stuck_producer::await_offsets(&call.peer.state, id);
     }
     Ok(Handled::of_body(AddOffsets::response(call.version, Codes::new(ctx, call).of(verdict.err()))))
 }

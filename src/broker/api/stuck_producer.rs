@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout};
 
+use oncelog_engine::TransactionalId;
 use oncelog_engine::fetch::replicas::is_librdkafka;
 use oncelog_runtime::broker::Broker;
 
@@ -21,27 +22,30 @@ const PATIENCE: Duration = Duration::from_millis(1_500);
 /// The last AddOffsetsToTxn of a connection, until it is known whether the offsets have followed.
 #[derive(Debug, Default)]
 pub struct AwaitedOffsets {
-    since: Mutex<Option<Instant>>,
+    last: Mutex<Option<(Instant, TransactionalId)>>,
     added: Notify,
 }
 
 /// Call this when an AddOffsetsToTxn has succeeded.
-pub(super) fn await_offsets(state: &ConnectionState) {
+pub(super) fn await_offsets(state: &ConnectionState, id: TransactionalId) {
     if state.software.get().is_some_and(|(name, version)| is_librdkafka(name, version)) {
-        state.awaited_offsets.restart();
+        state.awaited_offsets.restart(id);
     }
 }
 
 impl AwaitedOffsets {
-    fn restart(&self) {
-        if self.since.lock().replace(Instant::now()).is_none() {
+    fn restart(&self, id: TransactionalId) {
+        if self.last.lock().replace((Instant::now(), id)).is_none() {
             self.added.notify_one();
         }
     }
 
-    async fn overdue(&self) {
-        while self.since.lock().take_if(|since| since.elapsed() >= PATIENCE).is_none() {
-            let since = *self.since.lock();
+    async fn overdue(&self) -> TransactionalId {
+        loop {
+            if let Some((_, id)) = self.last.lock().take_if(|(since, _)| since.elapsed() >= PATIENCE) {
+                return id;
+            }
+            let since = self.last.lock().as_ref().map(|(since, _)| *since);
             match since {
                 Some(since) => sleep_until(since + PATIENCE).await,
                 None => self.added.notified().await,
@@ -50,22 +54,22 @@ impl AwaitedOffsets {
     }
 }
 
-/// Resolves with the reason when the connection must close.
+/// Resolves with the reason when the connection must close. A producer whose offsets were refused, and that is slow to abort,
+/// looks the same. It reconnects without an error.
 pub(super) async fn found(broker: &Broker, state: &ConnectionState) -> String {
     loop {
-        state.awaited_offsets.overdue().await;
-        let Some(id) = state.transactional_id.get() else { continue };
+        let id = state.awaited_offsets.overdue().await;
         match timeout(PATIENCE, Box::pin(broker.groups_without_offsets(id.clone()))).await {
-            Ok(Ok(groups)) if !groups.is_empty() && state.awaited_offsets.since.lock().is_none() => {
+            Ok(Ok(groups)) if !groups.is_empty() && state.awaited_offsets.last.lock().is_none() => {
                 let id = id.as_str();
                 return format!(
-                    "librdkafka has not sent the offsets of {id:?}, and finds their coordinator only after a reconnect"
+                    "the transaction of {id:?} still lacks its offsets, and librdkafka may need a reconnect to send them"
                 );
             }
             // A refusal means that the broker is stopping, which closes the connection anyway.
             Ok(Ok(_) | Err(_)) => {}
             // The broker itself is slow, and may hold the offsets back.
-            Err(_) => state.awaited_offsets.restart(),
+            Err(_) => state.awaited_offsets.restart(id),
         }
     }
 }
