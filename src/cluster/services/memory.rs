@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
@@ -37,7 +38,7 @@ pub enum JournalFault {
 pub struct MemJournal {
     database: Arc<Mutex<Database>>,
     /// Whether this connection works while the database is away.
-    is_unaffected: bool,
+    is_unaffected: Arc<AtomicBool>,
     /// How many promotions there had been at this connection's last call. Each one breaks it.
     promotions: Option<u32>,
 }
@@ -172,7 +173,11 @@ impl MemJournal {
 
     /// Connects in a way that still works while the database is away for all others.
     pub fn unaffected(&self) -> crate::Connect {
-        let journal = Self { is_unaffected: true, ..self.clone() };
+        self.unaffected_while(Arc::new(AtomicBool::new(true)))
+    }
+
+    pub fn unaffected_while(&self, is_unaffected: Arc<AtomicBool>) -> crate::Connect {
+        let journal = Self { is_unaffected, ..self.clone() };
         Arc::new(move || Box::new(journal.clone()))
     }
 
@@ -226,7 +231,7 @@ impl MemJournal {
 
     fn call(&mut self) -> Result<MutexGuard<'_, Database>, Unavailable> {
         let mut database = self.database.lock();
-        (database.begin_call(self.is_unaffected, &mut self.promotions) == JournalFault::Pass)
+        (database.begin_call(self.is_unaffected.load(Ordering::Relaxed), &mut self.promotions) == JournalFault::Pass)
             .then_some(database)
             .ok_or_else(|| unavailable("database"))
     }
@@ -255,7 +260,7 @@ impl SharedJournal for MemJournal {
             hook(row);
         }
         let mut database = self.database.lock();
-        let fault = database.begin_call(self.is_unaffected, &mut self.promotions);
+        let fault = database.begin_call(self.is_unaffected.load(Ordering::Relaxed), &mut self.promotions);
         let appended = match fault {
             JournalFault::Pass | JournalFault::AnswerLost | JournalFault::Unconfirmed => database.append(after, row),
             JournalFault::Late(calls) => {

@@ -2,22 +2,25 @@
 
 use std::io::ErrorKind;
 use std::sync::Arc;
-use std::sync::mpsc::channel;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 use kafka_protocol::messages::{
-    AddOffsetsToTxnRequest, HeartbeatRequest, MetadataRequest, ProduceRequest, TxnOffsetCommitRequest,
+    AddOffsetsToTxnRequest, HeartbeatRequest, MetadataRequest, OffsetFetchRequest, ProduceRequest,
+    TxnOffsetCommitRequest,
 };
 use oncelog_clock::Clock;
-use oncelog_cluster::backend::Row;
+use oncelog_cluster::backend::{MEMBER_MS, Row};
 use oncelog_config::Config;
 use oncelog_server::BackEnds;
-use oncelog_test_support::child::until;
+use oncelog_test_support::child::{page, until};
 use oncelog_test_support::error_codes::{COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR, SASL_AUTHENTICATION_FAILED};
 use parking_lot::Mutex;
 
 use super::{LONG_LEASE_MS, follower, follower_on, leader, log_in, metric, secure, set_password, spawn_follower};
 use crate::broker::TestBroker;
+use crate::cluster::{MemBackEnds, enable};
 use crate::pauses::short_session;
 use crate::raw::batch::Batch;
 use crate::raw::data::{Appended, produce_request};
@@ -34,6 +37,31 @@ fn await_silence(leader: &TestBroker, ms: i64) {
 
 fn with_database(leader: &TestBroker) -> BackEnds {
     BackEnds { connect: leader.back_ends.journal.unaffected(), ..leader.back_ends.connect() }
+}
+
+/// Returns back ends whose database is there while the flag is set.
+fn switched(back_ends: &MemBackEnds) -> (BackEnds, Arc<AtomicBool>) {
+    let has_database = Arc::new(AtomicBool::new(false));
+    (
+        BackEnds { connect: back_ends.journal.unaffected_while(Arc::clone(&has_database)), ..back_ends.connect() },
+        has_database,
+    )
+}
+
+/// Returns a channel that tells when each append begins.
+fn slow_appends(leader: &TestBroker, ms: u64) -> Receiver<()> {
+    let (slow, is_slow) = channel();
+    leader.back_ends.journal.before_append(Some(Arc::new(move |_: &Row| {
+        _ = slow.send(());
+        std::thread::sleep(Duration::from_millis(ms));
+    })));
+    is_slow
+}
+
+fn lose_database_until_all_rows_expire(leader: &TestBroker) {
+    leader.back_ends.journal.set_away(true);
+    await_silence(leader, MEMBER_MS);
+    leader.back_ends.journal.set_time(MEMBER_MS);
 }
 
 #[test]
@@ -80,15 +108,62 @@ fn requests_wait_while_each_append_takes_longer_than_the_lease() {
     let _with_database =
         follower_on(&leader, 2, with_database(&leader), |config| config.cluster.lease_ms = LONG_LEASE_MS);
     let mut client = leader.connect();
-    let (slow, is_slow) = channel();
-    leader.back_ends.journal.before_append(Some(Arc::new(move |_: &Row| {
-        _ = slow.send(());
-        std::thread::sleep(Duration::from_millis(4_010));
-    })));
-    is_slow.iter().take(3).for_each(drop);
+    slow_appends(&leader, 4_010).iter().take(3).for_each(drop);
     let sent = client.send(9, &MetadataRequest::default());
     leader.back_ends.journal.before_append(None);
     assert_eq!(client.receive::<MetadataRequest>(sent).controller_id.0, 1);
+}
+
+#[test]
+fn a_dead_producer_times_out_while_each_append_takes_over_a_second() {
+    let leader = leader(|_| {});
+    let mut client = leader.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    let producer = client.init_producer(Some("dead"), 3_000).1;
+    assert_eq!(client.add_partitions("dead", producer, &[("t", 0)]), [0]);
+    slow_appends(&leader, 1_100).iter().take(8).for_each(drop);
+    leader.back_ends.journal.before_append(None);
+    assert_ne!(client.state_of("dead").unwrap(), "Ongoing");
+}
+
+#[test]
+fn a_follower_that_has_the_database_before_its_leader_keeps_its_clients() {
+    let leader = leader(short_lease);
+    let (back_ends, has_database) = switched(&leader.back_ends);
+    let follower = follower_on(&leader, 2, back_ends, |_| {});
+    let mut client = Client::connect(follower.kafka);
+    let forwarded = OffsetFetchRequest::default().with_group_id(text("g").into());
+    assert_eq!(client.call(7, &forwarded).error_code, 0);
+    lose_database_until_all_rows_expire(&leader);
+    let sent = client.send(7, &forwarded);
+    has_database.store(true, Ordering::Relaxed);
+    until("a lease", || page(&follower.admin.to_string(), "/readyz").is_some());
+    assert_eq!(Client::connect(follower.kafka).api_versions().error_code, 0);
+    await_silence(&leader, MEMBER_MS + 2_000);
+    leader.back_ends.journal.set_away(false);
+    assert_eq!(client.receive::<OffsetFetchRequest>(sent).error_code, 0);
+}
+
+#[test]
+fn the_word_of_a_member_whose_row_has_expired_in_the_last_outage_is_needed_and_counts() {
+    let shared = MemBackEnds::default();
+    let (back_ends, has_database) = switched(&shared);
+    let mut leader =
+        TestBroker::on(|config| (enable(config), short_lease(config)).0, |it| it.back_ends = Some(back_ends));
+    leader.back_ends = shared;
+    let follower = follower(&leader, 2);
+    let leadership = leader.running().broker.leadership().unwrap();
+    lose_database_until_all_rows_expire(&leader);
+    has_database.store(true, Ordering::Relaxed);
+    until("a roster without the follower", || leadership.membership.view().members.len() == 1);
+    until("an append", || !leadership.is_cut_off());
+    has_database.store(false, Ordering::Relaxed);
+
+    let client = leader.connect();
+    await_silence(&leader, 6_000);
+    assert!(leadership.holds_requests());
+    follower.started.abort();
+    assert!(client.ended().received.is_empty());
 }
 
 #[test]
@@ -133,6 +208,7 @@ fn a_login_on_a_follower_waits_for_the_database() {
     set_password(&leader, &follower.runtime, "right");
     leader.back_ends.journal.set_away(true);
     await_silence(&leader, 5_000);
+    assert_eq!(Client::connect(follower.kafka).api_versions().error_code, 0);
     let logins = ["right", "wrong"].map(|password| {
         let mut client = Client::connect(follower.kafka);
         std::thread::spawn(move || log_in(&mut client, password))
