@@ -44,7 +44,8 @@ struct Thread {
 enum Asked {
     Heartbeat { sent_ms: i64, owned: BTreeSet<Duty> },
     Leave,
-    Commit(Task),
+    /// With the epoch that it claims.
+    Commit(Task, i32),
 }
 
 pub(super) struct Threads {
@@ -136,7 +137,7 @@ impl Threads {
             retention_ms: None,
             knows_member_epochs: true,
         };
-        self.asked.push_back((harness.send(Command::CommitOffsets(commit)), number, Asked::Commit(task)));
+        self.asked.push_back((harness.send(Command::CommitOffsets(commit)), number, Asked::Commit(task, generation)));
     }
 
     fn heartbeat(&mut self, number: usize, epoch: i32) -> StreamsRequest {
@@ -177,7 +178,8 @@ impl Threads {
             let now_ms = harness.now.wall_ms;
             let thread = &mut self.threads[number];
             match (asked, harness.take_reply(to)) {
-                (Asked::Commit(task), Reply::Done) => {
+                // As on Kafka, a plain commit with the thread's current epoch passes for any task (G-807).
+                (Asked::Commit(task, epoch), Reply::Done) if epoch != thread.epoch => {
                     assert_eq!(self.owners[&task], number, "P4: a thread commits for {task:?}, which another has got");
                 }
                 (Asked::Heartbeat { sent_ms, owned }, Reply::StreamsHeartbeat(outcome)) => match *outcome {
