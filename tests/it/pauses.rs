@@ -116,6 +116,8 @@ fn a_connection_without_a_response_ends_with_a_reset() {
         let mut server = serve(&[]);
         let [mut greeted, mut served, mut mistaken] = [(); 3].map(|()| server.connect());
         greeted.api_versions();
+        // The broker changes the socket after it has sent the first response, and so before the second.
+        served.call(9, &MetadataRequest::default());
         served.call(9, &MetadataRequest::default());
         mistaken.send_bytes(b"GET / HT");
         assert_eq!(mistaken.try_receive_frame().unwrap_err().kind(), ErrorKind::UnexpectedEof);
