@@ -63,7 +63,7 @@ impl BrokerArgs {
         self.connect_as("oncelog", request_timeout).await
     }
 
-    async fn connect_as(&self, client_id: &str, request_timeout: Duration) -> Result<Cluster, String> {
+    pub(super) async fn connect_as(&self, client_id: &str, request_timeout: Duration) -> Result<Cluster, String> {
         let bootstrap = self.credentials.bootstrap(&self.servers.addresses()?)?;
         Cluster::connect(&bootstrap, client_id, request_timeout).await.map_err(connect_error)
     }
@@ -111,7 +111,7 @@ fn connect_error(failure: ClientError) -> String {
     format!("no Kafka broker responds (set its address with --bootstrap HOST:PORT): {failure}")
 }
 
-const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
+pub(super) const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
 const UNKNOWN_MEMBER_ID: i16 = 25;
 pub(super) const NON_EMPTY_GROUP: i16 = 68;
 pub(super) const GROUP_ID_NOT_FOUND: i16 = 69;

@@ -5,13 +5,12 @@ pub(super) mod output;
 mod printer;
 mod tail;
 mod transactions;
+mod whole;
 
 use clap::Args;
 use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, StringValueParser, TypedValueParser};
 
 use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, SESSION_TIMEOUT};
-use oncelog_clock::Clock;
-use oncelog_config::units::duration_ms;
 use oncelog_config::{ConfigError, Flags};
 
 use super::broker::{BrokerArgs, Offsets, block_on, explain, offset_in_each, select_partitions};
@@ -21,6 +20,7 @@ use super::values;
 use output::{Form, Output, Registered};
 use printer::Printer;
 use tail::Tail;
+use whole::WholeReader;
 
 const OFFSET_OUT_OF_RANGE: i16 = 1;
 /// The position in a damaged partition that cannot say where `--from` points.
@@ -31,6 +31,9 @@ const NOWHERE: i64 = -1;
 pub(crate) struct Consume {
     #[command(flatten)]
     pub topic: TopicName,
+    /// With --whole-transactions: further topics
+    #[arg(value_name = "TOPIC", requires = "whole_transactions")]
+    more_topics: Vec<String>,
     /// Print each record as a line of JSON, with its key, headers, offset and time (default: only its value)
     #[arg(long, short = 'J')]
     json: bool,
@@ -80,6 +83,10 @@ pub(crate) struct Consume {
     /// Print the records of each transaction together, when its marker is read
     #[arg(long, conflicts_with = "group")]
     by_transaction: bool,
+    /// Print each committed transaction that wrote to these topics as one line of JSON, in the order of the decisions; --from
+    /// takes a transaction's number, and --max-records counts lines
+    #[arg(long, conflicts_with_all = ["group", "by_transaction", "partitions", "isolation", "tail", "search", "key_separator"])]
+    whole_transactions: bool,
     /// Decode Avro, Protobuf and JSON Schema values with this registry (default: console.schema_registry)
     #[arg(long, value_name = "URL", value_parser = oncelog_config::registry_url)]
     schema_registry: Option<String>,
@@ -107,11 +114,9 @@ fn start(text: &str) -> Result<Start, String> {
         (_, Ok(offset @ 0..)) => Ok(Start::Offset(offset)),
         (_, Ok(back)) => Ok(Start::BeforeEnd(back.saturating_neg())),
         (_, Err(_)) => {
-            let age_ms = duration_ms(text.trim_end_matches(" ago"));
             let as_in_kcat = text.strip_prefix("s@").and_then(|unix_ms| unix_ms.parse().ok());
-            let since = as_in_kcat.or_else(|| Some(Clock::system().now().wall_ms.saturating_sub(age_ms.ok()?)));
-            let since = since.map_or_else(|| values::unix_ms(text), Ok);
-            let since = since.map_err(|advice| format!("{advice}, an age such as 1h, an offset, beginning or end"))?;
+            let since = as_in_kcat.map_or_else(|| values::time_or_age(text), Ok);
+            let since = since.map_err(|advice| format!("{advice}, an offset, beginning or end"))?;
             // ListOffsets gives negative times other meanings.
             Ok(Start::Lookup(OffsetSpec::Since(since.max(0))))
         }
@@ -161,6 +166,9 @@ impl Consume {
             let output = Output::new(form, registry, self.search.as_deref().unwrap_or_default())?;
             // A join waits for a member that was killed until its session has expired.
             let timeout = self.broker.timeout;
+            if self.whole_transactions {
+                return Box::pin(WholeReader::open(self).await?.run(output)).await;
+            }
             let mut cluster =
                 self.broker.connect(if self.group.is_some() { timeout + SESSION_TIMEOUT } else { timeout }).await?;
             let topic = cluster.topic(&self.topic).await.map_err(|failure| self.explain(&failure))?;

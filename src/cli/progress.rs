@@ -47,7 +47,8 @@ impl Display {
         }
     }
 
-    fn end_line(&self) {
+    /// Call this before other output.
+    pub(super) fn end_line(&self) {
         if self.has_open_line.take() {
             drop(writeln!(io::stderr()));
         }

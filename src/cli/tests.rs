@@ -34,6 +34,7 @@ fn txn_summary(args: Txn) -> String {
     let subcommand = match args.subcommand {
         None | Some(TxnCommand::List) => "list".to_owned(),
         Some(TxnCommand::Blocked) => "blocked".to_owned(),
+        Some(TxnCommand::History(_)) => "history".to_owned(),
         Some(TxnCommand::Show(args)) => format!("show {:?}", args.id.unwrap_or_else(|| format!("{:?}", args.record))),
         Some(TxnCommand::Abort(args)) => format!("abort {:?}", args.id),
         Some(TxnCommand::Fence(args)) => format!("fence {:?}", args.id),

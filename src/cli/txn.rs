@@ -1,5 +1,6 @@
 //! `oncelog txn`: inspects, aborts, fences and replays transactions through the admin port.
 
+mod history;
 mod lost;
 mod whole;
 
@@ -29,7 +30,7 @@ pub(crate) struct Txn {
     /// The values of `--state`, which `with_states` fills in.
     #[arg(skip)]
     pub states: Vec<String>,
-    /// With list or lost: show only transactional ids that begin with TEXT
+    /// With list, history or lost: show only transactional ids that begin with TEXT
     #[arg(long, value_name = "TEXT", global = true, allow_hyphen_values = true)]
     pub prefix: Option<String>,
     /// With list: show only transactions that have been open for more than N seconds
@@ -48,7 +49,9 @@ pub(crate) enum TxnCommand {
     /// List the partitions and groups whose consumers are blocked by an open transaction
     #[command(alias = "find-hanging")]
     Blocked,
-    /// Show one transactional id with its partitions and groups, or everything that the transaction of a record wrote
+    /// List past transactions, newest first, with their outcome, cause, duration and client
+    History(history::History),
+    /// Show one transactional id, what one transaction read and wrote, or the transactions that read a record
     #[command(alias = "describe")]
     Show(Show),
     /// Abort an open transaction and fence its producer
@@ -69,7 +72,7 @@ impl TxnCommand {
         match self {
             Self::Abort(_) | Self::Fence(_) => true,
             Self::Replay(lost::Replay { chosen, .. }) | Self::Dismiss(chosen) => chosen.yes,
-            Self::List | Self::Blocked | Self::Show(_) | Self::Lost => false,
+            Self::List | Self::Blocked | Self::History(_) | Self::Show(_) | Self::Lost => false,
         }
     }
 }
@@ -85,13 +88,19 @@ pub(crate) struct Id {
 pub(crate) struct Show {
     /// The transactional id
     #[arg(value_name = "TRANSACTIONAL_ID", value_parser = NonEmptyStringValueParser::new())]
-    #[arg(required_unless_present = "record", conflicts_with = "record")]
+    #[arg(required_unless_present_any = ["record", "input", "number"], conflicts_with_all = ["record", "input", "number"])]
     pub id: Option<String>,
-    /// Show the transaction that wrote this record: its records in all partitions, and the offsets that it committed
+    /// Show the transaction that wrote this record: its records in all partitions, and the input that it read
     #[arg(long, value_name = "TOPIC:PARTITION:OFFSET", value_parser = whole::record)]
     pub record: Option<whole::RecordArg>,
-    /// With --record: also print the keys and values, which are fetched from these bootstrap servers
-    #[arg(long, short, value_name = "HOST:PORT,…", requires = "record", conflicts_with = "id")]
+    /// Show the transactions that read this record, aborted ones too, and what they wrote
+    #[arg(long, value_name = "TOPIC:PARTITION:OFFSET", value_parser = whole::record, conflicts_with_all = ["record", "number"])]
+    pub input: Option<whole::RecordArg>,
+    /// Show the transaction with this number in the history
+    #[arg(long, value_name = "N", conflicts_with = "record")]
+    pub number: Option<u64>,
+    /// With --record or --number: also print the keys and values, which are fetched from these bootstrap servers
+    #[arg(long, short, value_name = "HOST:PORT,…", conflicts_with_all = ["id", "input"])]
     #[arg(value_delimiter = ',', value_parser = values::bootstrap)]
     pub bootstrap: Vec<HostPort>,
     /// With --bootstrap: decode the keys and values with this registry (default: console.schema_registry)
@@ -146,14 +155,20 @@ pub(crate) fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &Flags) -
         TxnCommand::Blocked => show(get("/v1/partitions/blocked")?, &|body| {
             Ok(blocked(&parse_body(body)?) + &waiting_groups(&parse_body(&get(LONG_OPEN)?)?))
         }),
-        TxnCommand::Show(args @ Show { record: Some(record), bootstrap, .. }) if !bootstrap.is_empty() => {
-            whole::print_records(txn, args, &parse_body(&get(&record.path())?)?, flags).map(|()| String::new())
+        TxnCommand::History(args) => args.run(txn, admin),
+        TxnCommand::Show(Show { id: Some(id), .. }) => {
+            show(get(&path_of(id))?, &|body| Ok(describe(&parse_body(body)?)))
         }
-        TxnCommand::Show(Show { record: Some(record), .. }) => {
-            show(get(&record.path())?, &|body| Ok(whole::describe(&parse_body(body)?)))
-        }
-        TxnCommand::Show(Show { id, .. }) => {
-            show(get(&path_of(id.as_deref().unwrap_or_default()))?, &|body| Ok(describe(&parse_body(body)?)))
+        TxnCommand::Show(Show { input: Some(record), .. }) => history::readers_of(record, txn.json, admin),
+        TxnCommand::Show(args) => {
+            let numbered = || format!("/v1/history/{}", args.number.unwrap_or_default());
+            let path = args.record.as_ref().map_or_else(numbered, whole::RecordArg::path);
+            let request = AdminRequest { method: "GET", path: &path, operator: None };
+            let body = response_body(admin, &request, history::SCAN_TIMEOUT)?;
+            if args.bootstrap.is_empty() {
+                return show(body, &|body| Ok(whole::describe(&parse_body(body)?)));
+            }
+            whole::print_records(txn, args, &parse_body(&body)?, flags).map(|()| String::new())
         }
         TxnCommand::Abort(Id { id }) => act(id, Action::Abort),
         TxnCommand::Fence(Id { id }) => act(id, Action::Fence),

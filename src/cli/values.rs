@@ -7,6 +7,7 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use oncelog_config::units::{config_value, duration_ms};
 
+use oncelog_clock::Clock;
 use oncelog_config::HostPort;
 
 use super::reset::TopicArg;
@@ -93,6 +94,14 @@ pub(super) fn topic_selection(text: &str) -> Result<TopicArg, String> {
     match partitions {
         Some(partitions) if !topic.is_empty() => Ok(TopicArg { topic: topic.to_owned(), partitions }),
         Some(_) | None => Err("write TOPIC, or TOPIC:0,1 for some of its partitions".to_owned()),
+    }
+}
+
+/// Parses a date and time, or an age such as `12h`.
+pub(super) fn time_or_age(text: &str) -> Result<i64, String> {
+    match duration_ms(text.trim_end_matches(" ago")) {
+        Ok(age_ms) => Ok(Clock::system().now().wall_ms.saturating_sub(age_ms)),
+        Err(_) => unix_ms(text).map_err(|advice| format!("{advice}, an age such as 1h")),
     }
 }
 

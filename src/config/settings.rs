@@ -315,6 +315,8 @@ settings! {
         id_check_interval_ms: i64, ms(1, YEARS), kafka "transaction.remove.expired.transaction.cleanup.interval.ms",
             "interval between checks for expired transactional ids; groups.offsets_retention_check_interval_ms applies instead if it is shorter";
         max_ids: usize = 1_000_000, count("ids", 1, INT), "maximum number of transactional ids";
+        history: bool = true, Switch,
+            "record the outcome, input and output of every transaction in the topic __transactions";
     }
 
     /// Limits of consumer groups (G-402).

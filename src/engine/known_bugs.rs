@@ -226,6 +226,10 @@ pub enum Bug {
     StandInLeavesWork,
     /// The reply to a canceled request goes to the next request in its place.
     LateReplyDelivered,
+    /// An entry that has no space leaves no gap in the history.
+    EntryDroppedSilently,
+    /// The history's writer does not pass over the records that an earlier run has written.
+    EntriesWrittenAgain,
 }
 
 /// Whether the bug is enabled, which it never is outside the simulator.

@@ -11,6 +11,7 @@
 //! | Which producer does InitProducerId fence? | `txn/init.rs` |
 //! | What becomes of a commit that arrives after the timeout? | `txn/lost.rs` |
 //! | What does a transaction store, and when? | `coordinator/transactions.rs` |
+//! | What does the history say about a transaction? | `history.rs` |
 //! | What do a grant, a seal and a marker do to a partition? | `partition/markers.rs` |
 //! | Which time counts against a session or a transaction? | `pauses.rs` |
 //! | Does this application repeat the work of an aborted transaction? | `probe.rs` |
@@ -35,6 +36,7 @@ pub mod dice;
 pub mod fetch;
 pub mod fields;
 pub mod group;
+pub mod history;
 pub mod ids;
 pub mod known_bugs;
 mod layered;

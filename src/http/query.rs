@@ -1,11 +1,19 @@
 //! Parses query strings. Routes refuse unknown parameters, because an ignored filter would give wrong results.
 
+use std::str::FromStr;
+
 use percent_encoding::percent_decode_str;
+
+use super::ApiError;
 
 /// Percent-decodes a part of a URL, which must be UTF-8.
 pub(super) fn decoded(piece: &str) -> Result<String, String> {
     let text = percent_decode_str(piece).decode_utf8().map_err(|_| format!("{piece} is not UTF-8"))?;
     Ok(text.into_owned())
+}
+
+pub(super) fn parse<T: FromStr>(name: &str, value: &str, expected: &str) -> Result<T, ApiError> {
+    value.parse().map_err(|_| ApiError::invalid(format!("{name} is {value:?}: write {expected}.")))
 }
 
 /// One `name=value` of a query string.
@@ -39,6 +47,19 @@ impl<'a> Query<'a> {
         let last = self.0.iter().rfind(|parameter| parameter.name == name).map(Parameter::value);
         self.0.retain(|parameter| parameter.name != name);
         Ok(last.transpose()?.filter(|value| !value.is_empty()))
+    }
+
+    /// Like [`take`](Self::take). `expected` says what to write.
+    pub(super) fn parsed<T: FromStr>(&mut self, name: &str, expected: &str) -> Result<Option<T>, ApiError> {
+        self.take(name).map_err(ApiError::invalid)?.map(|value| parse(name, &value, expected)).transpose()
+    }
+
+    /// Refuses the parameters that are left.
+    pub(super) fn finish(self) -> Result<(), ApiError> {
+        match self.0.iter().map(|parameter| parameter.name).min() {
+            None => Ok(()),
+            Some(name) => Err(ApiError::invalid(format!("{name} is not a parameter of this route."))),
+        }
     }
 }
 

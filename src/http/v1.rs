@@ -3,7 +3,9 @@
 use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 
+use oncelog_engine::SortedMap;
 use oncelog_engine::coordinator::describe::KafkaTxnState;
+use oncelog_engine::history::{Cause, Entry, Gap};
 
 use super::query::Parameter;
 
@@ -68,13 +70,95 @@ pub struct WholeTransaction {
     pub partitions: Vec<WrittenPartition>,
     /// They are the groups' offsets only if the transaction is committed.
     pub offsets: Vec<SentOffset>,
+    /// `null` unless the topic `__transactions` has it, and the caller may read that.
+    #[serde(default)]
+    pub entry: Option<PastTransaction>,
+}
+
+/// An entry of the topic `__transactions`, as far as the caller may see it.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct PastTransaction {
+    /// Its offset in that topic.
+    pub number: i64,
+    #[serde(flatten)]
+    pub entry: Entry,
+    /// Where records that it read or wrote are deleted.
+    pub gone: Vec<GoneRecords>,
+    /// False if the entry is cut, or has groups or topics that the caller may not see.
+    pub is_complete: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct GoneRecords {
+    pub topic: String,
+    pub partition: i32,
+    /// The log start, or `null` if the topic was deleted.
+    pub below_offset: Option<i64>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct HistoryPage {
+    pub items: Vec<PastTransaction>,
+    pub scanned: HistoryScan,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct HistorySummary {
+    pub clients: Vec<ClientSummary>,
+    pub scanned: HistoryScan,
+}
+
+/// How far one request has looked.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct HistoryScan {
+    pub state: HistoryState,
+    pub entries: u64,
+    /// How many entries are left to look at.
+    pub left: i64,
+    /// The parameter `from` that continues the search, or `null` if it is finished.
+    pub next: Option<String>,
+    /// The time of the last entry that it has looked at.
+    pub reached_unix_ms: Option<i64>,
+    /// The time of the history's first entry.
+    pub oldest_unix_ms: Option<i64>,
+    pub gaps: Vec<HistoryGap>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum HistoryState {
+    #[default]
+    Current,
+    /// The latest entries cannot be written to the topic now.
+    Behind,
+    Off,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct HistoryGap {
+    pub number: i64,
+    pub at_unix_ms: Option<i64>,
+    pub gap: Gap,
+}
+
+/// The past transactions of one client id.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct ClientSummary {
+    pub client: Option<String>,
+    pub commits: u64,
+    pub aborts: SortedMap<Cause, u64>,
+    pub median_ms: u64,
+    pub p99_ms: u64,
+    /// How many had each duration, which is rounded down to two digits.
+    pub durations_ms: SortedMap<u64, u64>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub struct WrittenPartition {
     pub topic: String,
     pub partition: i32,
-    pub records: i64,
+    /// `null` if only the logs can tell, and they do not.
+    pub records: Option<i64>,
     pub first_offset: i64,
     pub last_offset: i64,
     /// The first and last offset of each run of its records, or `null` if finding them would take too long or they are deleted.

@@ -115,6 +115,8 @@ fn each_event_updates_its_series() {
         (|m| m.set_group_types(&[0, 0, 1]), "oncelog_groups_by_type{type=\"share\"}"),
         (Metrics::duplicate_batch, "oncelog_producer_duplicate_batches_total"),
         (Metrics::transaction_overtaken, "oncelog_transactions_overtaken_total"),
+        (Metrics::history_entry_dropped, "oncelog_history_entries_dropped_total"),
+        (|m| m.set_waiting_history_bytes(1), "oncelog_history_waiting_bytes"),
         (Metrics::round_ran, "oncelog_rounds_total"),
         (Metrics::round_stalled, "oncelog_round_stalls_total"),
         (|m| m.paused(oncelog_engine::pauses::PauseCause::Disk), "oncelog_pauses_total{cause=\"disk\"}"),

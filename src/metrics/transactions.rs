@@ -22,6 +22,8 @@ pub(super) struct Transactions {
     lost_commits: IntGauge,
     newest_lost: Gauge,
     unfinished_bytes: IntGauge,
+    waiting_history_bytes: IntGauge,
+    dropped_entries: IntCounter,
     late: IntGauge,
     held_back: IntGauge,
     states: Gauges<TransactionState>,
@@ -198,6 +200,14 @@ impl Metrics {
         self.transactions.unfinished_bytes.set(count(lost.kept_bytes));
     }
 
+    pub fn set_waiting_history_bytes(&self, bytes: u64) {
+        self.transactions.waiting_history_bytes.set(count(bytes));
+    }
+
+    pub fn history_entry_dropped(&self) {
+        self.transactions.dropped_entries.inc();
+    }
+
     pub fn set_long_timeout_used(&self, share: f64) {
         self.transactions.long_timeout_used.set(share);
     }
@@ -241,6 +251,14 @@ impl Transactions {
             unfinished_bytes: registrar.int_gauge(
                 "timed_out_transactions_bytes",
                 "Memory used to remember where the records of timed-out transactions are, at most a sixteenth of memory.state_bytes",
+            )?,
+            waiting_history_bytes: registrar.int_gauge(
+                "history_waiting_bytes",
+                "Memory of the entries that are kept in meta.db until they are on disk in the topic __transactions",
+            )?,
+            dropped_entries: registrar.counter(
+                "history_entries_dropped_total",
+                "Transactions that have no entry in the topic __transactions, because there was no space for it",
             )?,
             late: registrar.int_gauge("partitions_with_late_transactions", late)?,
             held_back: registrar.int_gauge(

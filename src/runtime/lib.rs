@@ -13,7 +13,7 @@
 //! | [`cluster`] | When the steps of a follower and a leader are due |
 //! | [`reading`] | Fetch, on a leader and on a follower |
 //! | [`broker`] | The entry point of all requests |
-//! | [`dead_letters`], [`replay`] | Writing the dead letters of share groups, and the records of a lost commit |
+//! | [`dead_letters`], [`history`], [`replay`] | Writing the dead letters of share groups, the history of transactions, and the records of a lost commit |
 
 pub mod audit;
 pub mod background;
@@ -30,6 +30,7 @@ pub mod events;
     reason = "this is test code, where a panic is the right way to fail"
 )]
 pub mod harness;
+pub mod history;
 pub mod messages;
 pub mod owners;
 pub mod policy;

@@ -31,6 +31,7 @@ pub(super) fn defaults(config: &Config, case: Case) -> Defaults {
             (false, false) => Replication::Refuse,
         },
         case,
+        has_history: config.transactions.history,
         levels: config.broker_levels(),
     }
 }

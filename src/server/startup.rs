@@ -40,13 +40,13 @@ use oncelog_http::console;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::broker::{Broker, Identity};
 use oncelog_runtime::cluster::Leadership;
-use oncelog_runtime::dead_letters;
 use oncelog_runtime::owners::coordinator::Coordinator;
 use oncelog_runtime::owners::faults::Faults;
 use oncelog_runtime::scheduler::inbox::Inbox;
 use oncelog_runtime::scheduler::rounds::Rounds;
 use oncelog_runtime::scheduler::router::{OnBroken, Router, RouterParts};
 use oncelog_runtime::scheduler::stalls::StallWatch;
+use oncelog_runtime::{dead_letters, history};
 use oncelog_store::dir_lock::{self, DirLock, LockHolder};
 use oncelog_store::disk::Disk;
 use oncelog_store::names::UNUSED;
@@ -201,6 +201,9 @@ fn accept(
     };
     serving.spawn(|stopping| admin::watch_open_transactions(Arc::clone(&ops), stopping));
     serving.spawn(|stopping| dead_letters::task::run(Arc::clone(&ops.broker), Arc::clone(&ops.config), stopping));
+    if ops.config.transactions.history {
+        serving.spawn(|stopping| history::task::run(Arc::clone(&ops.broker), stopping));
+    }
     serving.spawn(|stopping| admin::open_queued_partitions(ops, stopping));
     Ok(serving)
 }

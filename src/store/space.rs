@@ -179,6 +179,11 @@ impl Space {
         Ok((self.disk.capacity_bytes()?, self.disk.free_bytes()?))
     }
 
+    /// Returns the size that the reserve has on this disk when it is whole, or 0 for none. It may block.
+    pub fn whole_reserve_bytes(&self) -> u64 {
+        self.limits.thresholds(self.disk.capacity_bytes().unwrap_or(u64::MAX)).reserve
+    }
+
     /// Deletes the reserve for a write that found the disk full, and returns whether that freed space. Records are then
     /// refused until the high threshold is reached.
     pub fn spend_reserve(&self) -> Result<bool, StoreError> {

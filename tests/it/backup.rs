@@ -86,8 +86,9 @@ fn a_backup_is_all_of_one_moment_and_can_be_worked_with() {
 
     let place = TempDir::new().unwrap();
     let [backup, first, second] = ["backup", "first", "second"].map(|name| place.path().join(name));
+    assert_eq!(broker.get("history")["items"].as_array().unwrap().len(), 6);
     let said = well(&["backup", text(&backup), "--admin", &broker.admin().to_string()]);
-    assert!(said.contains("2 partitions, "), "{said}");
+    assert!(said.contains("3 partitions, "), "{said}");
     // These later changes must not appear in the backup.
     client.end_txn_surely(b.0, b.1, false);
     transaction(&mut client, a, 6, Some(true));

@@ -72,6 +72,23 @@ fn assert_same(source: &Server, copy: &Server, from: i64) {
 }
 
 #[test]
+fn neither_the_history_nor_another_topic_of_its_name_is_imported_t_634() {
+    for settings in [&[][..], &["transactions.history=false"]] {
+        let (source, dir) = (serve(settings), TempDir::new().unwrap());
+        let mut client = source.connect();
+        client.create_topic("t", 1);
+        if !settings.is_empty() {
+            client.create_topic("__transactions", 1);
+        }
+        write(&mut client, "a", true);
+        oncelog_test_support::child::until("the source has that topic", || {
+            client.fetch("__transactions", 0, 0, Isolation::ReadUncommitted).code == 0
+        });
+        assert_says(&import(&source, &dir, &[]), 0, &["topics: 1, with 1 partitions"]);
+    }
+}
+
+#[test]
 fn records_positions_and_epochs_are_the_same_and_a_zombie_stays_fenced() {
     let (source, dir) = (serve(&[]), TempDir::new().unwrap());
     let mut client = source.connect();

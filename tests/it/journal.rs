@@ -113,8 +113,10 @@ fn large_and_small_transactions_share_partitions_and_survive_a_kill() {
             }
         });
         check(&server);
+        // This waits until the history has its 90 entries.
+        assert_eq!(server.connect().list_offsets("__transactions", 0, -1, COMMITTED).1, 90);
         server.kill();
-        check_verify(&data, 0, "360 records");
+        check_verify(&data, 0, "450 records");
         server.start_again();
         check(&server);
         assert!(server.terminate().success());

@@ -38,6 +38,7 @@ mod flips;
 mod full_disk;
 mod groups;
 mod hidden_aborts;
+mod history;
 mod hostile;
 mod import;
 mod journal;

@@ -268,11 +268,12 @@ fn every_file_that_a_broker_writes_is_listed_and_can_be_replaced() {
         assert_eq!(latest(&broker), truth, "{step}");
     }
     let created = faults.recorded().into_iter().filter(|(operation, _)| *operation == Operation::Create);
-    let is_file = |path: &PathBuf| path != Path::new("t-0") && path != Path::new(LOSS_NOTES);
+    let is_file =
+        |path: &PathBuf| !["t-0", "__transactions-0", LOSS_NOTES].iter().any(|folder| path == Path::new(folder));
     let created: Vec<PathBuf> = created.map(|(_, path)| path).filter(is_file).collect();
     for path in &created {
         let name = path.file_name().unwrap().to_str().unwrap();
-        let is_known = if path.starts_with("t-0") {
+        let is_known = if path.starts_with("t-0") || path.starts_with("__transactions-0") {
             partition_file(name).is_some()
         } else if path.starts_with(LOSS_NOTES) {
             is_loss_note(name)

@@ -16,7 +16,8 @@ use crate::raw::batch::Batch;
 
 /// Starts a broker with plain records and committed, aborted and open transactions. Also returns its data directory.
 fn with_transactions() -> (Server, PathBuf) {
-    let server = serve(&[]);
+    // With a history, the number of records would depend on the moment of the kill.
+    let server = serve(&["transactions.history=false"]);
     let mut client = server.connect();
     // Each segment holds a few batches.
     assert_eq!(

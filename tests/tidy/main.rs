@@ -459,7 +459,7 @@ fn links_in_docs_lead_to_a_file_and_a_heading() {
 }
 
 /// The folders of `oncelog-runtime`. Each may use only those before it.
-const RUNTIME: [&str; 14] = [
+const RUNTIME: [&str; 15] = [
     "waiting",
     "audit",
     "policy",
@@ -473,6 +473,7 @@ const RUNTIME: [&str; 14] = [
     "reading",
     "broker",
     "dead_letters",
+    "history",
     "replay",
 ];
 

@@ -59,6 +59,9 @@ fn resolve_all<'a>(
         }
         authorize(topic)?;
         last = last.filter(|last| last.name.as_str() == topic).or_else(|| catalog.topic(topic));
+        if last.is_some_and(|topic| topic.is_history()) {
+            return Err(Refusal::TopicAuthorizationFailed);
+        }
         last.and_then(|topic| topic.part(index)).ok_or(Refusal::UnknownTopicOrPartition)
     };
     let mut found = SmallVec::new();

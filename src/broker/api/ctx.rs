@@ -122,7 +122,10 @@ impl Call {
 
     /// Identifies the client, so that operators can see which one uses a transactional id.
     pub(super) fn client(&self) -> Option<Arc<TxnClient>> {
-        let new = || Arc::new(TxnClient::new(self.client_id.as_deref(), self.peer.address.to_string()));
+        let new = || {
+            let client = TxnClient::new(self.client_id.as_deref(), self.peer.address.to_string());
+            Arc::new(client.acting_as(self.peer.principal()))
+        };
         let first = self.peer.state.txn_client.get_or_init(new);
         Some(if first.client_id.as_deref() == self.client_id.as_deref() { Arc::clone(first) } else { new() })
     }

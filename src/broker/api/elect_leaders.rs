@@ -46,5 +46,5 @@ pub(super) fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 
 /// For a null list, Kafka returns every topic with the partitions that changed or failed. Here there are none.
 fn all(catalog: &Catalog) -> Vec<TopicPartitions> {
-    catalog.iter().map(|topic| TopicPartitions::default().with_topic(wire_name(&topic.name))).collect()
+    catalog.listed().map(|topic| TopicPartitions::default().with_topic(wire_name(&topic.name))).collect()
 }

@@ -27,7 +27,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     for (code, kind) in kinds {
         match kind {
             ResourceKind::Topic => {
-                resources.extend(ctx.broker.catalog().iter().map(|topic| named(topic.name.as_str(), code)));
+                resources.extend(ctx.broker.catalog().listed().map(|topic| named(topic.name.as_str(), code)));
             }
             ResourceKind::Broker | ResourceKind::BrokerLogger => {
                 resources.extend(super::nodes::ids(ctx, call).iter().map(|id| named(&id.0.to_string(), code)));

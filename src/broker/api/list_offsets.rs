@@ -4,10 +4,10 @@ use kafka_protocol::messages::list_offsets_request::ListOffsetsPartition;
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use kafka_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 
-use oncelog_engine::access::Operation;
+use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::fetch::{Isolation, ReadBounds, check_leader_epoch};
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
-use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap, SortedSet};
+use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap, SortedSet, history};
 use oncelog_runtime::owners::partition::readable::{Readable, bounds, whole_bounds};
 use oncelog_runtime::reading::log_reads::TimestampMatch;
 use oncelog_runtime::waiting::futures::join_all;
@@ -17,6 +17,10 @@ use super::ctx::{Call, Codes, Ctx, HandlerResult};
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: ListOffsetsRequest = call.decode()?;
     let isolation = Isolation::of(request.isolation_level);
+    if names_history(ctx, call, &request) {
+        // A history that cannot be written now is listed as it is, and the lookups report a broker that stops.
+        let _is_current = Box::pin(ctx.broker.await_history()).await;
+    }
     let repeated = repeated(&request);
     let catalog = ctx.broker.catalog();
     let queries = request.topics.iter().flat_map(|topic| {
@@ -38,6 +42,12 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     });
     let found = join_all(found.collect()).await;
     call.encode(&response(ctx, call, request, found))
+}
+
+/// The end of the history includes every transaction that was decided before the request (T-635).
+fn names_history(ctx: &Ctx, call: &Call, request: &ListOffsetsRequest) -> bool {
+    request.topics.iter().any(|topic| topic.name.as_str() == history::TOPIC)
+        && call.rights(ctx).allow(Operation::Read, ResourceType::Topic, history::TOPIC)
 }
 
 /// Returns the partitions that the request lists more than once, by topic (T-528).

@@ -126,7 +126,7 @@ pub(super) fn visible<'a>(
     topics: impl Iterator<Item = &'a Arc<Topic>>,
 ) -> impl Iterator<Item = &'a Arc<Topic>> {
     let topics = rights.may_describe_any(ResourceType::Topic).then_some(topics).into_iter().flatten();
-    topics.filter(move |topic| rights.may_describe(ResourceType::Topic, topic.name.as_str()))
+    topics.filter(move |topic| !topic.is_history() && rights.may_describe(ResourceType::Topic, topic.name.as_str()))
 }
 
 /// Determines which topics the request selects (M-204, M-205, M-207).

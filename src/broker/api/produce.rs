@@ -317,7 +317,7 @@ impl<'a> Validator<'a> {
         if !matches!(self.acks, -1..=1) {
             return Err(Refusal::InvalidRequiredAcks.into());
         }
-        if topic.is_internal() && self.call.client_id.as_deref() != Some(ADMIN_CLIENT) {
+        if topic.is_internal() && (topic.is_history() || self.call.client_id.as_deref() != Some(ADMIN_CLIENT)) {
             return Err(Refusal::InvalidTopic.into());
         }
         Ok(PartitionRecords {

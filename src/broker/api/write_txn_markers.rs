@@ -48,10 +48,10 @@ fn kind(marker: &WritableTxnMarker) -> Kind {
     (producer(marker.producer_id, marker.producer_epoch), outcome, marker.coordinator_epoch)
 }
 
-/// Resolves a marker's partitions in request order, with `None` for an unknown one.
+/// Resolves a marker's partitions in request order, with `None` for an unknown one and for the history.
 fn named<'a>(catalog: &'a Catalog, marker: &'a WritableTxnMarker) -> impl Iterator<Item = Option<PartitionId>> + 'a {
     marker.topics.iter().flat_map(|topic| {
-        let known = catalog.topic(&topic.name);
+        let known = catalog.topic(&topic.name).filter(|topic| !topic.is_history());
         topic.partition_indexes.iter().map(move |index| known.and_then(|topic| topic.part(*index)))
     })
 }

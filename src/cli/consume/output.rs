@@ -10,7 +10,9 @@ use bytes::Bytes;
 use oncelog_client::{ClientError, PartitionName, decompress};
 use oncelog_config::{Config, ConfigError, Environment, Flags, SchemaRegistry};
 use oncelog_engine::SortedMap;
-use oncelog_engine::batch::Header;
+use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::{Header, RecordsError};
+use oncelog_engine::history::Entry;
 use oncelog_payload::json_line::{self, Transaction};
 use oncelog_payload::{Decoder, Framed, Meaning, Registry, Search, Shown};
 
@@ -18,6 +20,8 @@ use crate::cli::table::{escape, warn};
 
 /// Text is written when there is this much, and at the end of each piece.
 const WRITE_BYTES: usize = 64 << 10;
+/// The limit on the line of one whole transaction, and on its batches.
+pub(super) const MAX_LINE_BYTES: usize = 64 << 20;
 const SCHEMA_CACHE_BYTES: usize = 16 << 20;
 /// How long one piece waits for schemas. It outlasts a lookup.
 const REGISTRY_PATIENCE: Duration = Duration::from_secs(30);
@@ -32,6 +36,9 @@ pub(in crate::cli) enum Stop {
     Unsearched(String),
     #[error("{0}")]
     Damaged(String),
+    /// A transaction cannot be printed whole.
+    #[error("{0}")]
+    Incomplete(String),
 }
 
 /// What the settings say about a schema registry.
@@ -195,6 +202,48 @@ impl Output {
         self.write()?;
         printed.next = printed.next.max(end);
         Ok(())
+    }
+
+    /// Prints a transaction as one line of JSON, on a thread that may block. The result is false if the line would be too long.
+    pub(super) fn print_line(
+        mut self,
+        number: i64,
+        entry: &Entry,
+        pieces: Vec<Piece>,
+    ) -> tokio::task::JoinHandle<(Self, Result<bool, Stop>)> {
+        let id = serde_json::Value::from(entry.id.as_str());
+        let opening = format!(r#"{{"number":{number},"id":{id},"ended_unix_ms":{},"records":["#, entry.ended_unix_ms);
+        tokio::task::spawn_blocking(move || {
+            self.text = opening.into_bytes();
+            let result = self.print_line_now(&pieces);
+            (self, result)
+        })
+    }
+
+    fn print_line_now(&mut self, pieces: &[Piece]) -> Result<bool, Stop> {
+        let mut decoder = Decoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
+        for (part, batch) in pieces.iter().flat_map(|piece| piece.batches.iter().map(|batch| (&piece.part, batch))) {
+            let contents = match Contents::of(batch, MAX_LINE_BYTES) {
+                Err(RecordsError::OverBudget) => return Ok(false),
+                contents => contents.map_err(ClientError::from)?,
+            };
+            for record in contents.records() {
+                let record = record.map_err(ClientError::from)?;
+                let shown = match self.undecoded {
+                    Undecoded::Raw => Shown { record: &record, key: None, value: None },
+                    Undecoded::Label | Undecoded::Bytes => decoder.show(&record),
+                };
+                json_line::write(&part.topic, part.index, &shown, None, &mut self.text).map_err(io::Error::from)?;
+                self.text.push(b',');
+                if self.text.len() > MAX_LINE_BYTES {
+                    return Ok(false);
+                }
+            }
+        }
+        self.text.pop_if(|last| *last == b',');
+        self.text.extend_from_slice(b"]}\n");
+        self.write()?;
+        Ok(true)
     }
 
     fn pass_over(&mut self, shown: &Shown<'_>) {

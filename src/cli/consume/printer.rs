@@ -77,7 +77,7 @@ impl<'a> Printer<'a> {
         };
         match printed {
             Err(Stop::Client(failure)) => Err(self.args.explain(&failure)),
-            Err(Stop::Unsearched(why) | Stop::Damaged(why)) => Err(why),
+            Err(Stop::Unsearched(why) | Stop::Damaged(why) | Stop::Incomplete(why)) => Err(why),
             Err(Stop::Output(error)) if error.kind() != io::ErrorKind::BrokenPipe => {
                 Err(Stop::Output(error).to_string())
             }
@@ -322,7 +322,7 @@ fn describe_damage(damaged: &Offsets) -> String {
 }
 
 /// Whether the reader of a pipe has gone. A consumer that follows a quiet topic would not learn that from a write.
-fn is_output_closed() -> bool {
+pub(super) fn is_output_closed() -> bool {
     let out = io::stdout();
     // Errors and hangups are reported without being asked for.
     poll(&mut [PollFd::new(out.as_fd(), PollFlags::empty())], PollTimeout::ZERO).is_ok_and(|ready| ready > 0)

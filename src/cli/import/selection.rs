@@ -4,6 +4,7 @@ use clap::{Args, ValueEnum};
 
 use oncelog_client::Topic;
 use oncelog_engine::catalog::is_internal;
+use oncelog_engine::history;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Args)]
 #[command(next_help_heading = "Selection (a * in a pattern stands for any text; each flag may be repeated)")]
@@ -32,13 +33,17 @@ pub(super) enum Optional {
 }
 
 impl Selection {
-    /// Kafka's own topics are left out. Their content comes through the requests that describe it.
+    /// Kafka's own topics are left out. Their content comes through the requests that describe it. So is a topic with the
+    /// name of the history, which would keep the new broker from writing its own.
     pub(super) fn includes(&self, topic: &Topic) -> bool {
         !topic.internal && self.has_topic(&topic.name)
     }
 
     pub(super) fn has_topic(&self, name: &str) -> bool {
-        !is_internal(name) && any_or_all(&self.topics, name) && !self.excluded.iter().any(|it| matches(it, name))
+        !is_internal(name)
+            && name != history::TOPIC
+            && any_or_all(&self.topics, name)
+            && !self.excluded.iter().any(|it| matches(it, name))
     }
 
     pub(super) fn has_all_topics(&self) -> bool {

@@ -1,5 +1,6 @@
-//! `oncelog txn show --record`: everything that one transaction has written.
+//! `oncelog txn show --record`: what one transaction has read and written.
 
+use std::fmt;
 use std::io::{self, Write};
 use std::time::Duration;
 
@@ -8,14 +9,14 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName};
 use oncelog_config::Flags;
-use oncelog_http::v1::{SentOffset, WholeTransaction, WrittenPartition};
+use oncelog_http::v1::{PastTransaction, SentOffset, WholeTransaction, WrittenPartition};
 use oncelog_payload::json_line::{State, Transaction};
 
-use super::{Show, Txn, partition_name, producer};
+use super::{Show, Txn, history, partition_name, producer};
 use crate::cli::broker::{BrokerArgs, Offsets, block_on};
 use crate::cli::consume::hidden_records;
 use crate::cli::consume::output::{Form, Output, Piece, Registered, Stop};
-use crate::cli::table::{escape, table, warn, with_header};
+use crate::cli::table::{escape, instant, or_dash, table, time, warn, with_header};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const FETCH_WAIT: Duration = Duration::from_millis(500);
@@ -36,6 +37,12 @@ pub(super) fn record(text: &str) -> Result<RecordArg, String> {
     parsed().ok_or_else(|| "write TOPIC:PARTITION:OFFSET, such as orders:0:17".to_owned())
 }
 
+impl fmt::Display for RecordArg {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}:{}", self.topic, self.partition, self.offset)
+    }
+}
+
 impl RecordArg {
     pub(super) fn path(&self) -> String {
         let Self { topic, partition, offset } = self;
@@ -45,19 +52,23 @@ impl RecordArg {
 }
 
 pub(super) fn describe(txn: &WholeTransaction) -> String {
-    let began =
-        jiff::Timestamp::from_millisecond(txn.began_unix_ms).map_or_else(|_| "-".to_owned(), |time| time.to_string());
-    let facts = [
+    let mut facts = vec![
         ("transactional id", escape(&txn.transactional_id)),
         ("state", escape(&txn.state)),
         ("producer", producer(txn.producer_id, txn.producer_epoch)),
-        ("began", began),
+        ("began", instant(txn.began_unix_ms)),
     ];
+    if let Some(PastTransaction { number, entry, .. }) = &txn.entry {
+        facts.extend(entry.cause.map(|cause| ("cause", cause.name().to_owned())));
+        facts.push(("open for", time(Some(entry.duration_ms()))));
+        facts.push(("client", history::client(entry)));
+        facts.push(("number", number.to_string()));
+    }
     let written = |it: &WrittenPartition| {
-        vec![format!("{}-{}", escape(&it.topic), it.partition), it.records.to_string(), offsets(it)]
+        vec![format!("{}-{}", escape(&it.topic), it.partition), or_dash(it.records), offsets(it)]
     };
     let mut parts = vec![
-        table(&facts.map(|(name, value)| vec![name.to_owned(), value])),
+        table(&facts.into_iter().map(|(name, value)| vec![name.to_owned(), value]).collect::<Vec<_>>()),
         with_header(&["PARTITION", "RECORDS", "OFFSETS"], txn.partitions.iter().map(written)),
     ];
     let sent = |it: &SentOffset| vec![escape(&it.group_id), partition_name(&it.location), it.offset.to_string()];
@@ -65,12 +76,38 @@ pub(super) fn describe(txn: &WholeTransaction) -> String {
     parts.extend(
         (!txn.offsets.is_empty()).then(|| with_header(&["GROUP", "PARTITION", offset], txn.offsets.iter().map(sent))),
     );
+    parts.extend(txn.entry.iter().flat_map(|past| input(past).into_iter().chain(gone(past))));
     let cut = "this list may be incomplete: the transaction began before the broker started, is larger than the \
         history keeps, or has parts that are deleted or that you may not read\n";
     if !txn.is_complete {
         parts.push(cut.to_owned());
     }
     parts.join("\n")
+}
+
+fn input(past: &PastTransaction) -> Option<String> {
+    let mut rows = Vec::new();
+    for (group, topics) in &past.entry.read {
+        for (topic, span) in topics.iter().flat_map(|(topic, spans)| spans.iter().map(move |span| (topic, span))) {
+            rows.push(vec![
+                escape(group),
+                format!("{}-{}", escape(topic), span.partition),
+                history::offsets(past, topic, span),
+            ]);
+        }
+    }
+    (!rows.is_empty()).then(|| with_header(&["GROUP", "PARTITION", "READ IN THIS TRANSACTION"], rows.into_iter()))
+}
+
+fn gone(past: &PastTransaction) -> Option<String> {
+    let written = past.gone.iter().filter(|gone| past.entry.wrote.contains_key(&gone.topic));
+    let lines = written.map(|gone| match gone.below_offset {
+        Some(start) => {
+            format!("the records of {}-{} below offset {start} are deleted\n", escape(&gone.topic), gone.partition)
+        }
+        None => format!("its records in {}-{} were deleted with their topic\n", escape(&gone.topic), gone.partition),
+    });
+    Some(lines.collect::<String>()).filter(|lines| !lines.is_empty())
 }
 
 fn offsets(written: &WrittenPartition) -> String {

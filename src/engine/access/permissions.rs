@@ -6,8 +6,8 @@
 use core::net::IpAddr;
 use std::sync::Arc;
 
-use super::{Access, Acl, Operation, PatternType, Permission, Principal, Resource, ResourceType, WILDCARD};
-use crate::SortedSet;
+use super::{Access, Acl, CLUSTER, Operation, PatternType, Permission, Principal, Resource, ResourceType, WILDCARD};
+use crate::{SortedSet, history};
 
 /// The principal of an ACL that applies to everyone.
 const EVERYONE: &str = "User:*";
@@ -31,6 +31,8 @@ struct Restricted {
     principal: Principal,
     address: IpAddr,
     allow_if_no_acl: bool,
+    /// The topic whose readers also need Describe on the cluster, so that a rule for all topics reveals no ids (T-634).
+    history: Option<&'static str>,
 }
 
 impl Permissions {
@@ -44,7 +46,14 @@ impl Permissions {
             return Self::unrestricted();
         }
         let allow_if_no_acl = policy.allow_everyone_if_no_acl_found;
-        Self(Some(Restricted { access, principal: principal.clone(), address, allow_if_no_acl }))
+        let history = Some(history::TOPIC);
+        Self(Some(Restricted { access, principal: principal.clone(), address, allow_if_no_acl, history }))
+    }
+
+    /// For a broker on which a user's topic has the name of the history.
+    #[must_use]
+    pub fn without_history(self) -> Self {
+        Self(self.0.map(|caller| Restricted { history: None, ..caller }))
     }
 
     /// Whether ACLs are off or do not apply to this principal.
@@ -66,7 +75,13 @@ impl Permissions {
 
     /// Whether the operation is allowed on the resource, which need not exist.
     pub fn allows(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
-        self.0.as_ref().is_none_or(|caller| caller.allows(operation, (resource_type, PatternType::Literal, name)))
+        let Some(caller) = &self.0 else { return true };
+        let reads_history =
+            operation == Operation::Read && resource_type == ResourceType::Topic && caller.history == Some(name);
+        if reads_history && !self.allows(Operation::Describe, ResourceType::Cluster, CLUSTER) {
+            return false;
+        }
+        caller.allows(operation, (resource_type, PatternType::Literal, name))
     }
 
     /// Whether the operation is allowed on at least one possible resource of this type (KIP-679, C-100).

@@ -17,6 +17,8 @@ pub struct Defaults {
     pub replication: Replication,
     pub levels: BrokerLevels,
     pub case: Case,
+    /// `transactions.history`.
+    pub has_history: bool,
 }
 
 /// How a replication factor above 1 is handled (M-230).

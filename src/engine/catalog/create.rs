@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::catalog::settings::excerpt;
 use crate::catalog::{Case, Catalog, CatalogError, Defaults, Replicas, Replication, Topic, TopicSettings, names};
 use crate::log::segments::JOURNAL_TOPIC;
-use crate::{Refusal, SortedMap, SortedSet};
+use crate::{Refusal, SortedMap, SortedSet, history};
 
 #[cfg(test)]
 mod tests;
@@ -120,14 +120,14 @@ impl Catalog {
         permit: impl Fn(&str) -> Result<(), CatalogError>,
         defaults: &Defaults,
     ) -> Result<TopicPlan, CatalogError> {
-        check_not_reserved(self, spec)?;
+        check_not_reserved(self, spec, defaults)?;
         permit(&spec.name)?;
         self.check_create(spec, defaults)
     }
 
     /// Runs the checks that depend on neither the rest of the request nor ACLs, in Kafka's order (M-222 to M-224).
     pub(crate) fn check_create(&self, spec: &CreateTopic, defaults: &Defaults) -> Result<TopicPlan, CatalogError> {
-        check_not_reserved(self, spec)?;
+        check_not_reserved(self, spec, defaults)?;
         self.check_new_name(&spec.name)?;
         self.check_case(&spec.name, defaults.case)?;
         let settings = TopicSettings::of(&spec.configs, &defaults.levels)?;
@@ -149,7 +149,7 @@ impl Catalog {
             return Ok(MetadataLookup::Exists(Arc::clone(topic)));
         }
         names::check_name(name).map_err(|_| Refusal::InvalidTopic)?;
-        let reserved = names::is_internal(name) || name == names::CLUSTER_METADATA;
+        let reserved = names::is_internal(name) || name == names::CLUSTER_METADATA || name == history::TOPIC;
         match auto_create {
             AutoCreate::Allowed if !reserved => {}
             AutoCreate::Allowed | AutoCreate::Forbidden => return Err(Refusal::UnknownTopicOrPartition),
@@ -249,9 +249,10 @@ pub(super) fn too_many_partitions(requested: i64) -> CatalogError {
 
 /// Rejects the name of Kafka's metadata log (M-221) and those of internal topics that do not exist yet. A client's
 /// topic with such a name would be mistaken for the internal one.
-fn check_not_reserved(catalog: &Catalog, spec: &CreateTopic) -> Result<(), CatalogError> {
+fn check_not_reserved(catalog: &Catalog, spec: &CreateTopic, defaults: &Defaults) -> Result<(), CatalogError> {
     let name = spec.name.as_str();
-    let kept = names::is_internal(name) && spec.by == Creator::Client && catalog.topic(name).is_none();
+    let is_brokers = names::is_internal(name) || name == history::TOPIC && defaults.has_history;
+    let kept = is_brokers && spec.by == Creator::Client && catalog.topic(name).is_none();
     let reserved = name == names::CLUSTER_METADATA || kept;
     if reserved {
         return Err(CatalogError::new(Refusal::InvalidRequest, format!("The topic name {name} is reserved.")));

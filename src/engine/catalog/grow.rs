@@ -41,6 +41,9 @@ impl Catalog {
     pub(crate) fn check_grow(&self, spec: &GrowTopic, defaults: &Defaults) -> Result<i32, CatalogError> {
         let GrowTopic { name, count, assignments, registered } = spec;
         let topic = self.topic(name).ok_or_else(|| no_such_topic(name))?;
+        if topic.is_history() {
+            return Err(CatalogError::new(Refusal::InvalidRequest, format!("The topic {name} has one partition.")));
+        }
         let current = topic.partition_count();
         let added = count.saturating_sub(current);
         if added == 0 {
@@ -81,7 +84,7 @@ impl Catalog {
 }
 
 fn deletable(topic: &Arc<Topic>) -> Result<&Arc<Topic>, CatalogError> {
-    if topic.is_internal() {
+    if topic.is_internal() && !topic.is_history() {
         let message = format!("The topic {} is internal.", topic.name);
         return Err(CatalogError::new(Refusal::InvalidRequest, message));
     }

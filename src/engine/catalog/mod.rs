@@ -23,7 +23,7 @@ mod tests;
 use std::sync::Arc;
 
 use crate::shared_map::SharedMap;
-use crate::{PartitionId, Refusal, TopicId, TopicName};
+use crate::{PartitionId, Refusal, TopicId, TopicName, history};
 
 pub use alter::{AlterOp, Alteration};
 pub use broker::{BrokerLevels, Defaults, Replication, broker_default};
@@ -89,6 +89,10 @@ impl Catalog {
         self.by_name.get(name)
     }
 
+    pub fn history(&self) -> Option<&Arc<Topic>> {
+        self.topic(history::TOPIC).filter(|topic| topic.is_history())
+    }
+
     /// The topic of this id (M-202).
     pub fn topic_by_id(&self, id: TopicId) -> Option<&Arc<Topic>> {
         self.by_id.get(&id)
@@ -108,6 +112,17 @@ impl Catalog {
     /// All topics in the order of their names.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Topic>> {
         self.by_name.iter().map(|(_, topic)| topic)
+    }
+
+    /// All topics but the history, which only a client that names it may find. A loop on a pattern would feed itself (T-634).
+    pub fn listed(&self) -> impl Iterator<Item = &Arc<Topic>> {
+        self.iter().filter(|topic| !topic.is_history())
+    }
+
+    /// The numbers of the [`listed`](Self::listed) topics and of their partitions.
+    pub fn listed_counts(&self) -> (usize, usize) {
+        let hidden = usize::from(self.history().is_some());
+        (self.len().saturating_sub(hidden), self.partition_count().saturating_sub(hidden))
     }
 
     /// The topics whose name is `name` or greater, in the order of their names (M-235).

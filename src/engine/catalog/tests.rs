@@ -2,6 +2,7 @@ use super::*;
 
 pub(super) fn defaults() -> Defaults {
     Defaults {
+        has_history: true,
         partitions: 3,
         node_id: 1,
         replication: Replication::Refuse,

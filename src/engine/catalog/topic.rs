@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::catalog::{Replicas, TopicSettings, names};
-use crate::{PartitionId, TopicId, TopicName};
+use crate::{PartitionId, TopicId, TopicName, history};
 
 /// A topic. One that is deleted and created again gets a new topic id and new partition ids.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,7 +41,12 @@ impl Topic {
 
     /// Whether Metadata marks it as internal (M-201).
     pub fn is_internal(&self) -> bool {
-        names::is_internal(self.name.as_str())
+        names::is_internal(self.name.as_str()) || self.is_history()
+    }
+
+    /// Whether it is the history of transactions, which a user's topic of that name is not.
+    pub fn is_history(&self) -> bool {
+        history::is_topic(self.name.as_str(), self.id)
     }
 }
 

@@ -5,11 +5,13 @@ use std::sync::Arc;
 
 use super::CoordinatorState;
 use super::rows::{RowKey, RowValue};
+use crate::access::Principal;
 use crate::txn::end::EndCause;
 use crate::{Now, TransactionalId};
 
 /// Longer client ids are truncated to this many characters.
 const MAX_CLIENT_ID_CHARS: usize = 128;
+const MAX_USER_CHARS: usize = 256;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TxnClient {
@@ -17,6 +19,8 @@ pub struct TxnClient {
     pub client_id: Option<String>,
     /// The peer address, with its port.
     pub address: String,
+    /// The principal, unless the client is anonymous.
+    pub user: Option<String>,
 }
 
 /// The client that last initialized a transactional id or added to its transaction.
@@ -55,7 +59,13 @@ pub struct LastAbort {
 
 impl TxnClient {
     pub fn new(client_id: Option<&str>, address: String) -> Self {
-        Self { client_id: client_id.map(|name| name.chars().take(MAX_CLIENT_ID_CHARS).collect()), address }
+        Self { client_id: client_id.map(|name| name.chars().take(MAX_CLIENT_ID_CHARS).collect()), address, user: None }
+    }
+
+    #[must_use]
+    pub fn acting_as(self, principal: &Principal) -> Self {
+        let is_known = *principal != Principal::anonymous();
+        Self { user: is_known.then(|| principal.as_str().chars().take(MAX_USER_CHARS).collect()), ..self }
     }
 
     /// A match suggests that the same program has restarted.

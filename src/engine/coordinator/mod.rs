@@ -13,6 +13,7 @@ pub mod diagnosis;
 mod expiry;
 mod group_configs;
 pub mod groups;
+pub mod history;
 pub mod invariants;
 pub mod memory;
 mod notes;
@@ -71,6 +72,7 @@ pub(crate) const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// |---|---|
 /// | A transaction from InitProducerId to its last marker | [`transactions`] |
 /// | Timeouts whose commit may still come, and lost commits | [`unfinished`] |
+/// | Entries that wait for the topic `__transactions` | [`history`] |
 /// | Group membership | [`groups`], `consumer_groups`, `streams_groups` |
 /// | Share groups | [`share_groups`], [`share_fetches`], [`dead_letters`], `share_ranges`, `share_wakeups` |
 /// | Configs of groups | `group_configs` |
@@ -101,6 +103,7 @@ pub struct CoordinatorState {
     /// The decision id (the key of `pending_markers`) of each transactional id that waits for its markers.
     completing: Layered<TransactionalId, u64>,
     unfinished: unfinished::Unfinished,
+    history: history::History,
     offsets: Layered<OffsetKey, StoredOffset>,
     /// For each offset, the number of transactions that have staged or decided a value that is not visible yet (T-821).
     pending: Layered<OffsetKey, u32>,
@@ -171,11 +174,13 @@ pub struct Portions {
     pub letters_per_batch: i64,
     /// The fencing after a restore commits after this many rows, so that a commit does not grow with the state.
     pub rows_per_commit: usize,
+    /// While this much waits for the history, further entries are dropped.
+    pub waiting_history_bytes: usize,
 }
 
 impl Default for Portions {
     fn default() -> Self {
-        Self { visits_per_turn: 1_000, letters_per_batch: 500, rows_per_commit: 2_000 }
+        Self { visits_per_turn: 1_000, letters_per_batch: 500, rows_per_commit: 2_000, waiting_history_bytes: 8 << 20 }
     }
 }
 
@@ -251,6 +256,7 @@ impl CoordinatorState {
         self.clients.commit();
         self.completing.commit();
         self.unfinished.commit();
+        self.history.commit();
         self.pending.commit();
         self.masks.commit();
         self.parts.commit();
@@ -341,6 +347,7 @@ impl CoordinatorState {
         self.clients.discard();
         self.completing.discard();
         self.unfinished.discard();
+        self.history.discard();
         self.offsets.discard();
         self.pending.discard();
         self.masks.discard();

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::CoordinatorState;
 use super::clients::LastClient;
+use super::history::HistoryRow;
 use super::offsets::{OffsetKey, StoredOffset};
 use super::rows::{IdCounters, PartitionRow, RowKey};
 use super::unfinished::Numbered;
@@ -37,6 +38,7 @@ pub struct LoadedRows {
     pub pending: Vec<(TransactionalId, OffsetKey, StagedOffset)>,
     pub pending_markers: Vec<(u64, PendingMarkers)>,
     pub unfinished: Vec<Numbered>,
+    pub history: Vec<(u64, HistoryRow)>,
     pub acls: Vec<Acl>,
     /// Credentials, each with its user.
     pub credentials: Vec<(String, ScramMechanism, ScramCredential)>,
@@ -115,6 +117,7 @@ impl CoordinatorState {
             coordinator.advance_order_past(number);
             coordinator.unfinished.put(number, txn);
         }
+        coordinator.load_history(loaded.history);
         coordinator.first_order_of_run = coordinator.next_order;
         coordinator.count_decided_offsets();
         let cleanup = coordinator.rows.clone();
@@ -166,7 +169,7 @@ impl CoordinatorState {
         self.txns.put(id, txn);
     }
 
-    fn advance_order_past(&mut self, order: u64) {
+    pub(super) fn advance_order_past(&mut self, order: u64) {
         self.next_order = self.next_order.max(order.saturating_add(1));
     }
 

@@ -12,7 +12,9 @@ use crate::{GroupId, PartitionId, TransactionalId};
 /// What a reset removed. The coordinator uses it to notify partitions and waiting requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ResetSummary {
+    /// These two numbers leave out the history.
     pub topics: usize,
+    pub partitions: usize,
     pub parts: Vec<PartitionId>,
     pub groups: usize,
     /// The removed ids that had an open transaction, each with the transaction's number.
@@ -23,7 +25,7 @@ pub struct ResetSummary {
 }
 
 impl CoordinatorState {
-    /// Removes topics, partitions, groups, offsets and open transactions in this turn's commit. The caller must first
+    /// Removes topics, groups, offsets, open transactions and the history in this turn's commit. The caller must first
     /// release parked group requests with [`Self::stop_groups`].
     ///
     /// The id counters stay, so no producer id or partition id is reused. An idle transactional id keeps its producer,
@@ -32,6 +34,7 @@ impl CoordinatorState {
     ///
     /// Users, ACLs, quotas and subscriptions stay, so a reset neither locks clients out nor lifts a Deny.
     pub fn reset(&mut self) -> ResetSummary {
+        let (listed_topics, partitions) = self.catalog().listed_counts();
         let topics: Vec<Arc<Topic>> = self.catalog().iter().map(Arc::clone).collect();
         let parts: Vec<PartitionId> = topics.iter().flat_map(|topic| topic.parts.iter().copied()).collect();
         parts.iter().for_each(|part| self.remove_part(*part));
@@ -40,6 +43,7 @@ impl CoordinatorState {
         let groups = self.remove_all_groups();
         let open = self.remove_open_transactions();
         self.forget_all_unfinished();
+        self.forget_history();
         let decisions: Vec<(TransactionalId, u64, u64)> = (self.pending_decisions())
             .map(|(decision_id, decision)| (decision.id.clone(), decision.number, decision_id))
             .collect();
@@ -47,7 +51,7 @@ impl CoordinatorState {
             self.remove_pending_markers(*decision_id);
             self.completing.remove(id.clone());
         }
-        ResetSummary { topics: topics.len(), parts, groups, open, decisions }
+        ResetSummary { topics: listed_topics, partitions, parts, groups, open, decisions }
     }
 
     fn remove_all_groups(&mut self) -> usize {

@@ -4,6 +4,7 @@ use super::CoordinatorState;
 use super::rows::IdCounters;
 use crate::group::AnyGroup;
 use crate::group::epochs::EpochStep;
+use crate::history::Cause;
 use crate::known_bugs::{Bug, is_in};
 use crate::txn::end::{EndCause, Resolution};
 use crate::txn::lost::{Stage, TxnRecords};
@@ -74,7 +75,11 @@ impl CoordinatorState {
         if let Some(ongoing) = &aborted {
             // The old producer id begins no further transaction, so its markers need no end.
             let abort = Resolution::classic(Outcome::Abort, EndCause::Admin);
+            let entry = self.entry_of(id, Outcome::Abort, Cause::Restore, &|_| TxnRecords::Unknown, now);
             self.decide(id, ongoing.number, abort, &|_| Some(Offset::MAX), now)?;
+            if let Some(entry) = entry {
+                self.record(entry, now);
+            }
             self.keep_unfinished(id, &txn, Stage::Restored, &|_| TxnRecords::Unknown, now);
         }
         let new = if is_in(Bug::RestoreOnlyRaisesEpoch) {

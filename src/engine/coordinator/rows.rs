@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::clients::LastClient;
+use super::history::HistoryRow;
 use super::offsets::StoredOffset;
 use crate::access::{Acl, SaltSecret, ScramCredential, ScramMechanism};
 use crate::client_metrics::Subscription;
@@ -68,6 +69,8 @@ pub enum RowKey {
     PendingMarkers(u64),
     /// Its number comes from the same sequence as decision ids.
     Unfinished(u64),
+    /// So does this one.
+    History(u64),
     Acl(Arc<Acl>),
     Credential(String, ScramMechanism),
     SaltSecret,
@@ -97,6 +100,7 @@ pub enum RowValue {
     Pending(StagedOffset),
     PendingMarkers(PendingMarkers),
     Unfinished(Arc<UnfinishedTxn>),
+    History(HistoryRow),
     /// An ACL. All of it is in the key.
     Acl,
     Credential(ScramCredential),
@@ -142,8 +146,11 @@ impl Rows {
 
     /// Whether a change may affect the members of a group or their assignments.
     pub fn concern_groups(&self) -> bool {
-        use RowKey::{Client, Offset, Pending, PendingMarkers, Txn};
-        !self.changes.keys().all(|key| matches!(key, Txn(_) | Client(_) | Pending(..) | PendingMarkers(_) | Offset(..)))
+        use RowKey::{Client, History, Offset, Pending, PendingMarkers, Txn};
+        !self
+            .changes
+            .keys()
+            .all(|key| matches!(key, Txn(_) | Client(_) | Pending(..) | PendingMarkers(_) | History(_) | Offset(..)))
     }
 
     pub fn len(&self) -> usize {

@@ -72,6 +72,7 @@ impl Bench {
 
     fn topic(&mut self, name: &str, partitions: i32) -> Vec<PartitionId> {
         let defaults = Defaults {
+            has_history: true,
             partitions: 1,
             node_id: 1,
             replication: Replication::Refuse,

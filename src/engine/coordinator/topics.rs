@@ -112,11 +112,20 @@ impl CoordinatorState {
     }
 
     pub fn deletable(&self, name: &str) -> Result<Arc<Topic>, Refusal> {
-        self.catalog().check_delete(name).map(Arc::clone).map_err(|refused| refused.refusal)
+        self.unless_recorded_in(self.catalog().check_delete(name).map_err(|refused| refused.refusal)?)
     }
 
     pub fn deletable_by_id(&self, id: TopicId) -> Result<Arc<Topic>, Refusal> {
-        self.catalog().check_delete_by_id(id).map(Arc::clone).map_err(|refused| refused.refusal)
+        self.unless_recorded_in(self.catalog().check_delete_by_id(id).map_err(|refused| refused.refusal)?)
+    }
+
+    /// The history can be deleted only while it is off (T-634).
+    fn unless_recorded_in(&self, topic: &Arc<Topic>) -> Result<Arc<Topic>, Refusal> {
+        if topic.is_history() && self.recording().is_some() {
+            Err(Refusal::InvalidRequest)
+        } else {
+            Ok(Arc::clone(topic))
+        }
     }
 
     /// Returns the catalog without this turn's changes.

@@ -206,7 +206,7 @@ impl Ops {
         self.broker.metrics().fault(FaultKind::Reset);
         Ok(ResetReport {
             topics: emptied.topics,
-            partitions: emptied.parts.len(),
+            partitions: emptied.partitions,
             groups: emptied.groups,
             open_transactions: emptied.open.len(),
             took_ms: took.as_secs_f64() * 1_000.0,

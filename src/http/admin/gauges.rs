@@ -57,7 +57,8 @@ impl Ops {
         let broker = &self.broker;
         let metrics = self.broker.metrics();
         let catalog = broker.catalog();
-        metrics.set_catalog(to_u64(catalog.len()), to_u64(catalog.partition_count()));
+        let (topics, partitions) = catalog.listed_counts();
+        metrics.set_catalog(to_u64(topics), to_u64(partitions));
         metrics.keep_topics(|name| catalog.topic(name.as_str()).is_some());
         for topic in catalog.iter() {
             // This creates the series at 0, so that a rate includes the topic's first batch.
@@ -171,6 +172,7 @@ impl Ops {
             ids: gauges.ids,
             exhausted_soon: gauges.exhausted_soon,
         });
+        metrics.set_waiting_history_bytes(gauges.waiting_history_bytes);
         metrics.set_long_timeout_used(gauges.long_timeout_used);
         metrics.set_lost_commits(&LostCommits {
             count: gauges.lost_commits,

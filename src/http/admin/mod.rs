@@ -14,6 +14,7 @@ pub mod faults;
 mod gate;
 pub(super) mod gauges;
 mod health;
+pub mod history;
 pub(super) mod lags;
 pub mod log_level;
 pub(crate) mod lost_commits;
@@ -23,7 +24,7 @@ mod routes;
 pub(super) mod transactions;
 pub mod verdicts;
 mod watchdog;
-pub(super) mod whole;
+mod whole;
 
 use std::sync::Arc;
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 
 use oncelog_auth::KeyStatus;
 use oncelog_broker::telemetry::Traces;
@@ -44,6 +45,7 @@ pub struct Ops {
     pub(super) replays: RunningReplays,
     /// The transactions that the console displays, or `None` if it is off.
     pub history: Option<Arc<History>>,
+    pub(super) history_scans: Arc<Semaphore>,
     pub token_keys: KeyStatus,
 }
 
@@ -67,6 +69,7 @@ impl Ops {
             ends_cache,
             replays,
             history,
+            history_scans: Arc::new(Semaphore::new(super::history::MAX_SCANS)),
             token_keys,
         }
     }

@@ -10,8 +10,8 @@ use serde::Serialize;
 use oncelog_engine::access::{Operation, ResourceType};
 
 use super::{
-    Gate, Ops, State, backup, client_metrics, cluster, faults, health, log_level, lost_commits, ops, transactions,
-    whole,
+    Gate, Ops, State, backup, client_metrics, cluster, faults, health, history, log_level, lost_commits, ops,
+    transactions, whole,
 };
 use crate::connections::Remote;
 use crate::query::{Query, decoded};
@@ -25,6 +25,7 @@ const ROUTES: &[&[Route]] = &[
     transactions::ROUTES,
     lost_commits::ROUTES,
     whole::ROUTES,
+    history::ROUTES,
     ops::ROUTES,
     client_metrics::ROUTES,
     faults::ROUTES,
@@ -34,7 +35,7 @@ const ROUTES: &[&[Route]] = &[
 ];
 
 const NOT_FOUND: &str = "not found: /metrics, /livez, /readyz, /v1/transactions, /v1/partitions/blocked, /v1/listeners, \
-                         /v1/lost-commits and /v1/client-metrics are here\n";
+                         /v1/history, /v1/lost-commits and /v1/client-metrics are here\n";
 
 pub(super) type Route = router::Route<Endpoint>;
 pub(super) type RouteResult = Result<FullResponse, ApiError>;

@@ -1,41 +1,40 @@
-//! Finds everything that the transaction of one record has written. The history knows its partitions and offsets, and
-//! batch headers tell its records from those of other producers.
+//! Finds everything that one transaction has written. Its partitions and offsets come from the timelines in memory, or else from
+//! its entry in the topic `__transactions`. Batch headers tell its records from those of other producers.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use oncelog_engine::access::{Operation, ResourceType};
-use oncelog_engine::{Offset, Outcome, PartitionId, Refusal};
+use oncelog_engine::batch::Header;
+use oncelog_engine::history::{Ended, Span};
+use oncelog_engine::txn::lost::BatchPicker;
+use oncelog_engine::{Offset, PartitionId, Producer, Refusal};
 use oncelog_runtime::events::history::{InPartition, Timeline};
 use oncelog_runtime::waiting::futures::blocking;
 
 use super::Ops;
+use super::history::query::{HistoryQuery, Place};
 use super::routes::{Call, Right, Route, RouteResult, get, ok};
 use super::transactions::{is_visible, named};
-use crate::query::Query;
-use crate::v1::{SentOffset, TopicPartition, WholeTransaction, WrittenPartition};
+use crate::query::{Query, parse};
+use crate::v1::{PastTransaction, SentOffset, TopicPartition, WholeTransaction, WrittenPartition};
 use crate::{ApiError, Caller};
 
-/// The most batch headers that one request reads.
+/// The most batch headers that one request reads for the ranges, and that it holds while it looks for a marker.
 const MAX_HEADS: usize = 8_192;
+/// The search for a marker reads this many headers in its steps.
+const MARKER_STEPS: [usize; 8] = [16, 512, MAX_HEADS, MAX_HEADS, MAX_HEADS, MAX_HEADS, MAX_HEADS, MAX_HEADS];
 
 pub(super) const ROUTES: &[Route] = &[get("/v1/transaction-of-record", Right::ByHandler, |call| Box::pin(show(call)))];
 
 async fn show(call: Call) -> RouteResult {
     let mut query = call.query();
-    let record = RecordName::of(&mut query)?;
-    if let Some(other) = query.0.first() {
-        return Err(ApiError::invalid(format!("{} is not a parameter of this route", other.name)));
-    }
+    let record = Place::of(&mut query)?;
+    query.finish()?;
     ok(&call.ops()?.whole_transaction(record, &call.caller).await?)
 }
 
-pub(crate) struct RecordName {
-    topic: String,
-    partition: i32,
-    offset: Offset,
-}
-
-impl RecordName {
+impl Place {
     pub(crate) fn of(query: &mut Query<'_>) -> Result<Self, ApiError> {
         let wrong = || ApiError::invalid("Name a record with topic, partition and offset.");
         let mut take = |name| query.take(name).map_err(ApiError::invalid)?.ok_or_else(wrong);
@@ -47,46 +46,83 @@ impl RecordName {
 }
 
 impl Ops {
-    /// It needs Read on the record's topic, as Fetch does, and Describe on the transactional id (T-917).
+    /// It needs Read on the record's topic, as Fetch does, and Describe on the transactional id (T-917). The entry needs the
+    /// rights of the history too.
     pub(crate) async fn whole_transaction(
         self: &Arc<Self>,
-        record: RecordName,
+        record: Place,
         caller: &Caller,
     ) -> Result<WholeTransaction, ApiError> {
-        let RecordName { topic, partition, offset } = record;
+        let Place { topic, partition, offset } = record.clone();
         caller.needs_on_topic(Operation::Read, &topic)?;
         let part = self.broker.catalog().part_id(&topic, partition);
         let part = part.ok_or_else(|| ApiError::unknown(format!("There is no partition {topic}-{partition}.")))?;
-        let timeline = self.timeline_of(part, offset, self.producer_of(part, offset).await?)?;
+        let producer = self.producer_of(part, offset).await?;
+        let timeline = match self.timeline_of(part, offset, producer.id) {
+            Ok(timeline) => timeline,
+            Err(forgotten) if caller.needs_history().is_err() => return Err(forgotten),
+            Err(forgotten) => {
+                let past = self.entry_of(record, part, producer, caller).await?;
+                return self.describe_past(past.ok_or(forgotten)?).await;
+            }
+        };
         if !caller.may(Operation::Describe, ResourceType::TransactionalId, timeline.id.as_str()) {
             return Err(ApiError::forbidden("You need the Describe permission on this record's transactional id."));
         }
+        // The timeline answers by itself if the history is damaged or not for this caller.
+        let entry = match timeline.finished_us {
+            Some(_) => self.entry_of(record, part, producer, caller).await.unwrap_or(None),
+            None => None,
+        };
         let ops = Arc::clone(self);
         let caller = caller.clone();
-        blocking(move || ops.describe_whole(&timeline, &caller)).await.map_err(ApiError::internal)
+        let whole = blocking(move || ops.describe_whole(&timeline, &caller)).await.map_err(ApiError::internal)?;
+        Ok(WholeTransaction { entry, ..whole })
     }
 
-    async fn producer_of(&self, part: PartitionId, offset: Offset) -> Result<i64, ApiError> {
+    pub(crate) async fn numbered_transaction(
+        self: &Arc<Self>,
+        number: &str,
+        caller: &Caller,
+    ) -> Result<WholeTransaction, ApiError> {
+        let number = parse("The number", number, "a whole number")?;
+        let past = self.past_transactions(HistoryQuery::for_number(number), caller).await?.items.pop();
+        let absent = || ApiError::unknown(format!("The history has no transaction {number} that you may describe."));
+        self.describe_past(past.ok_or_else(absent)?).await
+    }
+
+    /// Returns the header of the batch that holds the offset.
+    pub(super) async fn header_at(&self, part: PartitionId, offset: Offset) -> Result<Option<Header>, ApiError> {
         let log = self.broker.reader().readable_with_acknowledged(part).await?;
-        let broker = Arc::clone(&self.broker);
-        let absent = || ApiError::unknown("There is no record at this offset.");
         if !(log.published.log_start..log.published.high_watermark).contains(&offset) {
-            return Err(absent());
+            return Ok(None);
         }
+        let broker = Arc::clone(&self.broker);
         let heads = blocking(move || broker.reader().batch_heads(&log, &(offset..offset + 1), 1))
             .await
             .map_err(ApiError::internal)?;
-        match heads?.pop().ok_or_else(absent)?.header {
-            header if header.is_control() => {
+        Ok(heads?.pop().map(|head| head.header))
+    }
+
+    async fn producer_of(&self, part: PartitionId, offset: Offset) -> Result<Producer, ApiError> {
+        match self.header_at(part, offset).await? {
+            None => Err(ApiError::unknown("There is no record at this offset.")),
+            Some(header) if header.is_control() => {
                 Err(ApiError::unknown("This offset is a marker. Name a record before it."))
             }
-            header if header.is_transactional() => Ok(header.producer_id),
-            _ => Err(ApiError::unknown("This record was written without a transaction.")),
+            Some(header) if header.is_transactional() => {
+                Ok(Producer { id: header.producer_id, epoch: header.producer_epoch })
+            }
+            Some(_) => Err(ApiError::unknown("This record was written without a transaction.")),
         }
     }
 
     fn timeline_of(&self, part: PartitionId, offset: Offset, producer_id: i64) -> Result<Timeline, ApiError> {
-        let off = || ApiError::conflict("The broker keeps no history of transactions, because its console is off.");
+        let off = || {
+            ApiError::conflict(
+                "The history does not hold this record's transaction, and open ones are kept only while the console is on.",
+            )
+        };
         let wrote = |timeline: &Timeline| {
             timeline.producer.id == producer_id
                 && timeline.parts.iter().any(|it| it.part == part && it.offsets.contains(&offset))
@@ -99,6 +135,116 @@ impl Ops {
         })
     }
 
+    async fn entry_of(
+        self: &Arc<Self>,
+        record: Place,
+        part: PartitionId,
+        producer: Producer,
+        caller: &Caller,
+    ) -> Result<Option<PastTransaction>, ApiError> {
+        caller.needs_history()?;
+        let Some(marker_ms) = self.marker_time(part, record.offset, producer.id).await? else { return Ok(None) };
+        let mut page = self.past_transactions(HistoryQuery::for_output(record, producer, marker_ms), caller).await?;
+        if page.items.is_empty() && page.scanned.next.is_some() {
+            return Err(ApiError::unknown(format!(
+                "This record's transaction is not among the {} entries of the history before its marker.",
+                page.scanned.entries
+            )));
+        }
+        Ok(page.items.pop())
+    }
+
+    /// Returns the time of the producer's next marker, or the present time if that is too far away. Returns `None` if the
+    /// transaction is open.
+    async fn marker_time(
+        &self,
+        part: PartitionId,
+        mut from: Offset,
+        producer_id: i64,
+    ) -> Result<Option<i64>, ApiError> {
+        let log = self.broker.reader().readable(part).await?;
+        let broker = Arc::clone(&self.broker);
+        let search = move || {
+            for step in MARKER_STEPS {
+                let heads = broker.reader().batch_heads(&log, &(from..log.published.high_watermark), step)?;
+                let is_marker = |header: &Header| header.is_control() && header.producer_id == producer_id;
+                if let Some(marker) = heads.iter().find(|head| is_marker(&head.header)) {
+                    return Ok(Some(marker.header.max_timestamp));
+                }
+                let Some(last) = heads.get(step - 1) else { return Ok(None) };
+                from = last.header.next_offset();
+            }
+            Ok::<_, Refusal>(Some(broker.clock().now().wall_ms))
+        };
+        Ok(blocking(search).await.map_err(ApiError::internal)??)
+    }
+
+    async fn describe_past(self: &Arc<Self>, past: PastTransaction) -> Result<WholeTransaction, ApiError> {
+        let entry = &past.entry;
+        let producer = entry.producer();
+        let is_kept = |topic: &str| !past.gone.iter().any(|gone| gone.topic == topic && gone.below_offset.is_none());
+        let mut is_complete = past.is_complete && past.gone.iter().all(|gone| gone.below_offset.is_some());
+        let mut partitions = Vec::new();
+        let mut heads_left = MAX_HEADS;
+        for (topic, spans) in entry.wrote.iter().filter(|(topic, _)| is_kept(topic)) {
+            for span in spans {
+                let (Span { partition, first: Some(first), end: Some(end) }, Some(part)) =
+                    (*span, self.broker.catalog().part_id(topic, span.partition))
+                else {
+                    is_complete = false;
+                    continue;
+                };
+                let ranges = self.logged_ranges(part, producer, first..end, &mut heads_left).await;
+                let records = ranges.as_deref().map(count);
+                let topic = topic.clone();
+                partitions.push(WrittenPartition {
+                    topic,
+                    partition,
+                    records,
+                    first_offset: first,
+                    last_offset: end - 1,
+                    ranges,
+                });
+            }
+        }
+        let mut offsets = Vec::new();
+        for (group, topics) in &entry.read {
+            for (topic, spans) in topics.iter().filter(|(topic, _)| is_kept(topic)) {
+                offsets.extend(spans.iter().filter_map(|span| {
+                    let location = TopicPartition { topic: topic.clone(), partition: span.partition };
+                    Some(SentOffset { group_id: group.clone(), location, offset: span.end? })
+                }));
+            }
+        }
+        Ok(WholeTransaction {
+            transactional_id: entry.id.clone(),
+            producer_id: producer.id,
+            producer_epoch: producer.epoch,
+            state: entry.outcome.name().to_owned(),
+            began_unix_ms: entry.began_unix_ms,
+            is_complete,
+            partitions,
+            offsets,
+            entry: Some(past),
+        })
+    }
+
+    /// Opens the partition if it is closed. One that is unreadable costs only its ranges, and the runtime has reported the error.
+    async fn logged_ranges(
+        self: &Arc<Self>,
+        part: PartitionId,
+        producer: Producer,
+        offsets: Range<Offset>,
+        heads_left: &mut usize,
+    ) -> Option<Vec<[Offset; 2]>> {
+        self.broker.reader().readable(part).await.ok()?;
+        let ops = Arc::clone(self);
+        let mut left = *heads_left;
+        let found = blocking(move || (ops.ranges(part, producer, &offsets, &mut left), left)).await.ok()?;
+        *heads_left = found.1;
+        found.0.unwrap_or_default()
+    }
+
     /// This function blocks.
     fn describe_whole(&self, timeline: &Timeline, caller: &Caller) -> WholeTransaction {
         let catalog = self.broker.catalog();
@@ -107,10 +253,14 @@ impl Ops {
         let may_read = |it: &TopicPartition| caller.may(Operation::Read, ResourceType::Topic, &it.topic);
         let written = |here: &InPartition| {
             let TopicPartition { topic, partition } = place(here.part).filter(may_read)?;
-            let ranges = self.ranges(here, timeline.producer.id, &mut heads_left).unwrap_or_default();
             let first_offset = here.offsets.start;
             let last_offset = here.offsets.end - 1;
-            Some(WrittenPartition { topic, partition, records: here.records, first_offset, last_offset, ranges })
+            let ranges = if here.records == here.offsets.end - here.offsets.start {
+                Some(vec![[first_offset, last_offset]])
+            } else {
+                self.ranges(here.part, timeline.producer, &here.offsets, &mut heads_left).unwrap_or_default()
+            };
+            Some(WrittenPartition { topic, partition, records: Some(here.records), first_offset, last_offset, ranges })
         };
         let with_records = || timeline.parts.iter().filter(|here| here.records > 0);
         let mut partitions: Vec<_> = with_records().filter_map(written).collect();
@@ -124,8 +274,7 @@ impl Ops {
         let staged: usize = timeline.groups.iter().map(|entry| entry.offsets.len()).sum();
         // The history learns of a decision before it is stored, but of the last marker only afterwards.
         let state = match timeline.decided.filter(|_| timeline.finished_us.is_some()).map(|end| end.outcome) {
-            Some(Outcome::Commit) => "committed",
-            Some(Outcome::Abort) => "aborted",
+            Some(outcome) => Ended::from(outcome).name(),
             None => "open",
         };
         WholeTransaction {
@@ -137,32 +286,35 @@ impl Ops {
             is_complete: timeline.is_whole && partitions.len() == with_records().count() && offsets.len() == staged,
             partitions,
             offsets,
+            entry: None,
         }
     }
 
-    /// An unreadable partition costs only its ranges. The runtime has reported the error.
+    /// Returns the runs of the producer's records, unless some are gone or there are too many headers. This function blocks.
     fn ranges(
         &self,
-        here: &InPartition,
-        producer_id: i64,
+        part: PartitionId,
+        producer: Producer,
+        offsets: &Range<Offset>,
         heads_left: &mut usize,
     ) -> Result<Option<Vec<[Offset; 2]>>, Refusal> {
-        if here.records == here.offsets.end - here.offsets.start {
-            return Ok(Some(vec![[here.offsets.start, here.offsets.end - 1]]));
-        }
-        let Some(log) = self.broker.reader().readable_now(here.part).filter(|_| *heads_left > 0) else {
+        let Some(log) = self.broker.reader().readable_now(part).filter(|_| *heads_left > 0) else {
             return Ok(None);
         };
-        let heads = self.broker.reader().batch_heads(&log?, &here.offsets, *heads_left)?;
+        let heads = self.broker.reader().batch_heads(&log?, offsets, *heads_left)?;
         *heads_left = heads_left.saturating_sub(heads.len());
+        let mut picker = BatchPicker::new(producer, offsets.start, offsets.end - 1);
         let mut ranges: Vec<[Offset; 2]> = Vec::new();
-        for header in heads.iter().map(|head| head.header).filter(|header| header.producer_id == producer_id) {
+        for header in heads.iter().map(|head| head.header).filter(|header| picker.picks(header)) {
             match ranges.last_mut() {
                 Some([_, last]) if *last + 1 == header.base_offset => *last = header.last_offset(),
                 Some(_) | None => ranges.push([header.base_offset, header.last_offset()]),
             }
         }
-        let found: i64 = ranges.iter().map(|[first, last]| last - first + 1).sum();
-        Ok((found == here.records).then_some(ranges))
+        Ok(picker.has_all().then_some(ranges))
     }
+}
+
+fn count(ranges: &[[Offset; 2]]) -> i64 {
+    ranges.iter().map(|[first, last]| last - first + 1).sum()
 }

@@ -134,7 +134,7 @@ impl Console {
         let (open, _) = self.broker.find_txns(find(vec![KafkaTxnState::Ongoing])).await?;
         let groups = self.broker.list_groups().await?;
         let catalog = self.broker.catalog();
-        let topics: Vec<_> = catalog.iter().filter(|topic| caller.sees_topic(topic.name.as_str())).collect();
+        let topics: Vec<_> = catalog.listed().filter(|topic| caller.sees_topic(topic.name.as_str())).collect();
         let mut held = self.broker.router().partitions.all();
         held.retain(|(part, slot)| {
             holds_back(&slot.shared.published()) && is_visible(&caller.permissions, &catalog, *part)
@@ -152,12 +152,12 @@ impl Console {
 
     async fn totals(&self) -> Result<Value, ApiError> {
         let gauges = self.broker.gauges().await?;
-        let catalog = self.broker.catalog();
+        let (topics, listed_partitions) = self.broker.catalog().listed_counts();
         let open = KafkaTxnState::ALL.into_iter().zip(gauges.txns).find(|(state, _)| *state == KafkaTxnState::Ongoing);
         let partitions = self.broker.router().partitions.all();
         Ok(json!({
-            "topics": catalog.len(),
-            "partitions": catalog.partition_count(),
+            "topics": topics,
+            "partitions": listed_partitions,
             "groups": gauges.groups.iter().sum::<u64>(),
             "transactional_ids": gauges.ids,
             "state_bytes": gauges.state_bytes.iter().sum::<u64>(),

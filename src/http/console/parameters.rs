@@ -8,9 +8,9 @@ use hyper::http::request::Parts;
 use oncelog_engine::{Offset, SortedMap};
 
 use super::ApiError;
-use crate::admin::whole::RecordName;
+use crate::admin::history::query::{HistoryQuery, Place};
 use crate::origin::header;
-use crate::query::Query;
+use crate::query::{Query, parse};
 use crate::v1::{DEFAULT_LIMIT, Filter, MAX_LIMIT};
 
 /// The maximum number of partitions that one request reads.
@@ -95,10 +95,6 @@ impl fmt::Display for Positions {
     }
 }
 
-pub(super) fn parse<T: FromStr>(name: &str, value: &str, expected: &str) -> Result<T, ApiError> {
-    value.parse().map_err(|_| ApiError::invalid(format!("{name} is {value:?}: write {expected}.")))
-}
-
 /// The parameters of a request that its route has not taken yet.
 pub(super) struct Parameters<'a> {
     pub(super) request: &'a Parts,
@@ -117,8 +113,7 @@ impl<'a> Parameters<'a> {
     }
 
     pub(super) fn take<T: FromStr>(&mut self, name: &str, expected: &str) -> Result<Option<T>, ApiError> {
-        let value = self.text(name)?;
-        (!value.is_empty()).then(|| parse(name, &value, expected)).transpose()
+        self.query.parsed(name, expected)
     }
 
     pub(super) fn bounded(&mut self, name: &str, default: usize, max: usize) -> Result<usize, ApiError> {
@@ -163,8 +158,12 @@ impl<'a> Parameters<'a> {
         Ok(from.unwrap_or(Start::Newest))
     }
 
-    pub(super) fn record(&mut self) -> Result<RecordName, ApiError> {
-        RecordName::of(&mut self.query)
+    pub(super) fn record(&mut self) -> Result<Place, ApiError> {
+        Place::of(&mut self.query)
+    }
+
+    pub(super) fn history(&mut self) -> Result<HistoryQuery, ApiError> {
+        HistoryQuery::of(&mut self.query)
     }
 
     /// Takes all parameters. A form sends its empty fields too, and they filter nothing.
@@ -180,9 +179,6 @@ impl<'a> Parameters<'a> {
     }
 
     pub(super) fn finish(self) -> Result<(), ApiError> {
-        match self.query.0.iter().map(|parameter| parameter.name).min() {
-            None => Ok(()),
-            Some(name) => Err(ApiError::invalid(format!("{name} is not a parameter of this route."))),
-        }
+        self.query.finish()
     }
 }

@@ -21,11 +21,12 @@ use oncelog_runtime::waiting::futures::join_all;
 
 use super::items::Item;
 use super::outcomes::{self, Txn};
-use super::parameters::{MAX_PARTITIONS, NUMBER, Positions, Rows, Start, parse};
+use super::parameters::{MAX_PARTITIONS, NUMBER, Positions, Rows, Start};
 use super::routes::{ReadRoute, get, no_route, read};
 use super::scan::{Cursor, Direction, EndedBy, Scan, Scanned};
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
+use crate::query::parse;
 use crate::router::Names;
 
 /// How long a scan may take, and how long a request waits for a permit.

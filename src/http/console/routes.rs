@@ -81,6 +81,11 @@ pub(super) fn read<'a>(
     Ok(Read { allowed, work: Box::pin(work), is_search: false })
 }
 
+/// A read that may take long, and checks its rights itself. It must not keep the pages' other requests waiting.
+pub(super) fn search<'a>(work: impl Future<Output = ApiResult> + Send + 'a) -> Result<Read<'a>, ApiError> {
+    Ok(Read { allowed: FILTERED, work: Box::pin(work), is_search: true })
+}
+
 impl Read<'_> {
     pub(super) async fn run(self) -> ApiResult {
         self.allowed?;

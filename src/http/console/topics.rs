@@ -167,7 +167,7 @@ impl Console {
     async fn list_topics(self: &Arc<Self>, Listing { prefix, limit }: Listing, caller: &Caller) -> ApiResult {
         let catalog = self.broker.catalog();
         let mut topics: Vec<_> =
-            catalog.iter().filter(|topic| topic.name.as_str().starts_with(&prefix)).cloned().collect();
+            catalog.listed().filter(|topic| topic.name.as_str().starts_with(&prefix)).cloned().collect();
         topics.retain(|topic| caller.sees_topic(topic.name.as_str()));
         let total = topics.len();
         topics.truncate(limit);

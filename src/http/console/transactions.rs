@@ -14,10 +14,11 @@ use oncelog_runtime::events::history::{PastFencing, Timeline};
 use oncelog_runtime::messages::MarkerStatus;
 
 use super::items::outcome_name;
-use super::parameters::{NUMBER, parse};
-use super::routes::{Audit, Change, ChangeRoute, FILTERED, ReadRoute, Sent, change, get, on, read};
+use super::parameters::NUMBER;
+use super::routes::{Audit, Change, ChangeRoute, FILTERED, ReadRoute, Sent, change, get, on, read, search};
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::admin::transactions::{SeenEpoch, is_visible, named};
+use crate::query::parse;
 use crate::v1::{Action, BlockedPartition, DEFAULT_LIMIT, MAX_LIMIT, Requester, TopicPartition, Transaction};
 use crate::{Caller, rights};
 
@@ -38,6 +39,17 @@ pub(super) const READS: &[ReadRoute] = &[
     get("/v1/transaction-of-record", |console, caller, _, given| {
         let record = given.record()?;
         read(FILTERED, async move { console.reply(console.ops.whole_transaction(record, caller).await?) })
+    }),
+    get("/v1/history", |console, caller, _, given| {
+        let query = given.history()?;
+        search(async move { console.reply(console.ops.past_transactions(query, caller).await?) })
+    }),
+    get("/v1/history-summary", |console, caller, _, given| {
+        let query = given.history()?;
+        search(async move { console.reply(console.ops.summarize_history(query, caller).await?) })
+    }),
+    get("/v1/history/{number}", |console, caller, [number, ..], _| {
+        read(FILTERED, async move { console.reply(console.ops.numbered_transaction(number, caller).await?) })
     }),
     get("/v1/partitions/blocked", |console, caller, _, _| {
         read(FILTERED, async move { console.reply(console.ops.blocked(caller).await?) })

@@ -55,8 +55,9 @@ impl Broker {
         permissions: &Permissions,
     ) -> Result<SortedSet<TopicName>, HeartbeatError> {
         let catalog = self.catalog();
-        let is_visible =
-            |topic: &&Arc<Topic>| permissions.allows(Operation::Describe, ResourceType::Topic, topic.name.as_str());
+        let is_visible = |topic: &&Arc<Topic>| {
+            !topic.is_history() && permissions.allows(Operation::Describe, ResourceType::Topic, topic.name.as_str())
+        };
         let mut topics = catalog.iter().peekable();
         let mut matched = SortedSet::new();
         loop {

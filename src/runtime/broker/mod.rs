@@ -9,6 +9,7 @@ pub mod declared;
 pub mod disk_use;
 mod faults;
 pub mod group_lags;
+mod history;
 mod leadership;
 pub mod log_ends;
 mod produce;
@@ -59,7 +60,7 @@ pub use produce::{AppendRefusal, Batch};
 /// - Share groups and the configs of groups: `share_groups.rs`.
 /// - Admin requests for topics, groups and transactions: `administration.rs`.
 /// - ACLs and credentials: `access.rs`. Quotas: `quotas.rs`.
-/// - Monitoring and the console: `readiness.rs`, `log_ends.rs`, `group_lags.rs`, `disk_use.rs`.
+/// - Monitoring and the console: `readiness.rs`, `log_ends.rs`, `group_lags.rs`, `disk_use.rs`, `history.rs`.
 /// - Cluster mode: `leadership.rs`.
 /// - Backups and fault injection: `backup.rs`, `faults.rs`.
 ///

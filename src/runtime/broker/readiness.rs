@@ -9,16 +9,20 @@ impl Broker {
     pub fn readiness(&self) -> Readiness {
         let router = self.router();
         let mut reasons = router.partitions.damages().reasons();
+        // No client needs the history, so its damage is only a warning.
+        let history = self.catalog().history().and_then(|topic| topic.part(0));
+        let is_only_history = reasons.len() == 1 && history.is_some_and(|part| router.partitions.damages().has(part));
         if !reasons.is_empty() {
             reasons.push(repair_advice(self.leadership().is_some()).to_owned());
         }
+        let warnings = if is_only_history { reasons.len() } else { 0 };
         reasons.extend(router.failure().map(str::to_owned));
         reasons.extend(
             router.disk_full_reason().map(|why| format!("the coordinator cannot store: {why}; free some disk space")),
         );
         reasons.extend(self.leadership().and_then(Leadership::outage));
         // Low disk space is only a warning, because the broker still serves everything except new records.
-        let ready = reasons.is_empty();
+        let ready = reasons.len() == warnings;
         reasons.extend(router.partitions.damages().warning());
         reasons.extend(router.partitions.space().alarms());
         reasons.extend(self.leadership().into_iter().flat_map(Leadership::alarms));

@@ -64,6 +64,7 @@ pub(super) fn record(metrics: &Metrics, timers: &PhaseTimers, event: &Event<'_>)
         Event::MarkerReported { part, result, pending: Some(pending), .. } => {
             count_marker(metrics, pending, part, result)
         }
+        Event::EntryDropped { .. } => metrics.history_entry_dropped(),
         Event::DeliveriesEnded { tally } => metrics.deliveries_ended(tally),
         Event::GivenUp(ref given_up) => {
             let (_, Buried { runs, dropped }) = &**given_up;

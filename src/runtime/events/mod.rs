@@ -108,6 +108,8 @@ pub enum Event<'a> {
         client: Option<&'a TxnClient>,
         is_first: bool,
     },
+    /// A decision is stored without its entry for the history.
+    EntryDropped { now: Now },
     /// An idle transactional id was removed.
     IdExpired { id: TransactionalId },
     /// A member left its group or was removed from it.
@@ -302,6 +304,7 @@ impl Events {
                  records again. If this one does not, like Flink, `oncelog txn replay` can write them"
             ),
             Event::CommitAfterRestore { id, now } => self.warnings.commit_after_restore(id, *now),
+            Event::EntryDropped { now } => self.warnings.entry_dropped(*now),
             Event::Orphan { producer, part, .. } => tracing::error!(
                 producer_id = producer.id,
                 epoch = producer.epoch,

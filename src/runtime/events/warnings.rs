@@ -54,6 +54,14 @@ impl WarningLog {
         }
     }
 
+    pub(crate) fn entry_dropped(&self, now: Now) {
+        let what = "a transaction has no entry in the history, which gets a gap: the disk is full, or the topic \
+                    __transactions has not been writable for too long";
+        if let Some(silenced) = self.admits(what, now) {
+            tracing::warn!(silenced, "{what}");
+        }
+    }
+
     fn state_is_full(&self, kind: StateKind, name: &str, now: Now) {
         let what = match kind {
             StateKind::Topics => "new partitions or topic configs",

@@ -54,6 +54,14 @@ pub struct HarnessOptions {
     pub sizes: Sizes,
     /// It follows from the harness's [`Db`].
     pub is_cluster: bool,
+    /// Its entries wait for ever unless the test runs a writer.
+    pub history: HistorySetting,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HistorySetting {
+    Off,
+    On,
 }
 
 impl Default for HarnessOptions {
@@ -69,6 +77,7 @@ impl Default for HarnessOptions {
             portions: Portions { rows_per_commit: 3, ..Portions::default() },
             sizes: Sizes { threads: 1, ..Sizes::REAL },
             is_cluster: false,
+            history: HistorySetting::Off,
         }
     }
 }
@@ -100,6 +109,7 @@ impl Harness {
             part_settings: part_settings(&options, &Incarnations::up_to(0), &disk),
             disk,
             db,
+            wrap_store: None,
             owner: None,
             frame: None,
             settlement: None,
@@ -170,6 +180,9 @@ impl Harness {
         let disk = self.log_disk();
         let space = Arc::new(Space::new(Arc::clone(&disk), self.options.limits));
         let (mut store, OpenedJournal { journal, rows, logs, this_boot }, boot) = self.open_store(clean, &space)?;
+        if let Some(wrap) = &self.wrap_store {
+            store = wrap(store, &rows, self.options.history);
+        }
         let starts = boot.starts;
         let clean = boot.clean;
         self.incarnation = starts.current();
@@ -408,6 +421,7 @@ fn config(options: &HarnessOptions) -> Config {
     let mut config = Config::builtin();
     config.durability = options.durability;
     config.cluster.is_enabled = options.is_cluster;
+    config.transactions.history = options.history == HistorySetting::On;
     config.transactions.id_expiration_ms = options.id_expiration_ms;
     config.transactions.id_check_interval_ms = config.transactions.id_check_interval_ms.min(options.id_expiration_ms);
     config.transactions.version = match options.protocol {
@@ -419,6 +433,7 @@ fn config(options: &HarnessOptions) -> Config {
 
 pub fn coordinator_settings(options: &HarnessOptions, incarnation: i32) -> CoordinatorSettings {
     let topics = Defaults {
+        has_history: true,
         case: Case::Distinguished,
         partitions: 1,
         node_id: 1,

@@ -19,13 +19,14 @@ use std::sync::Arc;
 
 use oncelog_cluster::Writer;
 use oncelog_engine::catalog::Catalog;
+use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_engine::pauses::{COUNTED_MS, PauseCause, Stall};
 use oncelog_engine::{Now, Offset, PartitionId, ReplyTo, SortedMap};
 use oncelog_store::journal::{Frame, Settlement};
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
-use oncelog_store::meta::WalFile;
+use oncelog_store::meta::{CoordinatorStore, WalFile};
 use oncelog_store::{StoreError, this_boot};
 
 use crate::messages::{CatalogUpdate, CoordinatorMessage, Outgoing, PartitionMessage, Reply};
@@ -34,7 +35,7 @@ use crate::owners::partition::lifecycle::Lifecycle;
 use crate::owners::partition::ownerless::reply_gone;
 use crate::owners::partition::published::{Published, SharedPartition};
 use crate::owners::partition::{PartitionOwner, PartitionSettings, PendingFlush};
-use build::HarnessOptions;
+use build::{HarnessOptions, HistorySetting};
 use store::FakeDb;
 
 /// If the harness is not idle after this many steps, an owner is spinning.
@@ -57,6 +58,10 @@ pub enum Db {
 
 pub type TakeOver = std::rc::Rc<dyn Fn(Now) -> (Arc<Writer>, MemDisk)>;
 
+/// Puts something between the coordinator and its store, given the rows that the run has loaded.
+pub type WrapStore =
+    std::rc::Rc<dyn Fn(Box<dyn CoordinatorStore>, &LoadedRows, HistorySetting) -> Box<dyn CoordinatorStore>>;
+
 /// A partition with its mailbox and its pending flush.
 pub struct HarnessPartition {
     pub lifecycle: Lifecycle,
@@ -73,6 +78,7 @@ pub struct Harness {
     /// In cluster mode this is the cache; see [`Harness::log_disk`].
     pub disk: MemDisk,
     pub db: Db,
+    pub wrap_store: Option<WrapStore>,
     pub owner: Option<Coordinator>,
     /// The group that the journal's writer has taken and not written yet.
     pub frame: Option<Frame>,

@@ -131,6 +131,7 @@ fn take_row(loaded: &mut LoadedRows, key: RowKey, value: RowValue) {
             loaded.pending_markers.push((decision_id, PendingMarkers { offsets: Vec::new(), ..pending }))
         }
         (RowKey::Unfinished(number), RowValue::Unfinished(txn)) => loaded.unfinished.push(Numbered { number, txn }),
+        (RowKey::History(order), RowValue::History(row)) => loaded.history.push((order, row)),
         (RowKey::Acl(acl), RowValue::Acl) => loaded.acls.push(Arc::unwrap_or_clone(acl)),
         (RowKey::Credential(user, mechanism), RowValue::Credential(row)) => {
             loaded.credentials.push((user, mechanism, row))

@@ -2,6 +2,7 @@
 
 mod access;
 mod compaction;
+mod history;
 mod partition;
 mod share;
 
@@ -9,6 +10,7 @@ use std::sync::Arc;
 
 pub use access::{AccessChange, AlteredUsers};
 pub use compaction::{Answer, CompactionRequest, Prepared};
+pub use history::{HistoryCommand, TakenRecords};
 use oncelog_engine::catalog::TopicPlan;
 pub use partition::{Append, PartitionConfig, PartitionMessage, Trim};
 pub use share::{ShareCommand, ShareDetails, ShareReply};
@@ -229,6 +231,7 @@ pub enum Command {
     /// StreamsGroupHeartbeat.
     StreamsHeartbeat(GroupId, Arc<StreamsRequest>),
     Share(Box<ShareCommand>),
+    History(HistoryCommand),
     /// OffsetCommit.
     CommitOffsets(CommitOffsets),
     /// OffsetFetch for one group.
@@ -373,6 +376,11 @@ pub enum Reply {
     /// StreamsGroupDescribe, in request order.
     StreamsGroups(Vec<Result<StreamsGroup, Refusal>>),
     Share(Box<ShareReply>),
+    /// The replies to the four [`HistoryCommand`]s, in their order.
+    HistoryPartition(Option<PartitionId>),
+    HistoryOrder(u64),
+    HistoryRecords(TakenRecords),
+    HistoryBacklog(std::ops::Range<u64>),
     Configs(Vec<ConfigEntry>),
     GroupIds(Vec<GroupId>),
     OffsetKeys(SortedSet<OffsetKey>),
@@ -448,6 +456,8 @@ pub struct CoordinatorGauges {
     pub newest_lost_wall_ms: Option<i64>,
     /// The memory of the transactions that are kept in case their commit is lost.
     pub unfinished_bytes: u64,
+    /// The memory of the entries that the coordinator holds for the history.
+    pub waiting_history_bytes: u64,
     /// Markers not yet on disk.
     pub markers_pending: u64,
     /// The age of the oldest pending marker.

@@ -32,9 +32,18 @@ impl FetchReader {
 
     /// Reads the batch that has this header. The caller accounts for its memory.
     pub fn read_batch(&self, log: &Readable, header: &Header) -> Result<Bytes, Refusal> {
+        self.read_batches(log, header, header.next_offset(), header.size().unwrap_or(0))
+    }
+
+    /// Reads that batch, and those after it in its segment that end below `limit` and within `size` bytes.
+    pub(super) fn read_batches(
+        &self,
+        log: &Readable,
+        header: &Header,
+        limit: Offset,
+        size: usize,
+    ) -> Result<Bytes, Refusal> {
         let from = header.base_offset;
-        let limit = header.next_offset();
-        let size = header.size().unwrap_or(0);
         let request =
             LogRead { from, limit, max_bytes: size, at_least_one: true, memory_bytes: size, mode: ReadMode::Block };
         match self.check_retained(log, ReadAt::batch(header.last_offset()), log.reader()?.read(&request))? {

@@ -8,6 +8,7 @@ mod inspect;
 pub mod log_reads;
 mod open;
 pub mod throttling;
+pub mod walk;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use oncelog_clock::Clock;
 use oncelog_config::Config;
 use oncelog_engine::access::{Access, Permissions, Policy, Principal};
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::{Offset, TopicKey};
+use oncelog_engine::{Offset, TopicKey, history};
 use oncelog_metrics::Metrics;
 
 use crate::audit::Consumers;
@@ -37,7 +38,7 @@ use throttling::Throttling;
 /// All that a Fetch needs. A leader or a single node has one in its `Broker`, and a follower has nothing else.
 ///
 /// In the order of a request: `fetch_sessions.rs`, then `denials.rs` and `throttling.rs` for its rights and its quota,
-/// `open.rs`, `log_reads.rs` and `aborted_reads.rs`. The console reads through `inspect.rs`.
+/// `open.rs`, `log_reads.rs` and `aborted_reads.rs`. The console reads through `inspect.rs`, and the history through `walk.rs`.
 pub struct FetchReader {
     logs: Logs,
     node_id: i32,
@@ -148,10 +149,10 @@ impl FetchReader {
 
     /// Returns the current permissions of a principal that connects from this address.
     pub fn permissions(&self, principal: &Principal, address: IpAddr) -> Permissions {
-        match &self.policy {
-            Some(policy) => Permissions::new(self.access(), policy, principal, address),
-            None => Permissions::unrestricted(),
-        }
+        let Some(policy) = &self.policy else { return Permissions::unrestricted() };
+        let permissions = Permissions::new(self.access(), policy, principal, address);
+        let is_users = self.catalog().topic(history::TOPIC).is_some_and(|topic| !topic.is_history());
+        if is_users { permissions.without_history() } else { permissions }
     }
 
     pub fn node_id(&self) -> i32 {

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use oncelog_config::Durability;
 use oncelog_engine::coordinator::CoordinatorState;
+use oncelog_engine::coordinator::history::{Interruption, Recording};
 use oncelog_engine::coordinator::recover::Reconciled;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::partition::{Grant, MarkerRequest};
@@ -70,6 +71,7 @@ impl PartitionRecovery<'_> {
         let is_restored = oncelog_store::restored::is_marked(self.disk)?;
         self.coordinator.skip_producer_ids(self.now);
         let notes = self.complete_notes(is_restored)?;
+        self.begin_history(is_restored);
         if is_restored {
             fence_clients(self.coordinator, self.store, &self.settings.events, self.now)?;
         }
@@ -86,6 +88,30 @@ impl PartitionRecovery<'_> {
             oncelog_store::restored::remove_notes(self.disk, None)?;
         }
         Ok(())
+    }
+
+    fn begin_history(&mut self, is_restored: bool) {
+        let config = &self.settings.config;
+        let recording = config.transactions.history.then(|| Recording {
+            incarnation: self.settings.incarnation,
+            is_relaxed: config.durability == Durability::Relaxed,
+            reserve_bytes: self.settings.space.whole_reserve_bytes(),
+        });
+        let after = if is_restored {
+            Interruption::Restore
+        } else if self.may_lack_writes() {
+            Interruption::PowerCut
+        } else {
+            Interruption::Stop
+        };
+        if let Some(gap) = self.coordinator.begin_history(recording, after, self.now) {
+            tracing::warn!("the history of transactions gets a gap, because {}", gap.explanation());
+        }
+    }
+
+    /// Whether the power may have failed since the last run. A cluster's journal loses nothing to that.
+    fn may_lack_writes(&self) -> bool {
+        !(self.clean || self.settings.this_boot.is_reconciled() || self.settings.config.cluster.is_enabled)
     }
 
     fn recover(&mut self, mut recovered: RecoveredPartitions, partitions: &Partitions) -> Result<(), StoreError> {
@@ -185,8 +211,7 @@ impl PartitionRecovery<'_> {
     fn needed(&self) -> SortedSet<PartitionId> {
         let pending = self.coordinator.pending_decisions().flat_map(|(_, pending)| pending.parts.keys().copied());
         let open = self.coordinator.open_transactions().flat_map(|(_, _, ongoing)| ongoing.parts.iter().copied());
-        let may_lack_rows =
-            !(self.clean || self.settings.this_boot.is_reconciled() || self.settings.config.cluster.is_enabled);
+        let may_lack_rows = self.may_lack_writes();
         let unclean = self.coordinator.all_parts().filter(|(_, row)| row.transactional && may_lack_rows);
         pending.chain(open).chain(unclean.map(|(part, _)| part)).collect()
     }

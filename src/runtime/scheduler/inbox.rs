@@ -66,7 +66,7 @@ fn is_light(message: &CoordinatorMessage) -> bool {
             CoordinatorMessage::Sealed(_) | CoordinatorMessage::MarkersWritten(..) | CoordinatorMessage::Confirmed(_)
         );
     };
-    matches!(&**command, Command::EndTxn { .. } | Command::Heartbeat(..) | Command::Confirm)
+    matches!(&**command, Command::EndTxn { .. } | Command::Heartbeat(..) | Command::Confirm | Command::History(_))
         || matches!(&**command, Command::Add { addition, .. } if addition.parts().len() <= LIGHT_PARTITIONS)
         || matches!(&**command, Command::StageOffsets(stage) if stage.offsets.len() <= LIGHT_PARTITIONS)
 }

@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::clients::{ClientRowState, IdTakeover, LastClient, TxnClient};
+use oncelog_engine::coordinator::history::HistoryRow;
 use oncelog_engine::coordinator::offsets::StoredOffset;
 use oncelog_engine::fields::{Reader, Writer};
 use oncelog_engine::group::GroupOverrides;
 use oncelog_engine::group::share::{Cause, DeadRun, Fate, GivenUp, PendingBatch, WindowRow};
+use oncelog_engine::history::WaitingRecord;
 use oncelog_engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
 use oncelog_engine::txn::lost::{AbortedOffset, Stage, TxnRecords, UnfinishedTxn};
 use oncelog_engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
@@ -255,7 +257,7 @@ fn put_client(out: &mut Writer, client: &TxnClient) {
 fn named_client(from: &mut Reader<'_>) -> Option<TxnClient> {
     let has_name = from.u8()? == 1;
     let name = from.text()?;
-    Some(TxnClient { client_id: has_name.then(|| name.to_owned()), address: from.text()?.to_owned() })
+    Some(TxnClient { client_id: has_name.then(|| name.to_owned()), address: from.text()?.to_owned(), user: None })
 }
 
 pub(super) fn client_bytes(last: &LastClient) -> Vec<u8> {
@@ -266,12 +268,16 @@ pub(super) fn client_bytes(last: &LastClient) -> Vec<u8> {
         put_client(&mut out, &takeover.from);
         out.i64(takeover.at_wall_ms);
     }
+    // This field comes last because older releases stop reading after the takeover.
+    if let Some(user) = &last.client.user {
+        out.text(user);
+    }
     out.finish()
 }
 
 pub(super) fn client(body: &[u8]) -> Option<LastClient> {
     let mut from = Reader::versioned(body, CLIENT)?;
-    let client = Arc::new(named_client(&mut from)?);
+    let mut client = named_client(&mut from)?;
     let seen_wall_ms = from.i64()?;
     let owns_id = from.u8()? == 1;
     let has_takeover = from.u8()? == 1;
@@ -280,28 +286,55 @@ pub(super) fn client(body: &[u8]) -> Option<LastClient> {
     } else {
         None
     };
-    Some(LastClient { client, seen_wall_ms, owns_id, takeover, row_state: ClientRowState::Stored })
+    if !from.is_empty() {
+        client.user = Some(from.text()?.to_owned());
+    }
+    Some(LastClient { client: Arc::new(client), seen_wall_ms, owns_id, takeover, row_state: ClientRowState::Stored })
 }
 
 /// A row of the table `owed`.
 pub(super) enum Owed {
     Markers(PendingMarkers),
     Unfinished(UnfinishedTxn),
+    History(HistoryRow),
 }
 
-/// The row begins like a decision without an id and without markers. Earlier releases read only that, and delete it.
+/// The id in the rows of the history. A client's decision under that id differs by having markers.
+const HISTORY_ID: &str = "__transactions";
+
+/// Begins a row like a decision without markers. A release that does not know the row reads only that, and deletes it.
+fn put_no_markers(out: &mut Writer, id: &str, producer: Producer, wall_ms: i64) {
+    out.u8(PENDING_MARKERS).text(id).u64(0).i64(producer.id).i16(producer.epoch);
+    out.u8(outcome_byte(Outcome::Abort)).count(0).i64(wall_ms);
+}
+
+pub(super) fn put_history(out: &mut Writer, row: &HistoryRow) {
+    let nobody = Producer { id: -1, epoch: -1 };
+    match row {
+        HistoryRow::Waiting(record) => {
+            put_no_markers(out, HISTORY_ID, nobody, record.wall_ms);
+            out.u8(0).i32(record.incarnation).blob(&record.json);
+        }
+        HistoryRow::Unbroken { is_relaxed } => {
+            put_no_markers(out, HISTORY_ID, nobody, 0);
+            out.u8(1).u8(u8::from(*is_relaxed));
+        }
+    }
+}
+
+fn history(from: &mut Reader<'_>, order: u64, wall_ms: i64) -> Option<HistoryRow> {
+    match from.u8()? {
+        0 => {
+            let record = WaitingRecord { order, incarnation: from.i32()?, wall_ms, json: from.blob()?.into() };
+            Some(HistoryRow::Waiting(Arc::new(record)))
+        }
+        1 => Some(HistoryRow::Unbroken { is_relaxed: from.u8()? == 1 }),
+        _ => None,
+    }
+}
+
 pub(super) fn put_unfinished(out: &mut Writer, txn: &UnfinishedTxn) {
-    let nothing = PendingMarkers {
-        id: "".into(),
-        number: 0,
-        marker: txn.producer,
-        outcome: Outcome::Abort,
-        parts: SortedMap::new(),
-        offsets: Vec::new(),
-        since_mono_ms: 0,
-        decided_wall_ms: txn.aborted_wall_ms,
-    };
-    put_pending_markers(out, &nothing);
+    put_no_markers(out, "", txn.producer, txn.aborted_wall_ms);
     out.text(txn.id.as_str()).i64(txn.started_wall_ms).u8(u8::from(txn.has_offsets)).count(txn.parts.len());
     for (part, records) in &txn.parts {
         match *records {
@@ -324,9 +357,12 @@ pub(super) fn put_unfinished(out: &mut Writer, txn: &UnfinishedTxn) {
     }
 }
 
-pub(super) fn owed(body: &[u8]) -> Option<Owed> {
+pub(super) fn owed(number: u64, body: &[u8]) -> Option<Owed> {
     let mut from = Reader::versioned(body, PENDING_MARKERS)?;
     let decision = pending_markers(&mut from)?;
+    if decision.id.as_str() == HISTORY_ID && decision.parts.is_empty() {
+        return history(&mut from, number, decision.decided_wall_ms).map(Owed::History);
+    }
     if !decision.id.is_empty() {
         return Some(Owed::Markers(decision));
     }

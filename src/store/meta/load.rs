@@ -51,7 +51,7 @@ impl Tables<'_> {
             Ok(Some(IdCounters { producer_ids_end, next_producer_id: producer_ids_end, next_part }))
         })?;
         let LoadedRows { topics, parts, .. } = self.load_catalog()?;
-        let LoadedRows { pending_markers, unfinished, .. } = self.load_owed()?;
+        let LoadedRows { pending_markers, unfinished, history, .. } = self.load_owed()?;
         Ok(LoadedRows {
             id_counters: marks.first().copied().unwrap_or_default(),
             topics,
@@ -93,20 +93,22 @@ impl Tables<'_> {
             })?,
             pending_markers,
             unfinished,
+            history,
             ..self.load_rules()?
         })
     }
 
     fn load_owed(&self) -> Result<LoadedRows, StoreError> {
         let rows = self.rows("owed", "SELECT seq, body FROM owed ORDER BY seq", |row| {
-            let number: i64 = row.get(0)?;
-            Ok(body::owed(row.get_ref(1)?.as_blob()?).map(|owed| (number.cast_unsigned(), owed)))
+            let number = row.get::<_, i64>(0)?.cast_unsigned();
+            Ok(body::owed(number, row.get_ref(1)?.as_blob()?).map(|owed| (number, owed)))
         })?;
         let mut loaded = LoadedRows::default();
         for (number, owed) in rows {
             match owed {
                 Owed::Markers(markers) => loaded.pending_markers.push((number, markers)),
                 Owed::Unfinished(txn) => loaded.unfinished.push(Numbered { number, txn: txn.into() }),
+                Owed::History(row) => loaded.history.push((number, row)),
             }
         }
         Ok(loaded)

@@ -370,7 +370,8 @@ fn is_journaled(key: &RowKey) -> bool {
         | RowKey::Client(_)
         | RowKey::Pending(..)
         | RowKey::PendingMarkers(_)
-        | RowKey::Unfinished(_) => true,
+        | RowKey::Unfinished(_)
+        | RowKey::History(_) => true,
     }
 }
 
@@ -424,6 +425,8 @@ fn checkpoint(db: &Connection, disk: &dyn Disk, mode: &str) -> Result<(), StoreE
 fn may_use_reserve(rows: &Rows) -> bool {
     let is_essential = |key: &RowKey| match key {
         RowKey::Txn(_) | RowKey::PendingMarkers(_) | RowKey::Unfinished(_) | RowKey::Part(_) => true,
+        // A startup stores its gap before it serves.
+        RowKey::History(_) => true,
         // A Deny or a new password revokes access, which has to work on a full disk too.
         RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret => true,
         // A quota slows down the client that is filling the disk.

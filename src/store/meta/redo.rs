@@ -454,6 +454,10 @@ fn put(out: &mut Writer, key: &RowKey, value: &RowValue) -> Result<(), Error> {
             let key = [Integer(number.cast_signed())];
             add_with_body(out, Statement::PutMarkers, &key, |out| body::put_unfinished(out, txn));
         }
+        (RowKey::History(order), RowValue::History(row)) => {
+            let key = [Integer(order.cast_signed())];
+            add_with_body(out, Statement::PutMarkers, &key, |out| body::put_history(out, row));
+        }
         (RowKey::LeaderEpoch, RowValue::LeaderEpoch(epoch)) => {
             add(out, Statement::RaiseEpoch, &[Integer((*epoch).into())]);
         }
@@ -497,7 +501,7 @@ fn remove(out: &mut Writer, key: &RowKey) {
         RowKey::Pending(txn, group, part) => {
             add(out, Statement::DropPending, &[txn.as_str().into(), group.as_str().into(), Integer(part.0)])
         }
-        RowKey::PendingMarkers(number) | RowKey::Unfinished(number) => {
+        RowKey::PendingMarkers(number) | RowKey::Unfinished(number) | RowKey::History(number) => {
             add(out, Statement::DropMarkers, &[Integer(number.cast_signed())])
         }
         RowKey::Acl(acl) => access::encode_acl(out, Statement::DropAcl, acl),

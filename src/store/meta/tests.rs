@@ -527,9 +527,10 @@ fn bodies_cut_short_anywhere_are_refused() {
     };
     let txn = bytes(&|out| body::put_txn(out, &txn(open_txn())));
     let markers = bytes(&|out| body::put_pending_markers(out, &markers(&[(1, 2), (3, 4)], Outcome::Commit)));
-    let decoded = |bytes: &[u8]| match body::owed(bytes)? {
+    let decoded = |bytes: &[u8]| match body::owed(0, bytes)? {
         body::Owed::Markers(markers) => Some(markers),
         body::Owed::Unfinished(txn) => panic!("{txn:?}"),
+        body::Owed::History(row) => panic!("{row:?}"),
     };
     assert!(body::txn(&txn).is_some() && decoded(&markers).is_some());
     assert!((0..txn.len()).all(|cut| body::txn(&txn[..cut]).is_none()));
@@ -539,6 +540,45 @@ fn bodies_cut_short_anywhere_are_refused() {
     assert_eq!(earlier, Some((2, -1)), "a row from a release without the decision time");
     let client = body::client_bytes(&client(None, Some("b")));
     assert!((0..client.len()).all(|cut| body::client(&client[..cut]).is_none()));
+}
+
+#[test]
+fn a_clients_user_follows_the_fields_that_earlier_releases_read() {
+    let anonymous = client(Some("a"), Some("b"));
+    let mut named = anonymous.clone();
+    Arc::make_mut(&mut named.client).user = Some("User:billing".to_owned());
+    let bytes = body::client_bytes(&named);
+    assert!(bytes.starts_with(&body::client_bytes(&anonymous)));
+    assert_eq!(body::client(&bytes).unwrap().client, named.client);
+}
+
+#[test]
+fn rows_of_the_history_come_back_and_begin_like_a_decision_with_an_id_and_no_markers() {
+    use oncelog_engine::coordinator::history::HistoryRow;
+    use oncelog_engine::history::WaitingRecord;
+    let bytes = |put: &dyn Fn(&mut Writer)| {
+        let mut out = Writer::versioned(0);
+        put(&mut out);
+        out.finish().split_off(1)
+    };
+    let waiting = WaitingRecord { order: 41, incarnation: 3, wall_ms: 0, json: (*b"{}").into() };
+    let decision = PendingMarkers {
+        id: "__transactions".into(),
+        number: 0,
+        marker: Producer { id: -1, epoch: -1 },
+        decided_wall_ms: 0,
+        ..markers(&[], Outcome::Abort)
+    };
+    let known_earlier = bytes(&|out| body::put_pending_markers(out, &decision));
+    for row in [HistoryRow::Waiting(Arc::new(waiting)), HistoryRow::Unbroken { is_relaxed: true }] {
+        let bytes = bytes(&|out| body::put_history(out, &row));
+        assert!(bytes.starts_with(&known_earlier), "{row:?}");
+        assert!(matches!(body::owed(41, &bytes), Some(body::Owed::History(read)) if read == row), "{row:?}");
+        assert!((0..bytes.len()).all(|cut| body::owed(41, &bytes[..cut]).is_none()), "{row:?}");
+    }
+    let of_a_client = PendingMarkers { id: "__transactions".into(), ..markers(&[(1, 2)], Outcome::Commit) };
+    let bytes = bytes(&|out| body::put_pending_markers(out, &of_a_client));
+    assert!(matches!(body::owed(41, &bytes), Some(body::Owed::Markers(_))));
 }
 
 /// Quotas with each kind of name, and a subscription.
@@ -802,8 +842,8 @@ fn unfinished_transactions_share_the_table_of_decisions() {
         let mut out = Writer::versioned(0);
         body::put_unfinished(&mut out, &txn);
         let bytes = out.finish().split_off(1);
-        assert!(matches!(body::owed(&bytes), Some(body::Owed::Unfinished(read)) if read == txn), "{stage:?}");
-        assert!((0..bytes.len()).all(|cut| body::owed(&bytes[..cut]).is_none()), "{stage:?}");
+        assert!(matches!(body::owed(0, &bytes), Some(body::Owed::Unfinished(read)) if read == txn), "{stage:?}");
+        assert!((0..bytes.len()).all(|cut| body::owed(0, &bytes[..cut]).is_none()), "{stage:?}");
 
         let key = OffsetKey { group: "g".into(), part: PartitionId(3) };
         let txn = UnfinishedTxn { offsets: vec![AbortedOffset { key, offset: 11, order: 12 }; 2], ..txn };
@@ -811,7 +851,7 @@ fn unfinished_transactions_share_the_table_of_decisions() {
         body::put_unfinished(&mut out, &txn);
         let longer = out.finish().split_off(1);
         assert!(longer.starts_with(&bytes), "release 0.3.0 must find its fields in their places");
-        assert!(matches!(body::owed(&longer), Some(body::Owed::Unfinished(read)) if read == txn), "{stage:?}");
-        assert!((bytes.len() + 1..longer.len()).all(|cut| body::owed(&longer[..cut]).is_none()), "{stage:?}");
+        assert!(matches!(body::owed(0, &longer), Some(body::Owed::Unfinished(read)) if read == txn), "{stage:?}");
+        assert!((bytes.len() + 1..longer.len()).all(|cut| body::owed(0, &longer[..cut]).is_none()), "{stage:?}");
     }
 }

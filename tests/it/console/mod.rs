@@ -17,7 +17,7 @@ use crate::raw::batch::{Batch, Pid};
 use crate::raw::http::{Answer, request};
 
 /// The headers that the console's own page sends with a change.
-const OWN: [&str; 4] =
+pub(crate) const OWN: [&str; 4] =
     ["Host: localhost:1", "Origin: http://localhost:1", "Content-Type: application/json", "X-Oncelog-Operator: me"];
 
 impl TestBroker {

@@ -83,7 +83,7 @@ fn any_record_leads_to_all_that_its_transaction_wrote() {
     }
     broker.stop();
     broker.start_again(|_| {});
-    assert!(show(&broker, "t:0:0").contains("no longer holds"));
+    assert!(show(&broker, "t:0:0").contains("t-0        4        0-1 5-6\n"), "{}", show(&broker, "t:0:0"));
 }
 
 #[test]

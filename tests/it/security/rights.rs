@@ -10,6 +10,7 @@ use oncelog_test_support::error_codes::{
     TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
 };
 
+use crate::history::HISTORY;
 use crate::process::child::{Server, eventually, now};
 use crate::process::serve_among;
 use crate::raw::batch::{Batch, Pid};
@@ -56,6 +57,24 @@ fn write_on_a_topic_gives_no_hold_on_the_transactions_of_others() {
     assert_eq!(alice.write_markers(producer, false, &[("own", 0)]), [CLUSTER_AUTHORIZATION_FAILED]);
     admin.end_txn_surely("foreign", producer, true);
     assert_eq!(admin.read_all("own", 0, ReadCommitted).len(), 1);
+}
+
+#[test]
+fn a_rule_for_all_topics_does_not_open_the_history_t_634() {
+    for (rules, code) in [
+        ("allow alice Read topic *", TOPIC_AUTHORIZATION_FAILED),
+        ("allow alice Read topic *; allow alice Describe cluster", 0),
+    ] {
+        let (_server, mut admin, mut alice) = start(&[("ONCELOG_ACLS", rules)]);
+        let producer = admin.owner("foreign");
+        assert_eq!(admin.add_partitions("foreign", producer, &[("own", 0)]), [0]);
+        admin.end_txn_surely("foreign", producer, true);
+        eventually("the entry", || admin.fetch(HISTORY, 0, 0, ReadUncommitted).batches().pop());
+        let fetched = alice.fetch(HISTORY, 0, 0, ReadUncommitted);
+        assert_eq!((fetched.code, fetched.records.is_empty()), (code, code != 0), "{rules}");
+        let shown = alice.fetch(HISTORY, 0, 0, ReadUncommitted).shown(ReadUncommitted);
+        assert!(shown.iter().all(|(_, entry)| entry.contains(r#""user":"User:admin""#)), "{shown:?}");
+    }
 }
 
 #[test]

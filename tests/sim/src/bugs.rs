@@ -37,6 +37,10 @@ pub const OF_RESTORES: [(Bug, &str); 5] = [
     (Bug::ProducerIdRepeated, "producer-id-repeated"),
 ];
 
+/// The bugs that the history must show, on one node and in a cluster.
+pub const OF_HISTORY: [(Bug, &str); 2] =
+    [(Bug::EntryDroppedSilently, "entry-dropped-silently"), (Bug::EntriesWrittenAgain, "entries-written-again")];
+
 /// The bugs that take a failure for an answer, which the simulator's sweep must find.
 pub const OF_FAILURES: [(Bug, &str); 3] = [
     (Bug::UnopenedSealedAtZero, "unopened-sealed-at-zero"),

@@ -447,7 +447,8 @@ pub fn is_acks_one(number: u64, producer: Option<Producer>) -> bool {
 /// Extracts the batch number from a payload.
 #[must_use]
 pub fn number_in(payload: &[u8]) -> Option<u64> {
-    let start = payload.iter().position(|byte| *byte == b'#')? + 1;
+    // A number comes first in its value. Later bytes may be those of the history's compressed entries.
+    let start = payload.iter().take(10).position(|byte| *byte == b'#')? + 1;
     let end = payload[start..].iter().position(|byte| *byte == b'#')? + start;
     std::str::from_utf8(&payload[start..end]).ok()?.parse().ok()
 }

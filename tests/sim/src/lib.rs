@@ -26,6 +26,7 @@ pub mod swarm;
 pub mod sweep;
 mod told;
 pub mod vfs;
+pub mod witness;
 
 pub use oncelog_test_support::dice;
 

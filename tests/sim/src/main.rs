@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use oncelog_engine::known_bugs::Bug;
-use oncelog_sim::bugs::{ALL, OF_CLUSTER_RUNS, OF_FAILURES, OF_RESTORES};
+use oncelog_sim::bugs::{ALL, OF_CLUSTER_RUNS, OF_FAILURES, OF_HISTORY, OF_RESTORES};
 use oncelog_sim::dice::first_seed;
 use oncelog_sim::run::Mode;
 use oncelog_sim::seeds::{Verdict, run_in, violation_of};
@@ -83,7 +83,9 @@ fn asked() -> Result<Option<Options>, String> {
         };
         match word.as_str() {
             "--list-mutants" => {
-                for (_, name) in ALL.iter().chain(&OF_FAILURES).chain(&OF_CLUSTER_RUNS).chain(&OF_RESTORES) {
+                for (_, name) in
+                    ALL.iter().chain(&OF_FAILURES).chain(&OF_CLUSTER_RUNS).chain(&OF_RESTORES).chain(&OF_HISTORY)
+                {
                     println!("{name}");
                 }
                 return Ok(None);
@@ -105,6 +107,7 @@ fn asked() -> Result<Option<Options>, String> {
                     .chain(&OF_FAILURES)
                     .chain(&OF_CLUSTER_RUNS)
                     .chain(&OF_RESTORES)
+                    .chain(&OF_HISTORY)
                     .find(|(_, known)| *known == name);
                 asked.bug = Some(*found.ok_or(format!("no mutant is called {name}"))?);
             }

@@ -1,5 +1,6 @@
 //! The run of one seed. Clients work under faults, then the faults stop and the final state is checked.
 
+mod recorder;
 mod restores;
 pub mod setbacks;
 mod steps;
@@ -19,6 +20,7 @@ use oncelog_store::mem_disk::MemDisk;
 
 use crate::checks::after_start::Excuses;
 use crate::checks::p7_memory::Unseen;
+use crate::checks::recorded::Recorded;
 use crate::checks::{FinalState, end_to_end, p1_durable, p2_atomic, p3_isolated, p4_fenced, p5_once, p6_live};
 use crate::cluster::{Cluster, Rates, Shared};
 use crate::dice::Dice;
@@ -47,6 +49,8 @@ pub struct Run {
     pub harness: Harness,
     /// Steps of owners, syncs and flushes so far.
     pub turns: u64,
+    /// What the history had in the end.
+    pub recorded: Recorded,
     dice: Dice,
     /// In some runs, decides when the broker stands still. The other runs draw no number for that.
     pauses: Option<Dice>,
@@ -68,6 +72,7 @@ pub struct Run {
     is_at_risk: bool,
     cluster: Option<Shared>,
     restores: Restores,
+    recorder: Option<recorder::Recorder>,
     setbacks: Option<setbacks::Setbacks>,
 }
 
@@ -136,8 +141,13 @@ impl Run {
             is_at_risk: false,
             cluster,
             restores: Restores::new(seed),
+            recorder: None,
+            recorded: Recorded::default(),
             setbacks: None,
         };
+        if seed % 2 == 1 {
+            run.begin_recording(seed);
+        }
         for (id, group) in IDS {
             let process = run.process(id, group);
             run.processes.push(process);
@@ -231,6 +241,7 @@ impl Run {
         if let Some(cluster) = self.cluster.as_ref().filter(|_| self.harness.broken.is_none() && self.dice.once_in(6)) {
             Cluster::step_beside(cluster, &mut self.harness);
         }
+        self.record();
         self.collect();
         if self.dice.once_in(20) && !self.harness.lost_power() && self.harness.broken.is_none() {
             self.read();
@@ -473,7 +484,7 @@ impl Run {
     fn quiesce(&mut self) {
         self.restart_if_failed();
         self.cluster.iter().for_each(|cluster| cluster.borrow_mut().calm());
-        if self.cluster.is_some() {
+        if self.keep_recording() || self.cluster.is_some() {
             // A cache that has failed ends its process at the next confirm.
             self.cut_power();
         }
@@ -548,6 +559,7 @@ impl Run {
             };
             assert!(now >= at, "P1: {group} was at {at} of {part:?} and is at {now}");
         }
+        self.judge_history();
         p6_live::nothing_stored(&mut self.harness);
     }
 }

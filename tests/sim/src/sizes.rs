@@ -45,7 +45,8 @@ pub const CLUSTER: oncelog_cluster::Sizes = oncelog_cluster::Sizes {
     followed_bytes: 3_000,
 };
 
-const PORTIONS: Portions = Portions { visits_per_turn: 2, letters_per_batch: 3, rows_per_commit: 3 };
+const PORTIONS: Portions =
+    Portions { visits_per_turn: 2, letters_per_batch: 3, rows_per_commit: 3, waiting_history_bytes: 8 << 20 };
 
 pub fn small_disk() -> MemDisk {
     MemDisk::with_sizes(STORE)

@@ -45,6 +45,7 @@ fn the_request_is_converted() {
 #[test]
 fn the_response_encodes_in_every_version() {
     let defaults = Defaults {
+        has_history: true,
         partitions: 1,
         node_id: 1,
         replication: Replication::Refuse,

@@ -62,7 +62,7 @@ impl LetterConfig {
 }
 
 pub(crate) fn takes_letters(topic: &Topic) -> bool {
-    topic.settings.get(ENABLE_CONFIG).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+    !topic.is_history() && topic.settings.get(ENABLE_CONFIG).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
 }
 
 /// A redrive keeps its position in the group whose id is the share group's with this suffix.

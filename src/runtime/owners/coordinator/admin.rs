@@ -394,6 +394,7 @@ impl Coordinator {
                 gauges.newest_lost_wall_ms = gauges.newest_lost_wall_ms.max(Some(commit_wall_ms));
             }
         }
+        gauges.waiting_history_bytes = count(self.state.waiting_history_bytes());
         gauges.unfinished_bytes = count(self.state.unfinished_bytes());
         for (_, pending) in self.state.pending_decisions() {
             let open = pending.parts.values().filter(|part| part.state != MarkerState::Synced).count();

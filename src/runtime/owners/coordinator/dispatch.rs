@@ -44,6 +44,7 @@ impl Coordinator {
             Command::ConsumerHeartbeat(id, request) => self.consumer_heartbeat(to, id, request, now, effects),
             Command::StreamsHeartbeat(id, request) => self.streams_heartbeat(to, id, request, now, effects),
             Command::Share(command) => self.share(to, command, now, effects),
+            Command::History(command) => self.serve_history(to, command, effects),
             Command::CommitOffsets(commit) => {
                 let committed = self.commit_offsets(commit, now, effects);
                 effects.reply_result(to, committed);

@@ -41,7 +41,8 @@ impl EarlierSteps {
                     *word |= 1 << (producer.id & 63);
                 }
             } else {
-                self.has_other |= !matches!(&**command, Command::Heartbeat(..) | Command::Confirm);
+                self.has_other |=
+                    !matches!(&**command, Command::Heartbeat(..) | Command::Confirm | Command::History(_));
             }
         }
         !self.has_other && self.word(ending).is_some_and(|word| *word & 1 << (ending & 63) == 0)

@@ -16,8 +16,8 @@
 //!    on disk up to there. Seals decide nothing and can be undone. An idle partition that has flushed the
 //!    transaction's records is sealed without messages, so steps 1 to 3 usually take one turn (`early_end.rs`).
 //! 3. **Decide.** `decide` calls `CoordinatorState::decide`, and `store_steps` writes the outcome, the transaction's
-//!    offsets and the list of pending markers in one SQLite commit. That commit is the point of no return. Then
-//!    `on_decided` makes the request wait for the markers. On a full disk, `on_decision_refused` runs instead.
+//!    offsets, the list of pending markers and the history's entry in one SQLite commit. That commit is the point of no return.
+//!    Then `on_decided` makes the request wait for the markers. On a full disk, `on_decision_refused` runs instead.
 //! 4. **Write markers.** `send_markers` adds them to the turn. `GroupCommit::commit` queues the decision in the journal
 //!    before it releases them to `PartitionOwner::write_marker`, so one flush normally covers both. Readers then see
 //!    the new last stable offset, and the partition reports to `on_marker_result`. After a crash, `runtime/recovery/mod.rs`
@@ -370,13 +370,17 @@ impl Coordinator {
         let open_ms = txn.and_then(Txn::ongoing).map_or(0, |open| open.age_ms(now));
         let before = txn.map(|txn| txn.producer);
         let timed_out = txn.filter(|_| ending.has_timed_out()).cloned();
+        let records = |part| ending.seals.get(&part).map_or(TxnRecords::Unknown, |seal| seal.records);
+        let entry = self.state.entry_of(id, outcome, cause.into(), &records, now);
         let Ok(decision_id) = self.state.decide(id, number, resolution, &|part| ending.log_end(part), now) else {
             effects.after_commit.push(AfterCommit::Void(id.clone()));
             return;
         };
         if let Some(txn) = timed_out {
-            let records = |part| ending.seals.get(&part).map_or(TxnRecords::Unknown, |seal| seal.records);
             self.state.keep_unfinished(id, &txn, Stage::TimedOut, &records, now);
+        }
+        if let Some(entry) = entry {
+            self.record(entry, now, effects);
         }
         if let Some(old) = before {
             self.record_fencing_abort(id, old, cause, now, effects);

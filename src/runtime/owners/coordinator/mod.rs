@@ -28,6 +28,7 @@ mod early_end;
 mod effects;
 mod end_txn;
 mod groups;
+mod history;
 mod open_txn;
 mod operator;
 mod probing;
@@ -59,6 +60,7 @@ use crate::owners::faults::Faults;
 use early_end::EarlierSteps;
 use effects::{AfterCommit, CatalogChange, Effects};
 use end_txn::Ending;
+use history::HistoryProgress;
 use waiting::WaitingRequest;
 
 /// The delay before a group's timer runs again after a full disk.
@@ -67,7 +69,7 @@ const GROUP_RETRY_MS: i64 = 1_000;
 /// A request that deletes topics or groups ends its turn after about this many rows, and continues in another.
 const ROWS_PER_TURN: usize = 1_000;
 
-/// How long the removal of a completed decision waits to share the commit of the next one.
+/// How long the removal of a completed decision, or of a written entry, waits to share the commit of the next decision.
 const REMOVE_DELAY_MS: i64 = 1_000;
 
 #[derive(Debug, Clone)]
@@ -93,6 +95,7 @@ impl CoordinatorSettings {
 /// - `open_txn.rs`: InitProducerId, AddPartitionsToTxn, the check of a Produce without a grant, TxnOffsetCommit.
 /// - `end_txn.rs`: the end of a transaction, from the request through seals, decision and markers to the reply.
 /// - `early_end.rs`: the EndTxn requests that are sealed and decided in one turn.
+/// - `history.rs`: the entries of decisions, and the requests of the history's writer.
 /// - `waiting.rs`: the requests that wait until a decision is complete.
 /// - `operator.rs`: aborts by an operator, WriteTxnMarkers and injected faults. Aborts continue in `end_txn.rs`.
 /// - `groups.rs`: group membership and committed offsets.
@@ -134,6 +137,7 @@ pub struct Coordinator {
     next_upkeep_mono_ms: i64,
     /// The dead-letter writer, while it waits for dead letters.
     dead_letter_writer: Option<ReplyTo>,
+    history: HistoryProgress,
     disk_full: Option<String>,
     phase: Phase,
     faults: Option<Arc<Faults>>,
@@ -198,6 +202,8 @@ enum Step {
     LockTimer(OffsetKey),
     /// Removes the row of a decision whose markers are all on disk.
     RemoveCompleted(u64),
+    /// Removes the rows of the entries that are on disk in the history.
+    RemoveWritten,
     /// Stores that a marker without a known end is on disk.
     RetireMarker(u64, PartitionId),
     /// Stores a partition's recovery point and log start.
@@ -245,6 +251,7 @@ impl Coordinator {
             remove_by_mono_ms: None,
             next_upkeep_mono_ms: 0,
             dead_letter_writer: None,
+            history: HistoryProgress::default(),
             disk_full: None,
             phase: Phase::Running,
             faults: None,
@@ -297,6 +304,10 @@ impl Coordinator {
         let woken = self.state.wake_share_fetches(&self.settings.groups);
         let dead_letter_writer = self.dead_letter_writer.take_if(|_| self.state.owes_letters());
         turn.held.extend(woken.into_iter().chain(dead_letter_writer).map(|to| Outgoing::Reply(to, Reply::Done)));
+        self.wake_history_writer(&mut turn);
+        if self.remove_by_mono_ms.is_none() && self.has_written_records() {
+            self.remove_by_mono_ms = Some(now.mono_ms.saturating_add(REMOVE_DELAY_MS));
+        }
         if self.state.is_sweeping() {
             self.next_upkeep_mono_ms = now.mono_ms;
         }
@@ -444,12 +455,13 @@ impl Coordinator {
             }
             steps.push(Step::Upkeep);
         }
-        if !self.completed.is_empty() {
+        if !self.completed.is_empty() || self.remove_by_mono_ms.is_some() {
             let by = *self.remove_by_mono_ms.get_or_insert(now.mono_ms.saturating_add(REMOVE_DELAY_MS));
             // A decision needs a commit anyway.
             if by <= now.mono_ms || steps.iter().any(|step| matches!(step, Step::Decide(_))) {
                 self.remove_by_mono_ms = None;
                 steps.extend(self.completed.drain(..).map(Step::RemoveCompleted));
+                steps.extend(self.has_written_records().then_some(Step::RemoveWritten));
             }
         }
     }
@@ -498,7 +510,17 @@ impl Coordinator {
         let reason = self.disk_full.take();
         for step in steps {
             let mut effects = self.run_all(std::slice::from_ref(step), now);
-            let stored = if self.state.rows().is_empty() { Ok(0) } else { self.store_rows() };
+            let mut stored = if self.state.rows().is_empty() { Ok(0) } else { self.store_rows() };
+            if matches!((step, &stored), (Step::Decide(_), Err(StoreError::Full(_))))
+                && self.state.recording().is_some()
+            {
+                // A decision must not fail for its entry (T-632).
+                self.state.discard();
+                self.history.lacks_space = true;
+                effects = self.run_all(std::slice::from_ref(step), now);
+                self.history.lacks_space = false;
+                stored = self.store_rows();
+            }
             match stored {
                 Ok(_) => {
                     self.state.commit();
@@ -541,6 +563,7 @@ impl Coordinator {
             Step::GroupTimer(id) => effects.reply_group(self.state.expire_group(id, now)),
             Step::LockTimer(key) => self.expire_locks(key, now, effects),
             Step::RemoveCompleted(decision_id) => self.state.remove_pending_markers(*decision_id),
+            Step::RemoveWritten => self.state.remove_written_records(self.history.written_end),
             Step::RetireMarker(decision_id, part) => {
                 self.state.retire_marker(*decision_id, *part);
                 effects.after_commit.push(AfterCommit::Retired(*part, *decision_id));
@@ -589,7 +612,7 @@ impl Coordinator {
                 effects.held.push(Outgoing::Partition(*part, PartitionMessage::LogStartRefused { to: *to }));
             }
             Step::RetireMarker(decision_id, part) => self.retiring.push((*part, *decision_id)),
-            Step::TimeOut(_) | Step::Checkpoint(..) | Step::Upkeep | Step::Stop => {}
+            Step::TimeOut(_) | Step::RemoveWritten | Step::Checkpoint(..) | Step::Upkeep | Step::Stop => {}
         }
         effects
     }

@@ -338,6 +338,7 @@ fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
         | Command::ConsumerHeartbeat(..)
         | Command::StreamsHeartbeat(..)
         | Command::Share(_)
+        | Command::History(_)
         | Command::CommitOffsets(_)
         | Command::FetchOffsets { .. }
         | Command::DeleteGroups(_)

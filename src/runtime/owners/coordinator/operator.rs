@@ -126,7 +126,7 @@ impl Coordinator {
     fn reset(&mut self, to: ReplyTo, declared: &[(TopicId, String, TopicPlan)], now: Now, effects: &mut Effects) {
         effects.reply_group(self.state.stop_groups());
         let summary = self.state.reset();
-        if summary.topics > 0 {
+        if !summary.parts.is_empty() {
             self.state.raise_epoch(self.settings.incarnation, now);
         }
         let partitions =

@@ -15,6 +15,8 @@ const RESET: &str = r#"{"dry_run": false, "items": [{"topic": "mine", "partition
 const RULE: &str = r#"{"principal": "User:x", "allow": true, "operations": ["Read"], "resource": "topic", "pattern": "literal",
     "name": "x", "host": "*"}"#;
 
+const HISTORY: &str = "Describe cluster, Read topic __transactions";
+
 /// A request, its body, the rights that it needs, and its status with exactly those.
 type Route = (&'static str, &'static str, &'static str, u16);
 
@@ -33,6 +35,9 @@ const CONSOLE: &[Route] = &[
     ("GET /v1/topics/mine/partitions/0/records/0/key", "", "Read topic mine", 404),
     ("GET /v1/topics/mine/export", "", "Read topic mine", 200),
     ("GET /v1/transaction-of-record?topic=mine&partition=0&offset=1", "", "Read topic mine, Describe txn mine", 200),
+    ("GET /v1/history", "", HISTORY, 200),
+    ("GET /v1/history-summary", "", HISTORY, 200),
+    ("GET /v1/history/0", "", HISTORY, 404),
     ("GET /v1/quotas", "", "DescribeConfigs cluster", 200),
     ("GET /v1/groups", "", "", 200),
     ("GET /v1/groups/mine/settings", "", "DescribeConfigs group mine", 200),
@@ -68,6 +73,9 @@ const ADMIN: &[Route] = &[
     ("GET /metrics", "", "Describe cluster", 200),
     ("GET /v1/listeners", "", "DescribeConfigs cluster", 200),
     ("GET /v1/transaction-of-record?topic=mine&partition=0&offset=1", "", "Read topic mine, Describe txn mine", 200),
+    ("GET /v1/history", "", HISTORY, 200),
+    ("GET /v1/history-summary", "", HISTORY, 200),
+    ("GET /v1/history/0", "", HISTORY, 404),
     ("GET /v1/client-metrics", "", "Describe cluster", 200),
     ("GET /v1/client-metrics/none", "", "Describe cluster", 404),
     ("GET /v1/log-level", "", "DescribeConfigs cluster", 409),
@@ -195,6 +203,36 @@ fn no_answer_names_or_counts_what_the_user_may_not_describe() {
     let own = get("topics/mine");
     assert_eq!(json!([own["offsets"], own["records"], own["size_bytes"], own["settings"]]), json!([3, null, null, []]));
     assert_eq!(get("partitions/blocked")["items"][0]["holder"]["producer_id"], -1);
+}
+
+#[test]
+fn the_history_shows_only_the_ids_groups_and_topics_that_the_user_may_see() {
+    let broker = entangled();
+    for id in ["secret", "mine"] {
+        ok(admin(&broker, &[], &format!("POST /v1/transactions/{id}/abort")));
+    }
+    for id in ["secret", "mine"] {
+        let mut client = broker.connect().named(Some(id));
+        let owner = client.patient_owner(id);
+        for name in ["secret", "mine"] {
+            assert_eq!(client.add_offsets(id, owner, name), 0);
+            assert_eq!(client.txn_offset_commit(id, owner, name, &Member::default(), ("mine", 0, 1)), 0);
+        }
+        client.end_txn_surely(id, owner, false);
+    }
+    let password = basic("alice:p:w");
+    let get = |path: &str| admin(&broker, &[&password], &format!("GET /v1/{path}"));
+    let of_record = "transaction-of-record?topic=mine&partition=0&offset=1";
+    set_rules(&broker, "Read topic *, Describe group *, Describe txn *");
+    assert_eq!((get("history").status, &ok(get(of_record))["entry"]), (403, &Value::Null));
+
+    set_rules(&broker, &format!("{HISTORY}, Read topic mine, Describe group mine, Describe txn mine"));
+    for path in ["history", "history-summary", "history/1", "history?input=mine:0:0", of_record] {
+        let answer = ok(get(path)).to_string();
+        assert!(answer.contains("mine") && !answer.contains("secret"), "{path}: {answer}");
+    }
+    assert_eq!(ok(get("history"))["items"][0]["is_complete"], false);
+    assert_eq!([get("history/0").status, get("history?input=secret:0:0").status], [404, 403]);
 }
 
 #[test]

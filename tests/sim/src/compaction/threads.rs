@@ -42,7 +42,10 @@ struct Thread {
 }
 
 enum Asked {
-    Heartbeat { sent_ms: i64, owned: BTreeSet<Duty> },
+    Heartbeat {
+        sent_ms: i64,
+        owned: BTreeSet<Duty>,
+    },
     Leave,
     /// With the epoch that it claims.
     Commit(Task, i32),

@@ -19,7 +19,7 @@ pub(super) struct Setbacks {
     setback_rate: u64,
     database: Option<(DatabaseCopy, Known)>,
     bucket: Option<(BucketCopy, Known)>,
-    sequels: Vec<Sequel>,
+    pub(super) sequels: Vec<Sequel>,
 }
 
 /// What the clients had been told when a copy was made.

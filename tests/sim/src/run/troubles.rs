@@ -164,6 +164,7 @@ impl Run {
         }
         let damaged = self.harness.parts.iter().filter(|(_, entry)| entry.lifecycle.damage().is_some());
         self.excuses.late.extend(damaged.map(|(part, _)| *part));
+        self.restart_recorder();
         self.harness.restart(disk, usize::MAX);
         if self.is_struck() {
             let closed = self

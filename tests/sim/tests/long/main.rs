@@ -3,6 +3,7 @@
 //! The names of the searches contain `known_bug`. They test the simulator, so a landing leaves them out.
 
 mod cluster;
+mod history;
 #[path = "../short/repeats.rs"]
 mod repeats;
 mod replays;

@@ -177,6 +177,7 @@ impl Bench {
 
     pub(in crate::group) fn create(&mut self, name: &str, partitions: i32) {
         let defaults = Defaults {
+            has_history: true,
             partitions: 1,
             node_id: 1,
             replication: Replication::Refuse,

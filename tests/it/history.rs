@@ -1,0 +1,365 @@
+//! The topic `__transactions`, and the commands that read it (T-630 to T-635).
+
+use std::sync::Arc;
+
+use oncelog_store::faults::{DiskFault, DiskFaults, FaultyDisk, Operation, Rule};
+use oncelog_test_support::error_codes::{
+    INVALID_REQUEST, INVALID_TOPIC_EXCEPTION, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION,
+};
+use serde_json::{Value, json};
+
+use crate::backup::{self, said, text, well};
+use crate::broker::TestBroker;
+use crate::commands::ask;
+use crate::console::fields;
+use crate::lost_commits::{self, with_clock};
+use crate::operators::series;
+use crate::process::child::{Said, until};
+use crate::produce_consume::json_lines;
+use crate::raw::Client;
+use crate::raw::batch::{Batch, Codec, Pid};
+use crate::raw::data::Isolation::ReadCommitted;
+use crate::raw::txn::Member;
+
+pub(crate) const HISTORY: &str = "__transactions";
+
+fn with_topics(change: impl FnOnce(&mut oncelog_config::Config)) -> (TestBroker, Client) {
+    let broker = TestBroker::with(change);
+    let mut client = broker.connect();
+    assert_eq!(["in", "out"].map(|topic| client.create_topic(topic, 1)), [0, 0]);
+    (broker, client)
+}
+
+/// Opens a transaction that has one record in `out`, whose value begins with its id.
+fn begin(client: &mut Client, id: &str) -> Pid {
+    let owner = client.patient_owner(id);
+    assert_eq!(client.add_partitions(id, owner, &[("out", 0)]), [0]);
+    assert_eq!(client.produce("out", 0, Some(id), &Batch::transactional(owner, 0, 1).values(id, 1)).code, 0);
+    owner
+}
+
+fn commit(client: &mut Client, id: &str) {
+    let owner = begin(client, id);
+    client.end_txn_surely(id, owner, true);
+}
+
+/// Ends a transaction that has read `in` up to this offset.
+fn process(client: &mut Client, id: &str, end: i64, commits: bool) {
+    let owner = begin(client, id);
+    assert_eq!(client.add_offsets(id, owner, "g"), 0);
+    assert_eq!(client.txn_offset_commit(id, owner, "g", &Member::default(), ("in", 0, end)), 0);
+    client.end_txn_surely(id, owner, commits);
+}
+
+/// Reads the topic as a Kafka client does.
+fn records(broker: &TestBroker) -> Vec<Value> {
+    assert_eq!(broker.get("history?limit=1")["scanned"]["state"], "current");
+    let said = ask(broker.address(), &format!("consume {HISTORY}"));
+    assert_eq!(said.code, Some(0), "{said:?}");
+    json_lines(&said.stdout)
+}
+
+/// Returns the id of each entry, and the reason of each gap.
+fn story(broker: &TestBroker) -> Vec<String> {
+    let name = |record: &Value| record["id"].as_str().or(record["gap"].as_str()).unwrap().to_owned();
+    records(broker).iter().map(name).collect()
+}
+
+fn txn(broker: &TestBroker, line: &str) -> Said {
+    let admin = broker.admin().to_string();
+    let said = said(&[&["txn", "--admin", &admin], &line.split(' ').collect::<Vec<_>>()[..]].concat());
+    assert_eq!(said.code, Some(0), "{line}: {said:?}");
+    said
+}
+
+fn ids(lines: &str) -> Vec<String> {
+    json_lines(lines).iter().map(|line| line["id"].as_str().unwrap().to_owned()).collect()
+}
+
+fn listed(broker: &TestBroker, line: &str) -> Vec<String> {
+    ids(&txn(broker, &format!("{line} --json")).stdout)
+}
+
+fn whole(broker: &TestBroker, line: &str) -> Said {
+    ask(broker.address(), &format!("consume --whole-transactions {line}"))
+}
+
+#[test]
+fn each_kind_of_decision_has_one_entry_through_crashes_t_631() {
+    let (mut broker, mut client, clock) = with_clock(|_| {});
+    for (id, commits) in [("good", true), ("sorry", false)] {
+        let owner = lost_commits::begin(&mut client, id, "v");
+        client.end_txn_surely(id, owner, commits);
+    }
+    lost_commits::begin(&mut client, "replaced", "v");
+    client.owner("replaced");
+    broker.crash();
+    broker.start_again(|parts| parts.clock = clock.clone());
+    let mut client = broker.connect().named(Some("billing"));
+    lost_commits::begin(&mut client, "stopped", "v");
+    txn(&broker, "abort stopped");
+    lost_commits::begin(&mut client, "slow", "v");
+    lost_commits::time_out(&mut client, &clock, "slow");
+    let expected = json!([
+        ["good", "committed", null],
+        ["sorry", "aborted", "client"],
+        ["replaced", "aborted", "fenced"],
+        ["stopped", "aborted", "admin"],
+        ["slow", "aborted", "timeout"],
+    ]);
+    for _ in 0..2 {
+        let records = records(&broker);
+        assert_eq!(records.iter().map(|it| fields(it, "id outcome cause")).collect::<Value>(), expected);
+        assert_eq!(records[0]["wrote"], json!({"t": [[0, 0, 5], [1, 0, 2]]}));
+        let address = client.own_address().to_string();
+        assert_eq!(fields(&records[4], "client address"), json!(["billing", address]));
+        broker.crash();
+        broker.start_again(|parts| parts.clock = clock.clone());
+    }
+    assert_eq!(listed(&broker, "history --aborted --prefix s"), ["slow", "stopped", "sorry"]);
+    assert_eq!(listed(&broker, "history good"), ["good"]);
+    assert_eq!(listed(&broker, "history --limit 2"), ["slow", "stopped"]);
+    let ended_ms = clock.now().wall_ms;
+    let at = |ms: i64| jiff::Timestamp::from_millisecond(ms).unwrap();
+    assert_eq!(listed(&broker, &format!("history --since {}", at(ended_ms))), ["slow"]);
+    assert_eq!(listed(&broker, &format!("history --until {}", at(ended_ms - 1))).len(), 4);
+    let summary: Value = serde_json::from_str(&txn(&broker, "history --summary --json").stdout).unwrap();
+    let billing = summary.as_array().unwrap().iter().find(|row| row["client"] == "billing").unwrap();
+    assert_eq!(fields(billing, "commits aborts p99_ms"), json!([0, {"timeout": 1, "admin": 1}, 10_000]));
+}
+
+#[test]
+fn a_result_leads_to_its_input_and_back_after_a_restart() {
+    let (mut broker, mut client) = with_topics(|_| {});
+    // The times of these records lie before and after all decisions.
+    for timestamp in [1, 4_000_000_000_000] {
+        assert_eq!(client.set_topic("in", &[("message.timestamp.after.max.ms", "9000000000000")]), 0);
+        assert_eq!(client.produce("in", 0, None, &Batch { timestamp, ..Batch::plain(3) }).code, 0);
+    }
+    process(&mut client, "first", 2, true);
+    process(&mut client, "sorry", 5, false);
+    process(&mut client, "second", 4, true);
+    broker.crash();
+    broker.start_again(|_| {});
+    let readers = |offset: i64| listed(&broker, &format!("show --input in:0:{offset}"));
+    assert_eq!(readers(1), ["first"], "the start of a group's first commit is not known");
+    assert_eq!(readers(2), ["sorry", "second"]);
+    assert_eq!(readers(4), ["sorry"]);
+    assert_eq!(readers(5), [""; 0]);
+    let shown: Value = serde_json::from_str(&txn(&broker, "show --record out:0:2 --json").stdout).unwrap();
+    assert_eq!(
+        fields(&shown["entry"], "id number cause read"),
+        json!(["sorry", 1, "client", {"g": {"in": [[0, 2, 5]]}}])
+    );
+    let described = txn(&broker, "show --number 2").stdout;
+    assert!(["second", "READ IN THIS TRANSACTION", "2-3"].iter().all(|it| described.contains(it)), "{described}");
+}
+
+#[test]
+fn the_records_of_a_recreated_topic_belong_to_no_earlier_transaction() {
+    let (broker, mut client) = with_topics(|_| {});
+    process(&mut client, "old", 1, true);
+    for topic in ["in", "out"] {
+        assert_eq!((client.delete_topic(topic), client.create_topic(topic, 1)), (0, 0));
+    }
+    assert_eq!(client.produce("in", 0, None, &Batch::plain(1)).code, 0);
+    commit(&mut client, "new");
+    assert_eq!(listed(&broker, "show --input in:0:0"), [""; 0]);
+    assert!(txn(&broker, "show --record out:0:0").stdout.contains("new"));
+    let old = txn(&broker, &format!("show --number 0 --bootstrap {}", broker.address()));
+    assert!(!old.stdout.contains("new"), "{old:?}");
+    assert_eq!(
+        broker.get("history?id=old")["items"][0]["gone"][1],
+        json!({"topic": "out", "partition": 0, "below_offset": null})
+    );
+    assert_eq!(ids(&whole(&broker, "out").stdout), ["new"]);
+    let from_old = whole(&broker, "out --from 0");
+    assert!(from_old.stdout.is_empty() && from_old.stderr.contains("has lost records in out-0"), "{from_old:?}");
+}
+
+#[test]
+fn whole_transactions_come_in_the_order_of_their_decisions_past_an_open_one() {
+    let (broker, mut client) = with_topics(|_| {});
+    begin(&mut client, "open");
+    let early = begin(&mut client, "early");
+    commit(&mut client, "quick");
+    process(&mut client, "sorry", 1, false);
+    assert_eq!(client.add_partitions("early", early, &[("in", 0)]), [0]);
+    for (topic, sequence) in [("out", 1), ("in", 0)] {
+        let batch = Batch::transactional(early, sequence, 1).values(topic, 1).compressed(Codec::Gzip);
+        assert_eq!(client.produce(topic, 0, Some("early"), &batch).code, 0);
+    }
+    client.end_txn_surely("early", early, true);
+    assert!(client.read_all("out", 0, ReadCommitted).is_empty());
+    let values = |line: &Value| line["records"].as_array().unwrap().iter().map(|it| it["value"].clone()).collect();
+    let lines = |line: &str| -> Value {
+        let said = whole(&broker, line);
+        assert_eq!(said.code, Some(0), "{said:?}");
+        json_lines(&said.stdout).iter().map(|line| Value::from([line["number"].clone(), values(line)])).collect()
+    };
+    assert_eq!(lines("out in"), json!([[0, ["quick-0"]], [2, ["in-0", "early-0", "out-0"]]]));
+    assert_eq!(lines("in"), json!([[2, ["in-0"]]]));
+    assert_eq!(lines("out --from 1"), json!([[2, ["early-0", "out-0"]]]));
+    assert_eq!(client.delete_records(2, "out", 0, 2).0, 0);
+    let torn = whole(&broker, "out --from 0");
+    assert!(torn.code == Some(1) && ids(&torn.stdout) == ["quick"] && torn.stderr.contains("--from 3"), "{torn:?}");
+}
+
+#[test]
+fn reading_whole_transactions_is_no_read_of_aborted_records() {
+    let (broker, mut client) = with_topics(|_| {});
+    commit(&mut client, "before");
+    process(&mut client, "sorry", 1, false);
+    commit(&mut client, "after");
+    assert_eq!(ids(&whole(&broker, "out").stdout), ["before", "after"]);
+    assert_eq!(ask(broker.address(), "consume out --isolation read_uncommitted").code, Some(0));
+    let readers = || broker.get("topics/out")["aborted_readers"].as_array().unwrap().clone();
+    until("the uncommitted reader is known", || readers().iter().any(|it| it["client_id"] == "oncelog"));
+    assert_eq!(readers().len(), 1, "{:?}", readers());
+}
+
+#[test]
+fn an_offset_of_zero_covers_no_input() {
+    let (broker, mut client) = with_topics(|_| {});
+    process(&mut client, "first", 0, true);
+    assert_eq!(records(&broker)[0]["read"], json!({}));
+}
+
+#[test]
+fn a_transaction_that_is_too_large_for_one_line_gets_an_error() {
+    let (broker, mut client) = with_topics(|_| {});
+    let owner = begin(&mut client, "large");
+    for sequence in 1..=70 {
+        let mut batch = Batch::transactional(owner, sequence, 1).compressed(Codec::Zstd);
+        batch.records[0].1 = Some(vec![b'x'; 1_000_000]);
+        assert_eq!(client.produce("out", 0, Some("large"), &batch).code, 0);
+    }
+    client.end_txn_surely("large", owner, true);
+    commit(&mut client, "small");
+    let refused = whole(&broker, "out");
+    assert!(refused.stdout.is_empty() && refused.stderr.contains("too large for one line of 64 MiB"), "{refused:?}");
+    assert_eq!(ids(&whole(&broker, "out --from 1").stdout), ["small"]);
+}
+
+#[test]
+fn a_time_without_a_history_leaves_a_gap_t_632() {
+    let (mut broker, mut client) = with_topics(|_| {});
+    commit(&mut client, "before");
+    assert_eq!(story(&broker), ["before"]);
+    for (is_on, id) in [(false, "unseen"), (true, "after")] {
+        broker.stop();
+        broker.reconfigure(|config| config.transactions.history = is_on);
+        broker.start_again(|_| {});
+        commit(&mut broker.connect(), id);
+        assert_eq!(txn(&broker, "history").stderr.contains("writes no history"), !is_on);
+    }
+    assert_eq!(story(&broker), ["before", "not_recorded", "after"]);
+    assert!(txn(&broker, "history").stderr.contains("may be missing at number 1"));
+    let stopped = whole(&broker, "out --from 0");
+    assert!(ids(&stopped.stdout) == ["before"] && stopped.stderr.contains("gap at number 1"), "{stopped:?}");
+    let started = whole(&broker, "out");
+    assert!(ids(&started.stdout) == ["after"] && started.stderr.contains("starting at transaction 2"), "{started:?}");
+}
+
+#[test]
+fn a_restore_leaves_a_gap_and_records_what_it_aborts_t_632() {
+    let (broker, mut client) = with_topics(|_| {});
+    commit(&mut client, "saved");
+    assert_eq!(story(&broker), ["saved"]);
+    begin(&mut client, "open");
+    let place = tempfile::TempDir::new().unwrap();
+    let [copy, data] = ["backup", "data"].map(|name| place.path().join(name));
+    well(&["backup", text(&copy), "--admin", &broker.admin().to_string()]);
+    commit(&mut client, "lost");
+    well(&["restore", text(&copy), text(&data)]);
+    let restored = backup::on(&data);
+    assert_eq!(story(&restored), ["saved", "restore", "open"]);
+    assert_eq!(records(&restored)[2]["cause"], "restore");
+}
+
+#[test]
+fn entries_wait_while_the_topic_cannot_be_written_and_no_commit_notices_t_632() {
+    let faults = DiskFaults::default();
+    let own = faults.clone();
+    let mut broker =
+        TestBroker::on(|_| {}, |parts| parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own))));
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("out", 1), 0);
+    commit(&mut client, "written");
+    assert_eq!(story(&broker), ["written"]);
+    faults.add(Rule::always(Operation::Write, "__transactions-0/", DiskFault::NoSpace));
+    commit(&mut client, "waits");
+    assert!(txn(&broker, "history").stderr.contains("the latest transactions are missing"));
+    assert!(series(&broker, "oncelog_history_waiting_bytes") > 0.0);
+    broker.crash();
+    broker.start_again(|_| {});
+    assert_eq!(story(&broker), ["written", "waits"]);
+    until("no waiting entry", || series(&broker, "oncelog_history_waiting_bytes") == 0.0);
+}
+
+#[test]
+fn no_client_writes_to_the_history_or_finds_it_without_its_name_t_634() {
+    let (mut broker, client) = with_topics(|_| {});
+    let mut client = client.named(Some("__admin_client"));
+    assert_eq!(client.metadata(Some(&[HISTORY]), true).topics[0].error_code, UNKNOWN_TOPIC_OR_PARTITION);
+    assert_eq!(client.create_topic(HISTORY, 1), INVALID_REQUEST);
+    commit(&mut client, "real");
+    assert_eq!(story(&broker), ["real"]);
+    let owner = client.owner("forger");
+    assert_eq!(client.produce(HISTORY, 0, None, &Batch::plain(1)).code, INVALID_TOPIC_EXCEPTION);
+    assert_eq!(client.add_partitions("forger", owner, &[(HISTORY, 0)]), [TOPIC_AUTHORIZATION_FAILED]);
+    assert_eq!(client.write_markers(owner, true, &[(HISTORY, 0)]), [UNKNOWN_TOPIC_OR_PARTITION]);
+    let sent = broker.ask(&format!("POST /v1/topics/{HISTORY}/records"), &crate::console::OWN, "{}");
+    assert!((400..500).contains(&sent.status), "{}", sent.status);
+    assert_ne!(client.delete_topic(HISTORY), 0);
+    assert_eq!(story(&broker), ["real"]);
+    assert_eq!(client.metadata(None, false).topics.len(), 2);
+    assert!(client.metadata(Some(&[HISTORY]), false).topics[0].is_internal);
+
+    broker.stop();
+    broker.reconfigure(|config| config.transactions.history = false);
+    broker.start_again(|_| {});
+    assert_eq!(broker.connect().delete_topic(HISTORY), 0);
+}
+
+#[test]
+fn a_users_topic_of_that_name_is_never_taken_over_t_634() {
+    let (mut broker, mut client) = with_topics(|config| config.transactions.history = false);
+    assert_eq!(client.create_topic(HISTORY, 1), 0);
+    broker.stop();
+    broker.reconfigure(|config| config.transactions.history = true);
+    broker.start_again(|_| {});
+    let mut client = broker.connect();
+    commit(&mut client, "unseen");
+    assert!(txn(&broker, "history").stderr.contains("another topic is named __transactions"));
+    assert_eq!(client.produce(HISTORY, 0, None, &Batch::plain(1).values("mine", 1)).code, 0);
+    assert_eq!(client.read_all(HISTORY, 0, ReadCommitted), ["mine-0"]);
+    assert_eq!(client.metadata(None, false).topics.len(), 3);
+    assert_eq!(client.delete_topic(HISTORY), 0);
+    commit(&mut client, "seen");
+    assert_eq!(story(&broker), ["seen"]);
+}
+
+#[test]
+fn a_reset_empties_the_history() {
+    let (broker, mut client) = with_topics(|config| config.faults.enabled = true);
+    commit(&mut client, "written");
+    assert_eq!(story(&broker), ["written"]);
+    commit(&mut client, "waits");
+    well(&["fault", "reset", "--admin", &broker.admin().to_string()]);
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("out", 1), 0);
+    commit(&mut client, "new");
+    assert_eq!(story(&broker), ["new"]);
+}
+
+#[test]
+fn ids_and_client_names_cannot_steer_a_terminal() {
+    let (broker, client) = with_topics(|_| {});
+    let mut client = client.named(Some("\u{1b}]0;client\u{7}"));
+    process(&mut client, "\u{1b}[2J\nid", 1, true);
+    for line in ["history", "history --summary", "show --input in:0:0", "show --record out:0:0", "show --number 0"] {
+        let shown = txn(&broker, line).stdout;
+        assert!(shown.contains("u{1b}") && !shown.contains(['\u{1b}', '\u{7}']), "{line}: {shown}");
+    }
+}

@@ -1,0 +1,107 @@
+//! T-630 to T-632: every stored decision has exactly one entry or lies in a gap, in the order of the decisions. No entry
+//! lacks its decision, each gap has its reason, and an entry's ranges have the records of its transaction.
+
+use std::collections::BTreeMap;
+
+use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::samples::assemble;
+use oncelog_engine::history::{Ended, Entry, Gap, Record};
+use oncelog_engine::txn::lost::BatchPicker;
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::harness::build::HistorySetting;
+
+use crate::witness::{Commit, Decided};
+
+/// What has happened in a run that can cause a gap.
+pub struct Reasons {
+    pub may_lack_space: bool,
+    pub restores: u64,
+}
+
+/// How many entries and gaps a history had.
+#[derive(Debug, Clone, Default)]
+pub struct Recorded {
+    pub entries: usize,
+    pub gaps: BTreeMap<Gap, usize>,
+}
+
+pub fn check(harness: &Harness, stored: &[Commit], reasons: &Reasons) -> Recorded {
+    let mut recorded = Recorded::default();
+    let mut unmatched: Vec<Vec<Decided>> = stored.iter().map(|commit| commit.decided.clone()).collect();
+    let mut is_excused = vec![false; stored.len()];
+    // The commit of the last entry, and the gaps since then. The decisions of one commit may come in any order.
+    let mut at = 0;
+    let mut gaps = Vec::new();
+    for record in records(harness).into_iter().map(Some).chain([None]) {
+        let next = match record {
+            Some(Record::Gap(gap)) => {
+                gaps.push(gap);
+                *recorded.gaps.entry(gap).or_default() += 1;
+                continue;
+            }
+            Some(Record::Entry(entry)) => {
+                has_its_records(harness, &entry);
+                let found = (at..stored.len()).find(|commit| take_decision(&mut unmatched[*commit], &entry));
+                found.unwrap_or_else(|| panic!("T-631: an entry is repeated, late or without its decision: {entry:?}"))
+            }
+            None => stored.len() - 1,
+        };
+        let last_off = (at..=next).rfind(|commit| stored[*commit].history == HistorySetting::Off);
+        if let Some(last_off) = last_off.filter(|_| recorded.entries == 0) {
+            // A history that begins has no gap.
+            is_excused[..=last_off].fill(true);
+        }
+        for gap in gaps.drain(..) {
+            let has_reason = match gap {
+                Gap::NotRecorded => last_off.is_some(),
+                Gap::NoSpace => reasons.may_lack_space,
+                Gap::Restore => reasons.restores > 0,
+                Gap::PowerCut | Gap::Repair => false,
+            };
+            assert!(has_reason, "T-632: nothing explains the gap {gap:?}");
+            // A restore loses no entry of its own, but its gap also stands for those that are lost next to it.
+            if last_off.is_some() || reasons.may_lack_space {
+                is_excused[at..=next].fill(true);
+            }
+        }
+        at = next;
+        recorded.entries += 1;
+    }
+    for (left, is_excused) in unmatched.iter().zip(is_excused) {
+        assert!(left.is_empty() || is_excused, "T-631: a stored decision has no entry, and lies in no gap: {left:?}");
+    }
+    recorded.entries -= 1;
+    recorded
+}
+
+fn records(harness: &Harness) -> Vec<Record> {
+    let mut records = Vec::new();
+    for batch in harness.read(harness.catalog.history().unwrap().parts[0], false) {
+        let bytes = assemble(&batch.header, &batch.payload);
+        let contents = Contents::of(&bytes, usize::MAX).unwrap();
+        records.extend(contents.records().map(|record| Record::read(record.unwrap().value.unwrap())));
+    }
+    records
+}
+
+fn take_decision(of_commit: &mut Vec<Decided>, entry: &Entry) -> bool {
+    let is_same = |decided: &Decided| {
+        (decided.id.as_str(), decided.producer, decided.began_ms) == (&entry.id, entry.producer(), entry.began_unix_ms)
+            && decided.outcome.is_none_or(|outcome| entry.outcome == outcome.into())
+    };
+    of_commit.iter().position(is_same).map(|at| of_commit.remove(at)).is_some()
+}
+
+fn has_its_records(harness: &Harness, entry: &Entry) {
+    for span in entry.wrote.get("out").into_iter().flatten().filter(|_| entry.outcome == Ended::Committed) {
+        let part = harness.catalog.part_id("out", span.partition).unwrap();
+        let (Some(first), Some(end)) = (span.first, span.end) else {
+            panic!("T-630: a commit lacks a range: {entry:?}")
+        };
+        if first >= harness.published(part).log_start {
+            let mut picker = BatchPicker::new(entry.producer(), first, end - 1);
+            let picked = harness.read_span(part, first, end).iter().filter(|batch| picker.picks(&batch.header)).count();
+            assert!(picked > 0 && picker.has_all(), "T-630: {part:?} lacks the records of {entry:?}");
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! The broker's own writer of the history, one request at a time, in half of the runs.
+
+use std::pin::Pin;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use oncelog_engine::batch::contents::Contents;
+use oncelog_engine::batch::samples::assemble;
+use oncelog_engine::history::{self, WaitingRecord};
+use oncelog_engine::{PartitionId, Refusal, ReplyTo, TopicId};
+use oncelog_runtime::harness::Harness;
+use oncelog_runtime::harness::build::HistorySetting;
+use oncelog_runtime::history::{HistoryCalls, HistoryWriter};
+use oncelog_runtime::messages::{Command, Outgoing, PartitionMessage, Reply};
+use oncelog_runtime::owners::partition::published::Availability;
+
+use super::Run;
+use crate::checks::recorded::{self, Reasons};
+use crate::counter::{Counter, resume};
+use crate::dice::Dice;
+use crate::witness::Witness;
+
+/// A limit that two or three entries fill.
+const FEW_BYTES: usize = 700;
+
+enum Request {
+    Command(Command),
+    LastKey(PartitionId),
+    Append(PartitionId, Vec<Arc<WaitingRecord>>),
+}
+
+enum Answer {
+    Reply(Reply),
+    Key(Option<Vec<u8>>),
+}
+
+impl Counter<Request, Answer> {
+    async fn granted(&self, request: Request) -> Result<Answer, Refusal> {
+        match self.ask(request).await {
+            Answer::Reply(Reply::Refused(refusal) | Reply::RefusedAt(refusal, _)) => Err(refusal),
+            answer => Ok(answer),
+        }
+    }
+}
+
+impl HistoryCalls for Counter<Request, Answer> {
+    async fn request(&self, command: Command) -> Result<Reply, Refusal> {
+        let Answer::Reply(reply) = self.granted(Request::Command(command)).await? else { panic!("no reply") };
+        Ok(reply)
+    }
+
+    async fn create_topic(&self) -> Result<(), Refusal> {
+        let topic = (history::new_topic(None), history::topic_id(TopicId([9; 16])));
+        self.request(Command::CreateTopics(vec![topic])).await.map(drop)
+    }
+
+    async fn gather(&self) {}
+
+    async fn last_key(&self, part: PartitionId) -> Result<Option<Vec<u8>>, Refusal> {
+        let Answer::Key(key) = self.granted(Request::LastKey(part)).await? else { panic!("no key") };
+        Ok(key)
+    }
+
+    async fn append(&self, part: PartitionId, records: Vec<Arc<WaitingRecord>>) -> Result<(), Refusal> {
+        self.granted(Request::Append(part, records)).await.map(drop)
+    }
+}
+
+pub(super) struct Recorder {
+    /// These choices have their own dice, so that a seed without a history does not depend on them.
+    dice: Dice,
+    /// The writer acts once in so many steps.
+    pace: u64,
+    /// One start in so many has the history off.
+    off_rate: u64,
+    may_lack_space: bool,
+    witness: Witness,
+    writer: Option<Writer>,
+}
+
+struct Writer {
+    counter: Counter<Request, Answer>,
+    passes: Pin<Box<dyn Future<Output = ()>>>,
+    asked: Option<ReplyTo>,
+}
+
+impl Writer {
+    fn new() -> Self {
+        let counter = Counter::new();
+        let mut writer = HistoryWriter::new(counter.clone());
+        let passes = async move {
+            loop {
+                // The next pass repeats one that has failed.
+                let _failed = writer.pass().await;
+            }
+        };
+        Self { counter, passes: Box::pin(passes), asked: None }
+    }
+
+    /// Lets the writer go on to its next request.
+    fn act(&mut self, harness: &mut Harness) {
+        if let Some(to) = self.asked.take_if(|to| harness.has_reply(*to)) {
+            self.counter.answer(Answer::Reply(harness.take_reply(to)));
+        }
+        assert!(resume(&mut self.passes).is_pending());
+        match self.counter.take_request() {
+            None => {}
+            Some(Request::Command(command)) => self.asked = Some(harness.send(command)),
+            Some(Request::LastKey(part)) => self.counter.answer(last_key(harness, part)),
+            Some(Request::Append(part, records)) => {
+                self.asked = Some(harness.send_batch(history::batch_of(&records).unwrap(), None, part));
+            }
+        }
+    }
+}
+
+fn last_key(harness: &mut Harness, part: PartitionId) -> Answer {
+    if !harness.parts.contains_key(&part) || harness.published(part).availability != Availability::Open {
+        harness.deliver(Outgoing::Partition(part, PartitionMessage::Load));
+        return Answer::Reply(Reply::Refused(Refusal::NotLeaderOrFollower));
+    }
+    let last = harness.read(part, false).into_iter().rfind(|batch| batch.header.count > 0 && batch.marker.is_none());
+    let Some(bytes) = last.map(|batch| assemble(&batch.header, &batch.payload)) else { return Answer::Key(None) };
+    let contents = Contents::of(&bytes, usize::MAX).unwrap();
+    Answer::Key(contents.records().last().unwrap().unwrap().key.map(<[u8]>::to_vec))
+}
+
+impl Run {
+    /// Restarts the broker with a history, and with a witness of its commits.
+    pub(super) fn begin_recording(&mut self, seed: u64) {
+        let mut dice = Dice::new(seed.rotate_left(32));
+        let is_tight = dice.once_in(3);
+        if is_tight {
+            self.harness.options.portions.waiting_history_bytes = FEW_BYTES;
+        }
+        let witness = Witness::default();
+        let watcher = witness.clone();
+        self.harness.wrap_store = Some(Rc::new(move |store, rows, history| watcher.watch(store, rows, history)));
+        self.recorder = Some(Recorder {
+            pace: dice.pick(&[2, 10, 60]),
+            off_rate: dice.pick(&[0, 0, 0, 4]),
+            may_lack_space: is_tight || self.swarm.no_space > 0,
+            dice,
+            witness,
+            writer: Some(Writer::new()),
+        });
+        self.harness.options.history = HistorySetting::On;
+        self.harness.kill_and_restart();
+    }
+
+    pub(super) fn record(&mut self) {
+        if let Some(Recorder { dice, pace, writer: Some(writer), .. }) = &mut self.recorder
+            && self.harness.broken.is_none()
+            && dice.once_in(*pace)
+        {
+            writer.act(&mut self.harness);
+        }
+    }
+
+    /// Call this before each start.
+    pub(super) fn restart_recorder(&mut self) {
+        let Some(recorder) = &mut self.recorder else { return };
+        let is_off = recorder.dice.once_in(recorder.off_rate);
+        self.harness.options.history = if is_off { HistorySetting::Off } else { HistorySetting::On };
+        recorder.writer = (!is_off).then(Writer::new);
+    }
+
+    /// Returns whether the broker must start again, because its history is off.
+    pub(super) fn keep_recording(&mut self) -> bool {
+        let Some(recorder) = &mut self.recorder else { return false };
+        recorder.off_rate = 0;
+        recorder.writer.is_none()
+    }
+
+    /// Lets the writer finish, and compares the history with the stored decisions.
+    pub(super) fn judge_history(&mut self) {
+        let restores = self.restores.totals.restores + self.setbacks.as_ref().map_or(0, |it| it.sequels.len() as u64);
+        let Some(Recorder { writer: Some(writer), witness, may_lack_space, .. }) = &mut self.recorder else { return };
+        for _ in 0..1_000 {
+            writer.act(&mut self.harness);
+            self.harness.run_for(300);
+            if self.harness.coordinator().waiting_records(0).next().is_none() {
+                let reasons = Reasons { may_lack_space: *may_lack_space, restores };
+                let part = self.harness.catalog.history().and_then(|topic| topic.part(0));
+                self.harness.load(part.expect("P6: there is no history"));
+                self.recorded = recorded::check(&self.harness, &witness.stored(), &reasons);
+                return assert_eq!(self.harness.coordinator().waiting_history_bytes(), 0, "P6: the history miscounts");
+            }
+        }
+        panic!("P6: entries stay in the store");
+    }
+}
