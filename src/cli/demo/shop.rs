@@ -1,10 +1,11 @@
-//! The demo's well-behaved clients. They produce orders and payments, and settle orders in transactions that include
-//! the group's offsets.
+//! The demo's well-behaved clients. They produce orders and payments, and run a pipeline of two steps whose transactions
+//! include their groups' offsets: orders are settled with an invoice each, and invoices are booked in a ledger.
 
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde_json::{Map, Value};
 use tokio::task::JoinSet;
 
 use oncelog_client::{ClientError, Isolation, PartitionName, PartitionRead, Producer, must_rejoin};
@@ -14,7 +15,15 @@ use super::forever;
 use super::workload::{Workload, every, pick};
 
 const TIMEOUT_MS: i32 = 30_000;
-const SETTLEMENT: &str = "demo-settlement";
+/// A step that has fallen behind reads more at once than fits into a batch.
+const RECORDS_PER_BATCH: usize = 1_000;
+
+/// A step of the pipeline.
+#[derive(Clone, Copy)]
+enum Step {
+    Settlement,
+    Booking,
+}
 
 pub(super) fn spawn_all(workload: &Arc<Workload>, tasks: &mut JoinSet<()>) {
     tasks.spawn(forever(workload, web_shop));
@@ -23,8 +32,9 @@ pub(super) fn spawn_all(workload: &Arc<Workload>, tasks: &mut JoinSet<()>) {
         tasks.spawn(forever(workload, move |workload| pay(workload, id)));
     }
     for id in ["demo-settler-1", "demo-settler-2"] {
-        tasks.spawn(forever(workload, move |workload| settle(workload, id)));
+        tasks.spawn(forever(workload, move |workload| transform(workload, id, Step::Settlement)));
     }
+    tasks.spawn(forever(workload, |workload| transform(workload, "demo-bookkeeper", Step::Booking)));
 }
 
 /// Sends 40 orders a second without idempotence.
@@ -67,25 +77,44 @@ async fn pay(workload: Arc<Workload>, id: &'static str) -> Result<Infallible, Cl
     Err(counter_overflow())
 }
 
-/// Reads orders, writes payments, and commits the offsets in the same transaction. One in ten is aborted and repeated.
-async fn settle(workload: Arc<Workload>, id: &'static str) -> Result<Infallible, ClientError> {
+/// Writes a record for each one that it reads, and commits the offsets in the same transaction. One in ten is aborted and repeated.
+async fn transform(workload: Arc<Workload>, id: &'static str, step: Step) -> Result<Infallible, ClientError> {
+    let (group, input, output, field) = match step {
+        Step::Settlement => ("demo-settlement", &workload.orders, &workload.invoices, "invoice"),
+        Step::Booking => ("demo-booking", &workload.invoices, &workload.ledger, "booking"),
+    };
     let mut producer = workload.producer(id, TIMEOUT_MS).await?;
-    let mut orders = GroupConsumer::new(&workload, SETTLEMENT, &workload.orders, Isolation::ReadCommitted).await?;
+    let mut consumer = GroupConsumer::new(&workload, group, input, Isolation::ReadCommitted).await?;
     for n in 0_usize.. {
-        let reads: Vec<PartitionRead> = orders.poll(Duration::from_millis(300)).await?;
-        let settled: u64 = reads.iter().map(|read| read.visible).sum();
-        if settled == 0 {
-            orders.advance(&reads);
+        let reads: Vec<PartitionRead> = consumer.poll(Duration::from_millis(300)).await?;
+        let mut results = Vec::new();
+        for read in &reads {
+            for (offset, value) in read.values()? {
+                let mut result: Map<String, Value> = serde_json::from_str(&value).unwrap_or_default();
+                result.insert(field.to_owned(), format!("{}-{offset}", read.part.index).into());
+                results.push(Value::from(result).to_string());
+            }
+        }
+        let count = results.len();
+        if count == 0 {
+            consumer.advance(&reads);
             continue;
         }
-        workload.counters.read(Isolation::ReadCommitted, settled);
-        producer.send(&pick(&workload.payments, n), vec![format!("{{\"settled\":{settled},\"by\":\"{id}\"}}")]).await?;
+        workload.counters.read(Isolation::ReadCommitted, count as u64);
+        for some in results.chunks(RECORDS_PER_BATCH) {
+            producer.send(&pick(output, n), some.to_vec()).await?;
+        }
+        if let Step::Settlement = step {
+            producer
+                .send(&pick(&workload.payments, n), vec![format!("{{\"settled\":{count},\"by\":\"{id}\"}}")])
+                .await?;
+        }
         let offsets: Vec<(PartitionName, i64)> = reads.iter().map(|read| (read.part.clone(), read.next)).collect();
-        match producer.send_offsets(SETTLEMENT, orders.member(), &offsets).await {
+        match producer.send_offsets(group, consumer.member(), &offsets).await {
             Err(failure) if must_rejoin(&failure) => {
                 producer.end(false).await?;
                 workload.counters.ended(false);
-                orders.join().await?;
+                consumer.join().await?;
                 continue;
             }
             sent => sent?,
@@ -94,7 +123,7 @@ async fn settle(workload: Arc<Workload>, id: &'static str) -> Result<Infallible,
         producer.end_unless_timed_out(commit).await?;
         workload.counters.ended(commit);
         if commit {
-            orders.advance(&reads);
+            consumer.advance(&reads);
         }
     }
     Err(counter_overflow())

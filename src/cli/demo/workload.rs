@@ -19,6 +19,8 @@ const SETTINGS: &[(&str, &str)] = &[("segment.bytes", "1048576"), ("retention.by
 
 const ORDERS: (&str, i32) = ("demo-orders", 3);
 const PAYMENTS: (&str, i32) = ("demo-payments", 3);
+const INVOICES: (&str, i32) = ("demo-invoices", 3);
+const LEDGER: (&str, i32) = ("demo-ledger", 1);
 const AUDIT: (&str, i32) = ("demo-audit", 1);
 
 pub(super) struct Workload {
@@ -29,6 +31,8 @@ pub(super) struct Workload {
     pub(super) counters: Counters,
     pub(super) orders: Vec<PartitionName>,
     pub(super) payments: Vec<PartitionName>,
+    pub(super) invoices: Vec<PartitionName>,
+    pub(super) ledger: Vec<PartitionName>,
     pub(super) audit: Vec<PartitionName>,
 }
 
@@ -42,6 +46,8 @@ impl Workload {
             counters: Counters::default(),
             orders: parts(ORDERS),
             payments: parts(PAYMENTS),
+            invoices: parts(INVOICES),
+            ledger: parts(LEDGER),
             audit: parts(AUDIT),
         }
     }
@@ -50,7 +56,7 @@ impl Workload {
     pub(super) async fn connect(&self, client_id: &str) -> Result<Cluster, ClientError> {
         let mut cluster = Cluster::connect(&self.bootstrap, client_id, REQUEST_TIMEOUT).await?;
         if !self.topics_exist.load(Ordering::Relaxed) {
-            for (name, count) in [ORDERS, PAYMENTS, AUDIT] {
+            for (name, count) in [ORDERS, PAYMENTS, INVOICES, LEDGER, AUDIT] {
                 cluster.ensure_topic(name, count, SETTINGS).await?;
             }
             self.topics_exist.store(true, Ordering::Relaxed);
