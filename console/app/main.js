@@ -29,7 +29,7 @@ const NAV = [['topics', 'Topics'], ['groups', 'Groups'], ['transactions', 'Trans
 function page({ steps: [first = 'topics', second, third], query }) {
   if (first === 'topics') return second ? html`<${Topic} key=${second} name=${second} tab=${third} query=${query} />` : html`<${Topics} query=${query} />`;
   if (first === 'groups') return second ? html`<${Group} key=${second} id=${second} tab=${third} />` : html`<${Groups} query=${query} />`;
-  if (first === 'transactions' && query.of) return html`<${Whole} key=${`${query.of} ${query.record}`} topic=${query.of} record=${query.record} />`;
+  if (first === 'transactions' && (query.of || query.number)) return html`<${Whole} key=${`${query.of} ${query.record} ${query.number}`} topic=${query.of} record=${query.record} number=${query.number} />`;
   if (first === 'transactions') return second ? html`<${Transaction} key=${second} id=${second} />` : html`<${Transactions} query=${query} />`;
   if (first === 'cluster') return html`<${Cluster} />`;
   if (first === 'access') return html`<${Access} query=${query} />`;

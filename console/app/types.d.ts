@@ -106,10 +106,22 @@ export type Blocked = Place & {
 /** Only the response for one of them counts its records. */
 export type LostCommit = { number: number, transactional_id: string, commit_unix_ms: number, has_offsets: boolean, partitions: (Place & { records: number | null, bytes: number | null })[] };
 
-export type Written = Run & { records: number, ranges: [first: number, last: number][] | null };
+export type Written = Run & { records: number | null, ranges: [first: number, last: number][] | null };
 export type Whole = {
   transactional_id: string, producer_id: number, producer_epoch: number, state: Txn['state'], began_unix_ms: number, is_complete: boolean, partitions: Written[], offsets: (Place & { group_id: string, offset: number })[],
+  entry: Past | null,
 };
+export type AbortCause = 'client' | 'timeout' | 'fenced' | 'admin' | 'restore';
+/** By topic. */
+export type Spans = Record<string, [partition: number, first: number | null, end: number | null][]>;
+/** An entry of the topic __transactions. */
+export type Past = {
+  number: number, id: string, cause?: AbortCause, began_unix_ms: number, ended_unix_ms: number, user?: string, client?: string, address?: string,
+  read: Record<string, Spans>, wrote: Spans, cut?: boolean, gone: (Place & { below_offset: number | null })[],
+};
+export type Gap = { number: number, at_unix_ms: number | null, gap: 'not_recorded' | 'no_space' | 'power_cut' | 'restore' | 'repair' };
+export type HistoryScan = { state: 'current' | 'behind' | 'off', entries: number, left: number, next: string | null, reached_unix_ms: number | null, oldest_unix_ms: number | null, gaps: Gap[] };
+export type ClientSummary = { client: string | null, commits: number, aborts: Partial<Record<AbortCause, number>>, median_ms: number, p99_ms: number };
 
 /** A name of null stands for the default. */
 export type Quota = { entity: { user?: string | null, 'client-id'?: string | null }, rates: { producer_byte_rate?: number, consumer_byte_rate?: number } };
@@ -130,7 +142,9 @@ export type Answer<Path extends string> =
   : Path extends `/v1/groups/${string}/settings` ? { settings: Setting[] }
   : Path extends `/v1/groups/${string}` ? GroupDetail
   : Path extends '/v1/quotas' ? Page<Quota>
-  : Path extends '/v1/transaction-of-record' ? Whole
+  : Path extends '/v1/transaction-of-record' | `/v1/history/${string}` ? Whole
+  : Path extends '/v1/history' ? { items: Past[], scanned: HistoryScan }
+  : Path extends '/v1/history-summary' ? { clients: ClientSummary[], scanned: HistoryScan }
   : Path extends '/v1/transactions' ? Page<Producer>
   : Path extends `/v1/transactions/${string}` ? ProducerDetail
   : Path extends '/v1/partitions/blocked' ? Page<Blocked>

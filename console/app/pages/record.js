@@ -10,6 +10,7 @@ import { Bytes } from '../ui/bytes.js';
 import { GroupLink, Owner, WholeLink } from '../ui/names.js';
 import { Copy, Raw } from '../ui/text.js';
 import { ago, count, counted, dated, iso, lasting, size } from '../words.js';
+import { ReadIn } from './past.js';
 import { Sent } from './produce.js';
 
 /** @import * as T from '../types.js' */
@@ -90,13 +91,13 @@ function Contents({ topic, item, onSent, onEdit }) {
     <${Bytes} what="Key" value=${item.key} download=${raw('key')} />
     <section><header><h3>Headers</h3><span class="dim">${item.headers_cut ? `the first ${item.headers.length}` : item.headers.length || 'none'}</span></header>
       ${item.headers.length > 0 && html`<table class="headers"><caption class="aside">Headers</caption><tbody>${item.headers.map((each) => html`<tr><th scope="row"><${Raw} text=${each.name} /></th><td>${each.value === null ? html`<span class="tag">null</span>` : each.value.size === 0 ? html`<span class="tag">empty</span>` : each.value.text === undefined ? html`<span class="tag">${each.value.size} B binary</span>` : html`<${Raw} text=${each.value.text} />`}</td></tr>`)}</tbody></table>`}</section>
-    <${Readers} ...${{ topic, item }} />
+    <${Readers} ...${{ topic, item }} /><${ReadIn} topic=${topic.name} partition=${item.partition} offset=${item.offset} />
     <section><header><h3>Details</h3></header><${Facts} items=${[
       ['Time', html`<span class="figure">${iso(item.timestamp_unix_ms)}</span>`, `${dated(item.timestamp_unix_ms) ? ago(now() - item.timestamp_unix_ms) : 'no time'}, set by the ${item.timestamp_type === 'create' ? 'producer' : 'broker'}`],
       ['Size', size(item.size_bytes), item.compression === 'none' ? 'not compressed' : `in a batch compressed with ${item.compression}`],
       item.producer && ['Producer', html`<span class="figure">${item.producer.producer_id}</span>`, `epoch ${item.producer.producer_epoch}, sequence ${count(item.producer.sequence)}`],
       txn && ['Transaction', html`<${Owner} of=${txn} />`, `${txn.state}, ${txn.records_exact ? '' : 'at least '}${counted(txn.records, 'record')} in this partition from offset ${count(txn.first_offset)}`],
-      txn && ['All partitions', html`<${WholeLink} topic=${topic.name} partition=${item.partition} offset=${item.offset}>Everything that this transaction wrote</${WholeLink}>`],
+      txn && ['All partitions', html`<${WholeLink} topic=${topic.name} partition=${item.partition} offset=${item.offset}>Everything that this transaction read and wrote</${WholeLink}>`],
     ]} /></section>
     <${Actions} ...${{ topic, item, onSent, onEdit }} />`;
 }

@@ -1,4 +1,4 @@
-// Lists blocking transactions, all transactional ids, and fenced producers.
+// Lists blocking transactions, all transactional ids, fenced producers and past transactions.
 import { change, now, useAsk, useList, useTick } from '../api.js';
 import { html, useState } from '../html.js';
 import { focusOn, step, useKeys } from '../keys.js';
@@ -11,6 +11,7 @@ import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
 import { ago, count, counted, FENCINGS, isLong, iso, lasting, place } from '../words.js';
 import { LostCommits } from './lost.js';
+import { Past } from './past.js';
 
 /** @import * as T from '../types.js' */
 
@@ -72,7 +73,13 @@ export const Fencings = ({ items, total = 0, since_unix_ms: since, own }) => (it
   ${total > items.length && html`<p class="scan">Showing the newest ${count(items.length)} of ${count(total)} entries.</p>`}`);
 
 /** @param {{ query: T.Given }} props */
-export function Transactions({ query }) {
+export const Transactions = ({ query }) => (query.view === 'past' ? html`<header class="head"><h1>Transactions</h1></header><${Views} past /><${Past} query=${query} />` : html`<${Present} query=${query} />`);
+
+/** @param {{ past?: boolean }} props */
+const Views = ({ past }) => html`<nav class="tabs" aria-label="Views"><${Link} to=${['transactions']} aria-current=${past ? undefined : 'page'}>Now</${Link}><${Link} to=${['transactions']} query=${{ view: 'past' }} aria-current=${past ? 'page' : undefined}>History</${Link}></nav>`;
+
+/** @param {{ query: T.Given }} props */
+function Present({ query }) {
   const { filter = '', only = 'all' } = query;
   const ids = useList('/v1/transactions', (/** @type {T.Producer} */ each) => each.transactional_id, { filter, query: only === 'open' ? UNFINISHED : {}, every_ms: 1000 });
   const blocked = useAsk('/v1/partitions/blocked', {}, { every_ms: 1000 });
@@ -81,13 +88,13 @@ export function Transactions({ query }) {
   useTick(1000);
   useKeys({ j: () => step(1), k: () => step(-1), '/': () => focusOn('#filter') });
   if (only !== 'open' && ids.answer?.total === 0 && !ids.problem && !blocked.answer?.total && !lost.answer?.total) {
-    return html`<header class="head"><h1>Transactions</h1></header><${Empty} title="No transactions yet"><p>A producer with a <code>transactional.id</code> appears here after <code>initTransactions</code>. To watch example transactions that commit, abort, hang and are fenced, run:</p><${Command} before="oncelog demo --bootstrap" /></${Empty}>`;
+    return html`<header class="head"><h1>Transactions</h1></header><${Views} /><${Empty} title="No transactions yet"><p>A producer with a <code>transactional.id</code> appears here after <code>initTransactions</code>. To watch example transactions that commit, abort, hang and are fenced, run:</p><${Command} before="oncelog demo --bootstrap" /></${Empty}>`;
   }
   const worst = blocked.answer?.items.filter((each) => isLong(each.held_ms));
   // The list begins with the longest, so what it leaves out counts only if all that it has do.
   const page = worst && { items: worst, total: worst.length === blocked.answer?.items.length ? blocked.answer.total : worst.length };
   return html`<header class="head"><h1>Transactions</h1>${worst && html`<p class=${worst.length ? 'open-text' : 'dim'}>${worst.length ? `${counted(page?.total ?? 0, 'partition holds', 'partitions hold')} readers back, the longest for ${lasting(worst[0].held_ms)}` : 'No reader is held back.'}</p>`}</header>
-    <${Failed} ...${ids} />
+    <${Views} /><${Failed} ...${ids} />
     ${worst && worst.length > 0 && html`<${Blocked} items=${worst} /><${Shortened} page=${page} />`}
     <${LostCommits} />
     <div class="section-head"><h2 class="section">Transactional ids</h2><${Choice} label="Show" name="only" value=${only} options=${[['all', 'All'], ['open', 'Open now']]} onChange=${(/** @type {string} */ next) => adjust({ only: next === 'all' ? undefined : next })} />

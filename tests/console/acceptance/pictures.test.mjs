@@ -1,6 +1,7 @@
 // Pictures of the main pages; `run --pictures` puts them into the documentation.
 import { join } from 'node:path';
 import { payments } from '../stage/payments.mjs';
+import { pipeline } from '../stage/pipeline.mjs';
 import { given } from '../stage/processes.mjs';
 import { queue } from '../stage/queue.mjs';
 import { broker, clients, scene } from '../stage/stage.mjs';
@@ -27,4 +28,8 @@ scene('pictures of the main pages', async (tab) => {
   await tab.open('groups/workers');
   await tab.says('main', '2 dead-letter records written');
   await tab.page.screenshot({ path: join(given('CONSOLE_PICTURES'), 'console-queue.png') });
+  await pipeline(clients);
+  await tab.open('transactions?of=invoices&record=0.8');
+  await tab.says('main', /o-1044.*i-1044/);
+  await tab.page.screenshot({ path: join(given('CONSOLE_PICTURES'), 'console-whole.png') });
 });

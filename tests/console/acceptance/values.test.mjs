@@ -51,9 +51,9 @@ scene('a record leads to everything that its transaction wrote', async (tab) => 
   await transfer.send('credits', [{ key: 'bob', value: '+5' }]);
   await transfer.commit();
   await tab.open('topics/credits?record=0.0');
-  await tab.page.getByRole('link', { name: 'Everything that this transaction wrote' }).click();
+  await tab.page.getByRole('link', { name: 'Everything that this transaction read and wrote' }).click();
   await tab.says('.notice.good', 'The transaction is committed.');
-  await tab.lists('h2', ['credits-0', 'debits-0', 'Committed consumer offsets']);
+  await tab.lists('h2', ['Wrote to credits-0', 'Wrote to debits-0', 'Committed consumer offsets']);
   await tab.lists('tbody tr', ['0 bob +5', '0 alice -5', '2 alice -1 fee']);
   await inspect(tab, 'whole transaction', { picture: true });
   tab.expectsRefusals = true;

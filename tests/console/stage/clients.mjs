@@ -59,7 +59,9 @@ export class Clients {
     };
     /** A member reads one record, and commits its offset both in the open transaction and outside it. @param {string} group @param {string} topic */
     const overtake = (group, topic) => this.call('overtake', number, group, topic);
-    return { send, overtake, commit: () => end('commit'), abort: () => end('abort') };
+    /** For partition 0, in the open transaction. @param {string} group @param {string} topic @param {number} offset */
+    const sendOffset = (group, topic, offset) => this.call('send_offset', number, group, topic, offset);
+    return { send, sendOffset, overtake, commit: () => end('commit'), abort: () => end('abort') };
   }
 
   /** A transaction that is left open. @param {string} id @param {string} topic @param {Outgoing[]} records */

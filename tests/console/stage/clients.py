@@ -118,6 +118,12 @@ class Clients:
         consumer.commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)
         consumer.close()
 
+    def send_offset(self, number, group, topic, offset):
+        consumer = self.consumer(group, {})
+        offsets = [TopicPartition(topic, 0, offset)]
+        self.producers[number].send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), PATIENCE_S)
+        consumer.close()
+
     def overtake(self, number: int, group: str, topic: str) -> None:
         consumer = self.consumer(group, {"auto.offset.reset": "earliest"})
         consumer.subscribe([topic])
