@@ -118,7 +118,7 @@ fn rounds(cluster: &mut Cluster<'_>, brokers: usize, fault: Fault) {
     cluster.set("CLUSTER__CHECKPOINT_INTERVAL_MS", "1500");
     cluster.nodes.iter_mut().take(brokers).for_each(|node| node.process.spawn());
     cluster.leader();
-    let (mut load, mut dice) = (Load::start(cluster.run), Dice::new(cluster.options.seed, 1 << 42));
+    let (mut load, mut dice) = (Load::start(cluster), Dice::new(cluster.options.seed, 1 << 42));
     let (first_group, mut gaps, began) = (cluster.journal().0, Vec::new(), now());
     for round in 1..=count {
         cluster.run.history.lock().enter_round(round);
@@ -263,7 +263,7 @@ pub(super) fn long_log(cluster: &mut Cluster<'_>) {
 /// The chunks lose their bytes without the leader's knowledge.
 pub(super) fn failing_cache(cluster: &mut Cluster<'_>) {
     cluster.start_both();
-    let (load, open) = (Load::start(cluster.run), cluster.pairs.begin());
+    let (load, open) = (Load::start(cluster), cluster.pairs.begin());
     for chunk in std::fs::read_dir(cluster.nodes[0].process.data_dir().join("cache/chunks")).unwrap() {
         // The leader may have removed it meanwhile.
         drop(File::options().write(true).truncate(true).open(chunk.unwrap().path()));
@@ -280,7 +280,7 @@ pub(super) fn full_cache(cluster: &mut Cluster<'_>) {
     let volume = cluster.options.small_volume.clone().unwrap();
     cluster.move_first(&volume);
     cluster.start_both();
-    let (load, open) = (Load::start(cluster.run), cluster.pairs.begin());
+    let (load, open) = (Load::start(cluster), cluster.pairs.begin());
     let ballast = Ballast::fill(&volume);
     cluster.await_lead_of(1);
     // The disk is now smaller than the cache, which stops the start.

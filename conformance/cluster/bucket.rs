@@ -33,7 +33,7 @@ pub(super) fn away(cluster: &mut Cluster<'_>) {
     cold.write(10);
     restart_after(cluster, || relay.withhold(Some(IN_BULK)));
     cluster.pairs.check();
-    let load = Load::start(cluster.run);
+    let load = Load::start(cluster);
     relay.set(Link::Slow);
     cluster.checkpoint(0);
     load.work();
@@ -122,7 +122,7 @@ pub(super) fn take_over_without(cluster: &mut Cluster<'_>) {
 pub(super) fn journal_limit(cluster: &mut Cluster<'_>) {
     let relay = cluster.relay_bucket();
     cluster.start_for_bulk();
-    let (mut bulk, load, open) = (Bulk::create(cluster.run, "bulk"), Load::start(cluster.run), cluster.pairs.begin());
+    let (mut bulk, load, open) = (Bulk::create(cluster.run, "bulk"), Load::start(cluster), cluster.pairs.begin());
     relay.set(Link::Cut);
     wait("a refusal", || {
         assert!(bulk.bytes() <= JOURNAL_BYTES, "the journal is beyond its limit");

@@ -40,7 +40,7 @@ struct Busy {
 
 impl Busy {
     fn on(cluster: &mut Cluster<'_>) -> Self {
-        let (load, open) = (Load::start(cluster.run), cluster.pairs.begin());
+        let (load, open) = (Load::start(cluster), cluster.pairs.begin());
         load.burst(Duration::from_millis(500));
         Self { load, open, client: Client::connect(cluster.nodes[0].process.address()), held: None }
     }

@@ -42,7 +42,7 @@ pub(super) fn old_primary_runs_on(cluster: &mut Cluster<'_>) {
     cluster.make_three(None);
     let mut database = cluster.own_database();
     cluster.start_three();
-    let (load, open) = (Load::start(cluster.run), cluster.pairs.begin());
+    let (load, open) = (Load::start(cluster), cluster.pairs.begin());
     load.burst(Duration::from_millis(300));
     database.standby().promote();
     expect_all_on_standby(cluster, &mut database);

@@ -1,10 +1,12 @@
 //! The crash test's clients and checker, at work on a cluster.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use super::fixture::Cluster;
 use super::wait;
 use crate::checker::Checker;
 use crate::clients::{self, Run, queue};
@@ -23,14 +25,17 @@ pub(super) struct Load {
     checker: Checker<'static>,
     over: Arc<AtomicBool>,
     threads: Vec<JoinHandle<()>>,
+    /// The program that reads the history at the end. Releases without a history leave gaps in it.
+    history_reader: Option<PathBuf>,
 }
 
 impl Load {
     /// Returns when the clients commit.
-    pub(super) fn start(run: &'static Run) -> Self {
+    pub(super) fn start(cluster: &Cluster<'_>) -> Self {
+        let (run, history_reader) = (cluster.run, Some(cluster.options.broker.clone()));
         clients::prepare(&mut run.broker.connect(Client::try_connect).unwrap());
         let (names, over) = (clients::names(WRITERS), Arc::new(AtomicBool::new(false)));
-        let mut load = Self { run, checker: Checker::new(run, &names), over, threads: Vec::new() };
+        let mut load = Self { run, checker: Checker::new(run, &names), over, threads: Vec::new(), history_reader };
         for (number, name) in (0..).zip(names) {
             load.spawn(move |_| clients::work(run, &name, number));
         }
@@ -40,6 +45,12 @@ impl Load {
         load.spawn(move |over| readers::poll(run, over));
         load.work();
         load
+    }
+
+    /// For a cluster in which an earlier release leads at times.
+    pub(super) fn without_history(mut self) -> Self {
+        self.history_reader = None;
+        self
     }
 
     fn spawn(&mut self, work: impl FnOnce(&AtomicBool) + Send + 'static) {
@@ -97,6 +108,9 @@ impl Load {
         self.work();
         self.checker.rewind();
         self.check();
+        if let Some(program) = &self.history_reader {
+            self.checker.check_history(program).unwrap();
+        }
         queue::drain(self.run);
         self.assert_no_anomaly();
         self.stop();

@@ -98,7 +98,7 @@ pub(super) fn rounds(cluster: &mut Cluster<'_>) {
     cluster.set("CLUSTER__CHECKPOINT_INTERVAL_MS", "1500");
     cluster.start_three();
     let count = cluster.options.rounds.unwrap_or(cluster.long_or(200, 0)).max(faults().len().try_into().unwrap());
-    let (load, dice) = (Load::start(cluster.run), Dice::new(cluster.options.seed, 1 << 42));
+    let (load, dice) = (Load::start(cluster), Dice::new(cluster.options.seed, 1 << 42));
     let steady = Steady::start(cluster.run);
     let (first_group, began, mut deck) = (cluster.journal().0, now(), Vec::new());
     let mut rounds = Rounds { cluster, network: &network, load, dice, tallies: BTreeMap::new(), loaded: [0; 2] };

@@ -27,7 +27,7 @@ pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
     cluster.set("LISTENERS__EXTERNAL__ADVERTISED", &shared.to_string());
     cluster.run.proxy.set_members(&[(1, shared)]);
     cluster.start_both();
-    let mut rollout = Rollout { load: Load::start(cluster.run), cluster };
+    let mut rollout = Rollout { load: Load::start(cluster).without_history(), cluster };
 
     rollout.step("nodes 2 and 3 follow the earlier release", &[1], |cluster| {
         [2, 3].into_iter().for_each(|id| cluster.add_member(id, None));

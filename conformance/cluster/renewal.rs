@@ -48,7 +48,7 @@ pub(super) fn renewed_secrets(cluster: &mut Cluster<'_>) {
     // A leader that is replaced starts over, so the lease must outlast the database's restart.
     cluster.set("CLUSTER__LEASE_MS", "20000");
     cluster.start_three();
-    let mut load = Load::start(cluster.run);
+    let mut load = Load::start(cluster);
     for (round, keys) in RENEWED.into_iter().enumerate() {
         // The files change first, so every broker must warn until the servers know the new secrets.
         let password = format!("pg-secret-renewed-{round}");

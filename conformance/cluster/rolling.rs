@@ -43,7 +43,7 @@ fn await_agreement(cluster: &mut Cluster<'_>) {
 pub(super) fn mixed_settings(cluster: &mut Cluster<'_>) {
     cluster.make_three(None);
     cluster.start_three();
-    let mut load = Load::start(cluster.run);
+    let mut load = Load::start(cluster);
     let stricter = |node: &mut Node| {
         node.process.set("ONCELOG_ACL__ENABLED", "true");
         node.process.set("ONCELOG_ACL__SUPER_USERS", "User:ANONYMOUS");
@@ -83,7 +83,7 @@ fn there_and_back(cluster: &mut Cluster<'_>, earlier: &Path) -> (Load, Bulk) {
     cluster.start_three();
     let mut bulk = Bulk::create(cluster.run, "bulk");
     bulk.write(BULK_BATCHES);
-    let mut load = Load::start(cluster.run);
+    let mut load = Load::start(cluster).without_history();
     roll(cluster, &mut load, &|node| node.process.set_program(&present), &|_| {});
     // The earlier release must start from a checkpoint of this one, with what only this one writes.
     let leader = cluster.await_three();

@@ -98,6 +98,7 @@ impl<'a> Rounds<'a> {
         self.broker.serves()?;
         self.checker.rewind();
         self.rest()?;
+        self.checker.check_history(self.broker.program())?;
         queue::drain(self.run);
         self.broker.terminate()
     }

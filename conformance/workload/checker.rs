@@ -1,11 +1,14 @@
 //! Pauses the clients, and compares what they were told with what the broker has.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
-use crate::child::now;
+use serde_json::Value;
+
+use crate::child::{now, quiet};
 use crate::clients::{GROUP, INPUTS, Run, queue};
-use crate::history::{AnomalyKind, Part, Rest, View};
+use crate::history::{AnomalyKind, Part, Rest, Topic, View};
 use crate::process::Failed;
 use crate::readers::{Poller, parts};
 
@@ -73,6 +76,31 @@ impl<'a> Checker<'a> {
         }
         self.run.history.lock().check(&rest);
         patiently(patience, "the share group's progress", || queue::check(self.run)).map(drop)
+    }
+
+    /// Compares the broker's history with all that was read. The clients must be paused and checked.
+    pub fn check_history(&self, program: &Path) -> Result<(), Failed> {
+        let mut consume = quiet(program, Path::new("/"));
+        consume.args(["consume", "--whole-transactions", Topic::Out.name(), "--from", "0", "--timeout", "60s"]);
+        consume.args(["--bootstrap", &self.run.bootstrap()]);
+        // A proxy may cut the command's connection.
+        let mut complaint = Vec::new();
+        let said = patiently(Duration::from_secs(60), "the history", || {
+            let said = consume.output().unwrap();
+            complaint.clone_from(&said.stderr);
+            said.status.success().then_some(said)
+        });
+        let said = said.map_err(|_| Failed::new(&String::from_utf8_lossy(&complaint)))?;
+        let place = |record: &Value| {
+            let number = record["partition"].as_i64().unwrap().try_into().unwrap();
+            (Part { topic: Topic::Out, number }, record["offset"].as_i64().unwrap())
+        };
+        let mut lines = Vec::new();
+        for line in serde_json::Deserializer::from_slice(&said.stdout).into_iter::<Value>() {
+            lines.push(line.unwrap()["records"].as_array().unwrap().iter().map(place).collect());
+        }
+        self.run.history.lock().check_recorded(&lines);
+        Ok(())
     }
 
     /// Waits until no transaction is open or blocks a last stable offset, and returns that state.

@@ -104,6 +104,10 @@ impl Broker {
         std::fs::read_to_string(self.notes.join("broker.log")).unwrap()
     }
 
+    pub fn program(&self) -> &Path {
+        &self.program
+    }
+
     /// The program with this broker's settings. Successive startups cycle through journal sizes.
     pub fn command(&self) -> Command {
         let mut command = quiet(self.namespace.as_ref().map_or(&self.program, |_| Path::new("nsenter")), &self.dir);

@@ -15,6 +15,7 @@ from members import Change
 
 TOPIC = "orders"
 COPY = f"source.{TOPIC}"
+HISTORY = "__transactions"
 GROUP = "billing"
 BEGAN_MS = int(time.time() * 1000)
 
@@ -29,7 +30,6 @@ settings = {
     "source.consumer.isolation.level": "read_committed",
     **{f"source->target.{name}": value for name, value in SOURCE_SETTINGS.items()},
     "source->target.enabled": "true",
-    "source->target.topics": TOPIC,
     "source->target.groups": GROUP,
     # Heartbeats would start a second worker, for the opposite direction.
     "emit.heartbeats.enabled": "false",
@@ -68,13 +68,17 @@ def verify() -> str:
 
 
 def copy() -> str:
-    """Partitions, keys, values, timestamps and headers are kept."""
+    """Partitions, keys, values, timestamps and headers are kept. Of all topics, the history is left out."""
     source.start()
     target.start()
     source.create(TOPIC, 2, {"retention.ms": "86400000"})
     feed()
     mirror.start()
-    return f"{verify()}, {source.aborted(TOPIC)} aborted ones left out"
+    figures = verify()
+    check(source.read(HISTORY) != [], "the source has no history")
+    copies = [name for name in target.admin.list_topics(timeout=WAIT_S).topics if name.startswith("source.")]
+    same("copied topics", [COPY], [name for name in copies if not name.endswith(".internal")])
+    return f"{figures}, {source.aborted(TOPIC)} aborted ones left out"
 
 
 def topic_changes() -> str:

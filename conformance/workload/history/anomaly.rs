@@ -30,6 +30,8 @@ pub enum AnomalyKind {
     Missed,
     /// A share group got a record after an acknowledged accept.
     Redelivered,
+    /// The broker's history of transactions differs from what `read_committed` consumers got.
+    Misrecorded,
     /// The broker exited, failed to start, or returned a fatal error instead of a retriable one.
     Broker,
 }

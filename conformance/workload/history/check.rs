@@ -1,6 +1,6 @@
 //! The checks that run when all clients are paused and everything has been read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Ack, AnomalyKind, Attempt, History, Kind, KnownOutcome, Part, Topic, Value, View};
 
@@ -40,6 +40,28 @@ impl History {
         self.check_processed(&rest.processors.1);
         self.check_consumers();
         self.checked = self.attempts.len();
+    }
+
+    /// Compares the lines of `consume --whole-transactions` with what was read. Each must be exactly one attempt, and each
+    /// attempt that is shown as committed must have one line.
+    pub fn check_recorded(&mut self, lines: &[Vec<(Part, i64)>]) {
+        let mut committed: BTreeMap<usize, BTreeSet<(Part, i64)>> = BTreeMap::new();
+        for place in &self.shown {
+            let attempt = self.log[place].attempt;
+            if self.attempts[attempt].kind == Kind::Transaction {
+                committed.entry(attempt).or_default().insert(*place);
+            }
+        }
+        for line in lines {
+            let value = line.first().and_then(|place| self.log.get(place)).copied();
+            let places = value.and_then(|value| committed.remove(&value.attempt));
+            if places.is_none_or(|places| places.len() != line.len() || !line.iter().all(|it| places.contains(it))) {
+                self.wrong(AnomalyKind::Misrecorded, value, format!("no further committed transaction is {line:?}"));
+            }
+        }
+        for attempt in committed.into_keys() {
+            self.wrong(AnomalyKind::Misrecorded, Some(Value { attempt, n: 0 }), format!("{attempt} has no entry"));
+        }
     }
 
     fn check_attempt(&mut self, number: usize) {

@@ -385,3 +385,26 @@ fn a_missed_record_is_found() {
         );
     }
 }
+
+#[test]
+fn the_recorded_transactions_must_be_the_committed_ones() {
+    let whole = || vec![(A, 0), (B, 0)];
+    for (name, lines, is_right) in [
+        ("each once", vec![whole()], true),
+        ("missing", vec![], false),
+        ("twice", vec![whole(), whole()], false),
+        ("torn", vec![vec![(A, 0)]], false),
+        ("with a foreign record", vec![vec![(A, 0), (A, 1)]], false),
+        ("aborted", vec![whole(), vec![(A, 1)]], false),
+    ] {
+        let tell = |it: &mut Fixture| {
+            let committed = it.attempt(Kind::Transaction, KnownOutcome::Committed, &[A, B]);
+            it.both(A, 0, committed[0]);
+            it.both(B, 0, committed[1]);
+            let aborted = it.attempt(Kind::Transaction, KnownOutcome::Aborted, &[A]);
+            it.seen(View::Uncommitted, A, 1, aborted[0]);
+            it.history.check_recorded(&lines);
+        };
+        check(name, tell, if is_right { &[] } else { &[AnomalyKind::Misrecorded] });
+    }
+}

@@ -1,0 +1,151 @@
+"""What applications and their operators get from the topic `__transactions`."""
+
+import random
+import subprocess
+
+import pytest
+from checks import WAIT_S, until
+from confluent_kafka import Consumer
+from harness.toolchains import shell
+from launch import ENVIRONMENT
+
+from history.transfers import (
+    HISTORY,
+    TOPICS,
+    Teller,
+    create_topics,
+    json_lines,
+    oncelog,
+    output,
+    producer_for,
+    read_committed,
+    transfer,
+)
+
+FAULTS = 6
+COMMITS_BETWEEN_FAULTS = 20
+WHOLE = ("consume", "--whole-transactions", *TOPICS)
+
+
+def transfer_through(fault, program, address, tmp_path):
+    """One reader follows the history while four producers make transfers, and `fault` strikes again and again."""
+    seed = random.randrange(1 << 32)
+    print("seed", seed)
+    create_topics(program, address)
+    tellers = [Teller(address, f"teller-{number}", seed) for number in range(4)]
+    printed = tmp_path / "whole.ndjson"
+
+    def await_commits():
+        wanted = [len(teller.acknowledged) + COMMITS_BETWEEN_FAULTS for teller in tellers]
+        for teller, count in zip(tellers, wanted, strict=True):
+            until(f"{teller.name} commits", lambda teller=teller, count=count: len(teller.acknowledged) >= count)
+
+    with printed.open("w") as file:
+        command = [program, *WHOLE, "--follow", "--timeout", f"{WAIT_S}s", "--bootstrap", address]
+        reader = subprocess.Popen(command, env=ENVIRONMENT, stdout=file)
+    try:
+        for teller in tellers:
+            teller.start()
+        for number in range(FAULTS):
+            await_commits()
+            fault(number)
+        await_commits()
+        for teller in tellers:
+            teller.stopping.set()
+        for teller in tellers:
+            teller.join(WAIT_S)
+        again = json_lines(output(program, *WHOLE, "--from", "0", "--bootstrap", address))
+        until("the reader has caught up", lambda: reader.poll() or len(json_lines(printed.read_text())) >= len(again))
+        assert reader.poll() is None
+    finally:
+        reader.kill()
+        reader.wait()
+        for teller in tellers:
+            teller.stopping.set()
+
+    lines = json_lines(printed.read_text())
+    assert lines == again
+    records = []
+    for line in lines:
+        assert sum(int(record["value"]) for record in line["records"]) == 0, line
+        assert len({record["key"] for record in line["records"]}) == 1, line
+        for record in line["records"]:
+            records.append(tuple(record[field] for field in ("topic", "partition", "offset", "key", "value")))
+    assert sorted(records) == sorted(read_committed(address))
+    for teller in tellers:
+        acknowledged = set(teller.acknowledged)
+        names = [line["records"][0]["key"] for line in lines if line["id"] == teller.name]
+        assert [name for name in names if name in acknowledged] == teller.acknowledged
+    print(len(lines), "transfers")
+
+
+def test_transfers_add_up_after_every_line_through_kills(broker, program, tmp_path):
+    def kill(_):
+        broker.kill()
+        broker.start()
+
+    transfer_through(kill, program, broker.address, tmp_path)
+
+
+def test_transfers_add_up_after_every_line_through_failovers(cluster, program, tmp_path):
+    def change_leader(number):
+        change = cluster.hand_over() if number % 3 == 2 else cluster.kill_leader()
+        change.finish()
+        change.revive()
+        cluster.await_whole()
+
+    transfer_through(change_leader, program, ",".join(member.address for member in cluster.members), tmp_path)
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_a_subscription_to_all_topics_leaves_the_history_alone(broker, program, protocol):
+    create_topics(program, broker.address)
+    transfer(producer_for(broker.address, "teller"), "first", random.Random(1))
+    until("the history has an entry", lambda: oncelog(program, "consume", HISTORY, "-b", broker.address).stdout)
+    consumer = Consumer({"bootstrap.servers": broker.address, "group.id": "all", "group.protocol": protocol})
+    consumer.subscribe(["^.*"])
+
+    def assigned():
+        consumer.poll(0.1)
+        return {partition.topic for partition in consumer.assignment()}
+
+    until("the consumer has both topics", lambda: assigned() >= set(TOPICS))
+    assert assigned() == set(TOPICS)
+    consumer.close()
+
+
+def test_the_last_release_opens_a_directory_with_waiting_entries(broker, program):
+    [release] = shell('. "$0/lib/releases.sh"; earlier_release f6c8fa7d')
+    create_topics(program, broker.address)
+    draw = random.Random(1)
+    names = []
+
+    def commit():
+        names.append(f"transfer-{len(names)}")
+        transfer(producer_for(broker.address, names[-1]), names[-1], draw)
+
+    def restart_as(next_program):
+        broker.kill()
+        broker.program = [next_program]
+        broker.start()
+
+    def downgrade_with_a_waiting_entry():
+        """The kill races with the history's writer, which mostly loses."""
+        restart_as(program)
+        commit()
+        restart_as(release)
+        return f'"{names[-1]}"' not in output(release, "consume", HISTORY, "--bootstrap", broker.address)
+
+    commit()
+    until("the history has an entry", lambda: oncelog(program, "consume", HISTORY, "-b", broker.address).stdout)
+    until("an entry was waiting", downgrade_with_a_waiting_entry)
+    commit()
+    assert {key for *_, key, _ in read_committed(broker.address)} == set(names)
+
+    restart_as(program)
+    commit()
+    listed = oncelog(program, "txn", "history", "--json", "--admin", broker.admin_address)
+    ids = [line["id"] for line in json_lines(listed.stdout)]
+    assert (ids[0], ids[-1]) == (names[-1], names[0])
+    assert "an earlier release ran" in listed.stderr
+    assert "has a gap" in oncelog(program, *WHOLE, "--from", "0", "--bootstrap", broker.address).stderr
