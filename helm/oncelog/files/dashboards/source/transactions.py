@@ -15,6 +15,7 @@ from grafana import (
     series,
     stat,
     steps,
+    with_console_link,
 )
 
 ENDED = "oncelog_transactions_completed_total"
@@ -256,18 +257,22 @@ COMMITTING = [
 ]
 
 OUTCOMES = [
-    series(
-        "Finished transactions",
-        "Commits, and aborts by reason: the client asked for it, the transaction timed out, a new producer took "
-        "over its transactional.id (fenced), an operator aborted it (admin), or it was open at startup "
-        "(failover).",
-        [
-            (f'sum(rate({ENDED}{{@,outcome="commit"}}[~]))', "commit"),
-            (f'sum by (reason) (rate({ENDED}{{@,outcome="abort"}}[~]))', "abort, {{reason}}"),
-        ],
-        unit="ops",
-        width=8,
-        stack=True,
+    with_console_link(
+        series(
+            "Finished transactions",
+            "Commits, and aborts by reason: the client asked for it, the transaction timed out, a new producer took "
+            "over its transactional.id (fenced), an operator aborted it (admin), or it was open at startup "
+            "(failover). The link lists the aborts of the range shown.",
+            [
+                (f'sum(rate({ENDED}{{@,outcome="commit"}}[~]))', "commit"),
+                (f'sum by (reason) (rate({ENDED}{{@,outcome="abort"}}[~]))', "abort, {{reason}}"),
+            ],
+            unit="ops",
+            width=8,
+            stack=True,
+        ),
+        "List these aborts in the console",
+        "transactions?view=past&outcome=aborted&since=${__from}&until=${__to}",
     ),
     series(
         "Transactional ids by state",
@@ -507,6 +512,20 @@ COORDINATOR = [
         ],
         unit="s",
         width=6,
+    ),
+    series(
+        "History: entries that wait",
+        "Memory of the entries that are not in the topic __transactions yet. It keeps growing only while that topic "
+        "cannot be written.",
+        [("sum(once(oncelog_history_waiting_bytes{@}))", "waiting")],
+        unit="bytes",
+    ),
+    series(
+        "History: entries dropped",
+        "Transactions per second that get no entry in the topic __transactions, because too many entries wait. The "
+        "transactions themselves are not affected.",
+        [("sum(rate(oncelog_history_entries_dropped_total{@}[~]))", "dropped")],
+        unit="ops",
     ),
 ]
 
