@@ -30,7 +30,7 @@ pub(crate) struct Txn {
     /// The values of `--state`, which `with_states` fills in.
     #[arg(skip)]
     pub states: Vec<String>,
-    /// With list, history or lost: show only transactional ids that begin with TEXT
+    /// With list, history, show --input or lost: show only transactional ids that begin with TEXT
     #[arg(long, value_name = "TEXT", global = true, allow_hyphen_values = true)]
     pub prefix: Option<String>,
     /// With list: show only transactions that have been open for more than N seconds
@@ -159,7 +159,7 @@ pub(crate) fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &Flags) -
         TxnCommand::Show(Show { id: Some(id), .. }) => {
             show(get(&path_of(id))?, &|body| Ok(describe(&parse_body(body)?)))
         }
-        TxnCommand::Show(Show { input: Some(record), .. }) => history::readers_of(record, txn.json, admin),
+        TxnCommand::Show(Show { input: Some(record), .. }) => history::readers_of(record, txn, admin),
         TxnCommand::Show(args) => {
             let numbered = || format!("/v1/history/{}", args.number.unwrap_or_default());
             let path = args.record.as_ref().map_or_else(numbered, whole::RecordArg::path);

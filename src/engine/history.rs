@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::batch::recompress::{CompressionType, Recompressed, recompress};
 use crate::batch::{CodecBudget, build};
 use crate::catalog::{CreateTopic, Creator};
+use crate::log::epochs::topic_id_text;
 use crate::txn::end::EndCause;
 use crate::{Epoch, Offset, Outcome, Producer, SortedMap, TopicId};
 
@@ -297,6 +298,11 @@ pub(crate) fn is_topic(name: &str, id: TopicId) -> bool {
     name == TOPIC && id.0.starts_with(&ID_PREFIX)
 }
 
+/// Whether this is the text of an id that [`topic_id`] returns. Eight characters spell its first six bytes.
+pub fn is_topic_id_text(text: &str) -> bool {
+    text.get(..8) == topic_id_text(topic_id(TopicId([0; 16]))).get(..8)
+}
+
 /// Returns the request that creates the topic. A cluster's bucket has no size.
 pub fn new_topic(disk_bytes: Option<u64>) -> CreateTopic {
     let max_bytes = disk_bytes.map_or(MAX_TOPIC_BYTES, |disk| (disk / DISK_DIVISOR).min(MAX_TOPIC_BYTES));
@@ -363,5 +369,6 @@ mod tests {
         let random = TopicId([7; 16]);
         assert!(is_topic(TOPIC, topic_id(random)) && is_valid_topic_id(topic_id(random)));
         assert!(!is_topic(TOPIC, random) && !is_topic("orders", topic_id(random)), "T-634");
+        assert_eq!([topic_id(random), random].map(|id| is_topic_id_text(&topic_id_text(id))), [true, false]);
     }
 }

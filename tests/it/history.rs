@@ -219,6 +219,20 @@ fn reading_whole_transactions_is_no_read_of_aborted_records() {
 }
 
 #[test]
+fn a_reader_learns_that_the_start_of_the_history_is_gone() {
+    let (broker, mut client) = with_topics(|_| {});
+    process(&mut client, "sorry", 1, false);
+    commit(&mut client, "old");
+    commit(&mut client, "new");
+    assert_eq!(whole(&broker, "out").stderr, "");
+    assert_eq!(client.delete_records(2, HISTORY, 0, 2).0, 0);
+    let started = whole(&broker, "out");
+    assert!(ids(&started.stdout) == ["new"] && started.stderr.contains("starting at number 2"), "{started:?}");
+    let refused = whole(&broker, "out --from 1h");
+    assert!(refused.code == Some(1) && refused.stderr.contains("--from 2 starts"), "{refused:?}");
+}
+
+#[test]
 fn an_offset_of_zero_covers_no_input() {
     let (broker, mut client) = with_topics(|_| {});
     process(&mut client, "first", 0, true);
@@ -252,13 +266,18 @@ fn a_time_without_a_history_leaves_a_gap_t_632() {
         broker.start_again(|_| {});
         commit(&mut broker.connect(), id);
         assert_eq!(txn(&broker, "history").stderr.contains("writes no history"), !is_on);
+        for flags in ["out", "out --follow"].into_iter().filter(|_| !is_on) {
+            let said = whole(&broker, flags);
+            assert!(ids(&said.stdout) == ["before"] && said.code == Some(1), "{said:?}");
+            assert!(said.stderr.contains("ends at number 1, because transactions.history is off"), "{said:?}");
+        }
     }
     assert_eq!(story(&broker), ["before", "not_recorded", "after"]);
     assert!(txn(&broker, "history").stderr.contains("may be missing at number 1"));
     let stopped = whole(&broker, "out --from 0");
     assert!(ids(&stopped.stdout) == ["before"] && stopped.stderr.contains("gap at number 1"), "{stopped:?}");
     let started = whole(&broker, "out");
-    assert!(ids(&started.stdout) == ["after"] && started.stderr.contains("starting at transaction 2"), "{started:?}");
+    assert!(ids(&started.stdout) == ["after"] && started.stderr.contains("starting at number 2"), "{started:?}");
 }
 
 #[test]

@@ -50,7 +50,7 @@ export function Whole({ topic, record = '', number = '' }) {
         ${each.records === null ? 'Records' : counted(each.records, 'record')}, ${each.records === 1 ? 'at offset' : 'within offsets'} ${span(each)}${deleted(past, each)}</${Partition}>`)}
       ${past?.gone.filter((each) => each.below_offset === null && each.topic in past.wrote).map((each) => html`<p class="scan" key=${place(each)}>Its records in ${place(each)} were deleted with their topic.</p>`)}
       <h2 class="section">${txn.state === 'committed' ? 'Committed consumer offsets' : 'Uncommitted consumer offsets'}</h2>
-      ${txn.offsets.length > 0 ? html`<${Table} stack caption="Offsets in the transaction" columns=${OFFSETS} items=${txn.offsets} keyOf=${(/** @type {T.Whole['offsets'][number]} */ each) => `${each.group_id} ${place(each)}`} />` : html`<p class="dim">None.</p>`}`}`;
+      ${txn.offsets.length > 0 ? html`<${Table} stack caption="Offsets in the transaction" columns=${OFFSETS} items=${txn.offsets} keyOf=${(/** @type {T.Whole['offsets'][number]} */ each) => `${each.group_id} ${place(each)}`} />` : html`<p class="dim">${past ? 'None that moved.' : 'None.'}</p>`}`}`;
 }
 
 /** @param {{ past: T.Past }} props */

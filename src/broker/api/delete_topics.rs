@@ -158,7 +158,7 @@ fn reason(refusal: Refusal, full: bool) -> &'static str {
     if refusal == Refusal::UnknownTopicOrPartition || refusal == Refusal::UnknownTopicId {
         "There is no such topic."
     } else if refusal == Refusal::InvalidRequest {
-        "Internal topics cannot be deleted."
+        "Internal topics cannot be deleted, except for __transactions with transactions.history = false."
     } else if refusal == Refusal::TopicDeletionDisabled {
         "Topic deletion is disabled."
     } else if refusal == Refusal::TopicAuthorizationFailed {

@@ -67,6 +67,10 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         TopicSelection::Listed(requested) => {
             let found = find(ctx, &call.author(), rights, &requested, auto_create(ctx, &request)).await;
             let described = requested.into_iter().zip(found).map(|(requested, found)| match found {
+                // This tells its readers that the history is off (T-632).
+                Ok(topic) if topic.is_history() && !ctx.broker.defaults().has_history => {
+                    describe_topic(&topic, &placement).with_is_internal(false)
+                }
                 Ok(topic) => describe_topic(&topic, &placement),
                 Err(refusal) => absent(requested, codes.of(Some(refusal))),
             });

@@ -24,6 +24,7 @@ use crate::cli::table::warn;
 
 /// The latest fetch of this many partitions is kept, because the next transaction is mostly in it too.
 const KEPT_FETCHES: usize = 32;
+const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 
 /// Why a transaction is not printed.
 enum Unprintable {
@@ -80,9 +81,12 @@ impl<'a> WholeReader<'a> {
         self.seek(start);
         // Only a fetch shows what compaction has removed.
         let mut may_skip = self.args.from == Start::Lookup(OffsetSpec::Start);
+        let mut has_skipped = false;
         let mut remaining = self.args.max_records.unwrap_or(u64::MAX);
         while remaining > 0 {
-            let Some((number, record)) = self.next(if self.args.follow { i64::MAX } else { end }).await? else { break };
+            let Some((number, record)) = self.next(if self.args.follow { i64::MAX } else { end }).await? else {
+                return self.check_on().await;
+            };
             let stop = |why: &str| Stop::Incomplete(format!("{why}; --from {} continues after it", self.position));
             let entry = match record {
                 Record::Gap(gap) => {
@@ -104,15 +108,18 @@ impl<'a> WholeReader<'a> {
             };
             let why = match printed {
                 Ok(()) => {
-                    if std::mem::take(&mut may_skip) && number > first {
-                        warn(&format!(
-                            "starting at transaction {number}, the oldest whose records remain after the last gap"
-                        ));
-                    }
+                    may_skip = false;
                     remaining -= 1;
                     continue;
                 }
-                Err(Unprintable::Gone(_)) if may_skip => continue,
+                Err(Unprintable::Gone(_)) if may_skip && number < end => {
+                    if !std::mem::replace(&mut has_skipped, true) {
+                        warn(&format!(
+                            "transaction {number} has lost records; starting at the first whole one after it"
+                        ));
+                    }
+                    continue;
+                }
                 Err(Unprintable::Gone(part)) => format!("has lost records in {}-{}", part.topic, part.index),
                 Err(Unprintable::TooLarge) if entry.cut => "has too many partitions for the history".to_owned(),
                 Err(Unprintable::TooLarge) => format!("is too large for one line of {} MiB", MAX_LINE_BYTES >> 20),
@@ -128,20 +135,46 @@ impl<'a> WholeReader<'a> {
 
     /// The topic appears with the first decision.
     async fn await_history(&mut self) -> Result<(), Stop> {
-        let absent = "the broker has no history: it is not oncelog, transactions.history is off, or no transaction has ended yet";
+        let absent = "the broker has no history: no transaction has ended yet, transactions.history is off, the broker is \
+            not oncelog, or its log says why";
         let mut has_warned = false;
         loop {
-            match self.cluster.topic(history::TOPIC).await {
-                Ok(topic) if topic.internal => return Ok(()),
+            match self.cluster.topic_id(history::TOPIC).await {
+                Ok(id) if history::is_topic_id_text(&id) => return Ok(()),
                 Ok(_) => {
                     return Err(Stop::Incomplete(format!("the topic {} is not oncelog's history", history::TOPIC)));
                 }
-                Err(failure) if failure.code() != Some(UNKNOWN_TOPIC_OR_PARTITION) => return Err(failure.into()),
+                Err(failure) if failure.code() != Some(UNKNOWN_TOPIC_OR_PARTITION) => return Err(self.explain(failure)),
                 Err(_) if !self.args.follow => return Err(Stop::Incomplete(absent.to_owned())),
                 Err(_) if !std::mem::replace(&mut has_warned, true) => warn(&format!("{absent}; waiting for it")),
                 Err(_) => tokio::time::sleep(FETCH_WAIT).await,
             }
         }
+    }
+
+    /// Call this at the end of the history. Its topic is internal only while the broker writes it.
+    async fn check_on(&mut self) -> Result<(), Stop> {
+        let topic = retrying(self.args.broker.timeout, async || self.cluster.topic(history::TOPIC).await).await;
+        if topic.map_err(|failure| self.explain(failure))?.internal {
+            return Ok(());
+        }
+        Err(Stop::Incomplete(format!(
+            "the history ends at number {}, because transactions.history is off",
+            self.position
+        )))
+    }
+
+    /// Takes the failure of a request for the history's topic.
+    fn explain(&self, failure: ClientError) -> Stop {
+        Stop::Incomplete(match failure.code() {
+            Some(OFFSET_OUT_OF_RANGE | UNKNOWN_TOPIC_OR_PARTITION) => {
+                format!("the history no longer has number {}, because its entries were deleted", self.position)
+            }
+            Some(TOPIC_AUTHORIZATION_FAILED) => {
+                format!("the history needs Read on the topic {} and Describe on the cluster", history::TOPIC)
+            }
+            Some(_) | None => return failure.into(),
+        })
     }
 
     async fn start(&mut self, all: Range<i64>) -> Result<i64, Stop> {
@@ -150,7 +183,13 @@ impl<'a> WholeReader<'a> {
             Start::Lookup(OffsetSpec::Start) => self.oldest_whole(all).await,
             Start::Lookup(at) => {
                 let found = self.cluster.offsets(&history, Isolation::ReadUncommitted, at).await?;
-                Ok(found.into_values().next().unwrap_or(all.end))
+                let number = found.into_values().next().unwrap_or(all.end);
+                if matches!(at, OffsetSpec::Since(_)) && number == all.start && number > 0 {
+                    return Err(Stop::Incomplete(format!(
+                        "the history may not go back to that time; --from {number} starts at its oldest entry"
+                    )));
+                }
+                Ok(number)
             }
             Start::Offset(number) if (all.start..=all.end).contains(&number) => Ok(number),
             Start::Offset(number) => Err(Stop::Incomplete(format!(
@@ -184,6 +223,12 @@ impl<'a> WholeReader<'a> {
                 oldest = self.position;
             }
         }
+        if oldest > 0 {
+            warn(&format!(
+                "starting at number {oldest}, because earlier transactions have left the history, lie before a gap, or \
+                 have lost records"
+            ));
+        }
         Ok(oldest)
     }
 
@@ -209,7 +254,12 @@ impl<'a> WholeReader<'a> {
                 None if !self.unread.is_empty() => self.decode_batch()?,
                 None if is_output_closed() => break,
                 None => {
-                    let Some(read) = self.fetch(&self.history.clone(), self.position).await? else { continue };
+                    let read = self.fetch(&self.history.clone(), self.position).await;
+                    let Some(read) = read.map_err(|failure| self.explain(failure))?.filter(|it| it.next > it.from)
+                    else {
+                        self.check_on().await?;
+                        continue;
+                    };
                     self.unread.extend(
                         read.batches.into_iter().filter(|batch| Header::read(batch).is_some_and(|it| it.count > 0)),
                     );

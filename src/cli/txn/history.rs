@@ -60,10 +60,9 @@ struct Search<'a> {
 
 impl History {
     pub(super) fn run(&self, txn: &Txn, admin: &AdminPort) -> Result<String, String> {
-        let encoded = |text: &String| utf8_percent_encode(text, NON_ALPHANUMERIC).to_string();
         let filters = [
-            ("id", self.id.as_ref().map(encoded)),
-            ("prefix", txn.prefix.as_ref().map(encoded)),
+            ("id", self.id.as_deref().map(encoded)),
+            ("prefix", txn.prefix.as_deref().map(encoded)),
             ("outcome", self.aborted.then(|| "aborted".to_owned())),
             ("since_unix_ms", self.since.map(|ms| ms.to_string())),
             ("until_unix_ms", self.until.map(|ms| ms.to_string())),
@@ -86,11 +85,11 @@ impl History {
     }
 }
 
-pub(super) fn readers_of(record: &RecordArg, as_json: bool, admin: &AdminPort) -> Result<String, String> {
-    let input = utf8_percent_encode(&record.to_string(), NON_ALPHANUMERIC).to_string();
-    let mut search = Search::new(admin, format!("/v1/history?input={input}&"));
+pub(super) fn readers_of(record: &RecordArg, txn: &Txn, admin: &AdminPort) -> Result<String, String> {
+    let prefix = encoded(txn.prefix.as_deref().unwrap_or_default());
+    let mut search = Search::new(admin, format!("/v1/history?input={}&prefix={prefix}&", encoded(&record.to_string())));
     let head = ["NUMBER", "ENDED", "TRANSACTIONAL ID", "OUTCOME", "READ", "WROTE"];
-    let output = search.print(as_json, u64::MAX, &head, &|past| {
+    let output = search.print(txn.json, u64::MAX, &head, &|past| {
         let read = past.entry.read.iter().map(|(group, spans)| format!("{}: {}", escape(group), places(past, spans)));
         if past.entry.cut {
             return vec!["not known: the entry is cut".to_owned(), "-".to_owned()];
@@ -101,6 +100,10 @@ pub(super) fn readers_of(record: &RecordArg, as_json: bool, admin: &AdminPort) -
         search.mention_beginning(Some(0));
     }
     Ok(output)
+}
+
+fn encoded(text: &str) -> String {
+    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
 }
 
 impl<'a> Search<'a> {
@@ -126,9 +129,9 @@ impl<'a> Search<'a> {
     fn note(&mut self, mut scanned: HistoryScan) {
         match (&self.scanned, scanned.state) {
             (Some(_), _) | (None, HistoryState::Current) => {}
-            (None, HistoryState::Behind) => {
-                warn("the latest transactions are missing, because the history cannot be written now")
-            }
+            (None, HistoryState::Behind) => warn(
+                "the latest transactions are missing, because the history cannot be written now; the broker's log says why",
+            ),
             (None, HistoryState::Off) => {
                 warn(
                     "the broker writes no history: transactions.history is off, or another topic is named __transactions",

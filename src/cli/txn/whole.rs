@@ -77,6 +77,12 @@ pub(super) fn describe(txn: &WholeTransaction) -> String {
         (!txn.offsets.is_empty()).then(|| with_header(&["GROUP", "PARTITION", offset], txn.offsets.iter().map(sent))),
     );
     parts.extend(txn.entry.iter().flat_map(|past| input(past).into_iter().chain(gone(past))));
+    if txn.partitions.iter().any(|it| it.records.is_none()) {
+        parts.push(
+            "records are not counted where some are deleted or compacted away, or lie among too many batches\n"
+                .to_owned(),
+        );
+    }
     let cut = "this list may be incomplete: the transaction began before the broker started, is larger than the \
         history keeps, or has parts that are deleted or that you may not read\n";
     if !txn.is_complete {

@@ -14,7 +14,7 @@ const ADVICE: &[(i16, &str, &str)] = &[
     (14, "the coordinator is still loading", "try again"),
     (15, "no coordinator is available", "see the broker's /readyz"),
     (16, "the coordinator has moved, or cannot store anything", "see the broker's /readyz"),
-    (17, "the topic's name is not allowed", "use up to 249 of A-Z, a-z, 0-9, '.', '_' and '-'"),
+    (17, "the topic's name is not allowed", "use up to 249 of A-Z, a-z, 0-9, '.', '_' and '-', and no internal topic"),
     (18, "a record is larger than a segment", "raise the topic's segment.bytes"),
     (19, "too few replicas are in sync", "start the missing brokers, or lower the topic's min.insync.replicas"),
     (20, "too few replicas have confirmed the records", "start the missing brokers"),

@@ -76,9 +76,9 @@ impl Permissions {
     /// Whether the operation is allowed on the resource, which need not exist.
     pub fn allows(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         let Some(caller) = &self.0 else { return true };
-        let reads_history =
-            operation == Operation::Read && resource_type == ResourceType::Topic && caller.history == Some(name);
-        if reads_history && !self.allows(Operation::Describe, ResourceType::Cluster, CLUSTER) {
+        let uses_history =
+            operation != Operation::Describe && resource_type == ResourceType::Topic && caller.history == Some(name);
+        if uses_history && !self.allows(Operation::Describe, ResourceType::Cluster, CLUSTER) {
             return false;
         }
         caller.allows(operation, (resource_type, PatternType::Literal, name))

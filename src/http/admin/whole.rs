@@ -3,6 +3,9 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::batch::Header;
@@ -22,8 +25,9 @@ use crate::{ApiError, Caller};
 
 /// The most batch headers that one request reads for the ranges, and that it holds while it looks for a marker.
 const MAX_HEADS: usize = 8_192;
-/// The search for a marker reads this many headers in its steps.
-const MARKER_STEPS: [usize; 8] = [16, 512, MAX_HEADS, MAX_HEADS, MAX_HEADS, MAX_HEADS, MAX_HEADS, MAX_HEADS];
+/// The search for a marker begins with this many headers, and doubles them in each step.
+const FIRST_HEADS: usize = 16;
+const MARKER_SEARCH_TIME: Duration = Duration::from_secs(5);
 
 pub(super) const ROUTES: &[Route] = &[get("/v1/transaction-of-record", Right::ByHandler, |call| Box::pin(show(call)))];
 
@@ -129,8 +133,8 @@ impl Ops {
         };
         self.history.as_ref().ok_or_else(off)?.timelines(1, wrote).pop().ok_or_else(|| {
             ApiError::unknown(
-                "The history no longer holds this record's transaction. \
-                 oncelog consume --by-transaction shows its records in this partition.",
+                "The history no longer holds this record's transaction: it is too old, lies in a gap that oncelog txn \
+                 history reports, or has been open since before a restart. oncelog consume --by-transaction shows its records in this partition.",
             )
         })
     }
@@ -147,7 +151,7 @@ impl Ops {
         let mut page = self.past_transactions(HistoryQuery::for_output(record, producer, marker_ms), caller).await?;
         if page.items.is_empty() && page.scanned.next.is_some() {
             return Err(ApiError::unknown(format!(
-                "This record's transaction is not among the {} entries of the history before its marker.",
+                "This record's transaction is not among the {} entries of the history that were searched.",
                 page.scanned.entries
             )));
         }
@@ -165,7 +169,9 @@ impl Ops {
         let log = self.broker.reader().readable(part).await?;
         let broker = Arc::clone(&self.broker);
         let search = move || {
-            for step in MARKER_STEPS {
+            let deadline = Instant::now() + MARKER_SEARCH_TIME;
+            let mut step = FIRST_HEADS;
+            while Instant::now() < deadline {
                 let heads = broker.reader().batch_heads(&log, &(from..log.published.high_watermark), step)?;
                 let is_marker = |header: &Header| header.is_control() && header.producer_id == producer_id;
                 if let Some(marker) = heads.iter().find(|head| is_marker(&head.header)) {
@@ -173,6 +179,7 @@ impl Ops {
                 }
                 let Some(last) = heads.get(step - 1) else { return Ok(None) };
                 from = last.header.next_offset();
+                step = (2 * step).min(MAX_HEADS);
             }
             Ok::<_, Refusal>(Some(broker.clock().now().wall_ms))
         };

@@ -62,8 +62,8 @@ fn write_on_a_topic_gives_no_hold_on_the_transactions_of_others() {
 #[test]
 fn a_rule_for_all_topics_does_not_open_the_history_t_634() {
     for (rules, code) in [
-        ("allow alice Read topic *", TOPIC_AUTHORIZATION_FAILED),
-        ("allow alice Read topic *; allow alice Describe cluster", 0),
+        ("allow alice All topic *", TOPIC_AUTHORIZATION_FAILED),
+        ("allow alice All topic *; allow alice Describe cluster", 0),
     ] {
         let (_server, mut admin, mut alice) = start(&[("ONCELOG_ACLS", rules)]);
         let producer = admin.owner("foreign");
@@ -74,6 +74,8 @@ fn a_rule_for_all_topics_does_not_open_the_history_t_634() {
         assert_eq!((fetched.code, fetched.records.is_empty()), (code, code != 0), "{rules}");
         let shown = alice.fetch(HISTORY, 0, 0, ReadUncommitted).shown(ReadUncommitted);
         assert!(shown.iter().all(|(_, entry)| entry.contains(r#""user":"User:admin""#)), "{shown:?}");
+        assert_eq!(alice.alter_keys((2, HISTORY), &[("retention.ms", 0, Some("9999999"))]), code, "{rules}");
+        assert_eq!(alice.delete_records(2, HISTORY, 0, 1).0, code, "{rules}");
     }
 }
 
