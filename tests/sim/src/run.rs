@@ -385,6 +385,7 @@ impl Run {
     /// Records the broker's replies in the history and sends them to the clients.
     fn collect(&mut self) {
         self.note_offsets();
+        self.collect_for_recorder();
         for answered in self.edge.collect(&mut self.harness) {
             self.promise(&answered);
             self.edge.send_response(answered, self.now_ms, &self.swarm, &mut self.dice);

@@ -1,8 +1,9 @@
 //! T-630 to T-632: every stored decision has exactly one entry or lies in a gap, in the order of the decisions. No entry
 //! lacks its decision, each gap has its reason, and an entry's ranges have the records of its transaction.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use oncelog_engine::PartitionId;
 use oncelog_engine::batch::contents::Contents;
 use oncelog_engine::batch::samples::assemble;
 use oncelog_engine::history::{Ended, Entry, Gap, Record};
@@ -12,10 +13,11 @@ use oncelog_runtime::harness::build::HistorySetting;
 
 use crate::witness::{Commit, Decided};
 
-/// What has happened in a run that can cause a gap.
+/// What has happened in a run that can cause a gap, or a range without bounds.
 pub struct Reasons {
     pub may_lack_space: bool,
     pub restores: u64,
+    pub damaged: BTreeSet<PartitionId>,
 }
 
 /// How many entries and gaps a history had.
@@ -40,7 +42,7 @@ pub fn check(harness: &Harness, stored: &[Commit], reasons: &Reasons) -> Recorde
                 continue;
             }
             Some(Record::Entry(entry)) => {
-                has_its_records(harness, &entry);
+                has_its_records(harness, &entry, reasons);
                 let found = (at..stored.len()).find(|commit| take_decision(&mut unmatched[*commit], &entry));
                 found.unwrap_or_else(|| panic!("T-631: an entry is repeated, late or without its decision: {entry:?}"))
             }
@@ -92,11 +94,12 @@ fn take_decision(of_commit: &mut Vec<Decided>, entry: &Entry) -> bool {
     of_commit.iter().position(is_same).map(|at| of_commit.remove(at)).is_some()
 }
 
-fn has_its_records(harness: &Harness, entry: &Entry) {
+fn has_its_records(harness: &Harness, entry: &Entry, reasons: &Reasons) {
     for span in entry.wrote.get("out").into_iter().flatten().filter(|_| entry.outcome == Ended::Committed) {
         let part = harness.catalog.part_id("out", span.partition).unwrap();
         let (Some(first), Some(end)) = (span.first, span.end) else {
-            panic!("T-630: a commit lacks a range: {entry:?}")
+            assert!(reasons.damaged.contains(&part), "T-630: a commit lacks a range: {entry:?}");
+            continue;
         };
         if first >= harness.published(part).log_start {
             let mut picker = BatchPicker::new(entry.producer(), first, end - 1);

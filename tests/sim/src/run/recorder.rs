@@ -1,5 +1,6 @@
 //! The broker's own writer of the history, one request at a time, in half of the runs.
 
+use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -74,6 +75,7 @@ pub(super) struct Recorder {
     /// One start in so many has the history off.
     off_rate: u64,
     may_lack_space: bool,
+    damaged: BTreeSet<PartitionId>,
     witness: Witness,
     writer: Option<Writer>,
 }
@@ -97,11 +99,15 @@ impl Writer {
         Self { counter, passes: Box::pin(passes), asked: None }
     }
 
-    /// Lets the writer go on to its next request.
-    fn act(&mut self, harness: &mut Harness) {
+    fn collect(&mut self, harness: &mut Harness) {
         if let Some(to) = self.asked.take_if(|to| harness.has_reply(*to)) {
             self.counter.answer(Answer::Reply(harness.take_reply(to)));
         }
+    }
+
+    /// Lets the writer go on to its next request.
+    fn act(&mut self, harness: &mut Harness) {
+        self.collect(harness);
         assert!(resume(&mut self.passes).is_pending());
         match self.counter.take_request() {
             None => {}
@@ -140,6 +146,7 @@ impl Run {
             pace: dice.pick(&[2, 10, 60]),
             off_rate: dice.pick(&[0, 0, 0, 4]),
             may_lack_space: is_tight || self.swarm.no_space > 0,
+            damaged: BTreeSet::new(),
             dice,
             witness,
             writer: Some(Writer::new()),
@@ -149,11 +156,22 @@ impl Run {
     }
 
     pub(super) fn record(&mut self) {
+        if let Some(recorder) = &mut self.recorder {
+            let damaged = self.harness.parts.iter().filter(|(_, entry)| entry.lifecycle.damage().is_some());
+            recorder.damaged.extend(damaged.map(|(part, _)| *part));
+        }
         if let Some(Recorder { dice, pace, writer: Some(writer), .. }) = &mut self.recorder
             && self.harness.broken.is_none()
             && dice.once_in(*pace)
         {
             writer.act(&mut self.harness);
+        }
+    }
+
+    /// Call this before the edge collects, which drops the replies that it does not know.
+    pub(super) fn collect_for_recorder(&mut self) {
+        if let Some(Recorder { writer: Some(writer), .. }) = &mut self.recorder {
+            writer.collect(&mut self.harness);
         }
     }
 
@@ -174,13 +192,17 @@ impl Run {
 
     /// Lets the writer finish, and compares the history with the stored decisions.
     pub(super) fn judge_history(&mut self) {
-        let restores = self.restores.totals.restores + self.setbacks.as_ref().map_or(0, |it| it.sequels.len() as u64);
-        let Some(Recorder { writer: Some(writer), witness, may_lack_space, .. }) = &mut self.recorder else { return };
+        let restores = self.restores.totals.restores
+            + self.cluster.as_ref().map_or(0, |cluster| cluster.borrow().restores)
+            + self.setbacks.as_ref().map_or(0, |setbacks| setbacks.sequels.len() as u64);
+        let Some(Recorder { writer: Some(writer), witness, may_lack_space, damaged, .. }) = &mut self.recorder else {
+            return;
+        };
         for _ in 0..1_000 {
             writer.act(&mut self.harness);
             self.harness.run_for(300);
             if self.harness.coordinator().waiting_records(0).next().is_none() {
-                let reasons = Reasons { may_lack_space: *may_lack_space, restores };
+                let reasons = Reasons { may_lack_space: *may_lack_space, restores, damaged: damaged.clone() };
                 let part = self.harness.catalog.history().and_then(|topic| topic.part(0));
                 self.harness.load(part.expect("P6: there is no history"));
                 self.recorded = recorded::check(&self.harness, &witness.stored(), &reasons);
