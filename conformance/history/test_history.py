@@ -110,7 +110,7 @@ def test_a_subscription_to_all_topics_leaves_the_history_alone(broker, program, 
         return {partition.topic for partition in consumer.assignment()}
 
     until("the consumer has both topics", lambda: assigned() >= set(TOPICS))
-    assert assigned() == set(TOPICS)
+    assert assigned() == {*TOPICS, "__consumer_offsets"}
     consumer.close()
 
 

@@ -20,7 +20,7 @@ scene('clicks lead from an order through two services to its ledger entry, and b
   await inspect(tab, 'history record', { picture: true });
   await tab.page.setViewportSize({ width: 1440, height: 900 });
   await tab.page.locator('.read-in a').last().click();
-  await tab.says('main', /Read from orders-0 offsets 2.4, as the group billing.*o-1043.*Wrote to invoices-0 3 records.*i-1043/);
+  await tab.says('main', /Read from orders-0 offsets 2 to 4, as the group billing.*o-1043.*Wrote to invoices-0 3 records.*i-1043/);
   await inspect(tab, 'history transaction', { picture: true });
   await tab.page.setViewportSize({ width: 1440, height: 900 });
   await openRecord(tab, 'invoices-0', 8);
