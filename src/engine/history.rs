@@ -246,20 +246,22 @@ impl Gap {
     }
 }
 
-/// A record that is stored with its decision, and waits to be written to the topic.
+/// Records that are stored with their decisions, and wait to be written to the topic. The entries of one commit share a row,
+/// because a row costs the store more than an entry's bytes do. A gap has its own.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WaitingRecord {
-    /// Its place in the sequence that orders decisions, and the key of its row.
+pub struct WaitingRow {
+    /// Its place in the sequence that orders decisions, and its key.
     pub order: u64,
     pub incarnation: i32,
     pub wall_ms: i64,
+    /// One line for each record.
     pub json: Box<[u8]>,
 }
 
-impl WaitingRecord {
-    /// Orders alone repeat after a time without a history.
-    pub fn key(&self) -> String {
-        format!("{}-{}", self.incarnation, self.order)
+impl WaitingRow {
+    /// The beginning of its records' keys. Orders alone repeat after a time without a history.
+    pub fn key_prefix(&self) -> String {
+        format!("{}-{}-", self.incarnation, self.order)
     }
 
     pub(crate) fn is_gap(&self) -> bool {
@@ -268,14 +270,19 @@ impl WaitingRecord {
 }
 
 /// Returns `None` if the records are too large for one batch. Every Kafka client can read gzip.
-pub fn batch_of(waiting: &[Arc<WaitingRecord>]) -> Option<Bytes> {
-    let record = |waiting: &Arc<WaitingRecord>| build::Record {
-        key: Some(waiting.key().into_bytes()),
-        value: Some(waiting.json.to_vec()),
-        headers: Vec::new(),
-        timestamp_ms: Some(waiting.wall_ms),
-    };
-    let records = waiting.iter().map(record).collect();
+pub fn batch_of(waiting: &[Arc<WaitingRow>]) -> Option<Bytes> {
+    let mut records = Vec::new();
+    for row in waiting {
+        let prefix = row.key_prefix();
+        for (index, line) in row.json.split(|byte| *byte == b'\n').enumerate() {
+            records.push(build::Record {
+                key: Some(format!("{prefix}{index}").into_bytes()),
+                value: Some(line.to_vec()),
+                headers: Vec::new(),
+                timestamp_ms: Some(row.wall_ms),
+            });
+        }
+    }
     let plain = build::Batch { producer: (-1, -1, -1), transactional: false, wall_ms: 0, records }.encode()?;
     if plain.len() < COMPRESSED_FROM_BYTES {
         return Some(plain);

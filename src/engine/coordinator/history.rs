@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::CoordinatorState;
 use super::offsets::OffsetKey;
 use super::rows::{RowKey, RowValue};
-use crate::history::{self, Cause, Entry, Gap, Span, Spans, WaitingRecord};
+use crate::history::{self, Cause, Entry, Gap, Span, Spans, WaitingRow};
 use crate::known_bugs::{Bug, is_in};
 use crate::layered::Layered;
 use crate::log::epochs::topic_id_text;
@@ -17,8 +17,10 @@ use crate::txn::lost::TxnRecords;
 use crate::txn::{StagedOffset, Txn};
 use crate::{Now, Offset, Outcome, PartitionId, SortedMap, TransactionalId};
 
-/// The memory of a waiting record beside its JSON.
-const RECORD_BYTES: usize = 128;
+/// The memory of a waiting row beside its JSON.
+const ROW_BYTES: usize = 128;
+/// A row of this size takes no further entry, because each one copies it.
+const FULL_ROW_BYTES: usize = 16 << 10;
 /// Waiting records take at most the reserve divided by this, so that on a full disk most of it is left for decisions.
 const RESERVE_DIVISOR: u64 = 8;
 /// A small reserve must not cost a healthy broker its entries.
@@ -26,7 +28,7 @@ const LEAST_LIMIT_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum HistoryRow {
-    Waiting(Arc<WaitingRecord>),
+    Waiting(Arc<WaitingRow>),
     /// It takes the place of the last record that was written, so that no order is used again.
     Unbroken {
         /// Whether a power cut can lose records that count as written.
@@ -55,8 +57,10 @@ pub enum Interruption {
 pub(super) struct History {
     /// `None` while the history is off.
     recording: Option<Recording>,
-    waiting: Layered<u64, Arc<WaitingRecord>>,
+    waiting: Layered<u64, Arc<WaitingRow>>,
     tally: Layered<(), Tally>,
+    /// The last row, while further entries may join it. It is not stored yet.
+    open_row: Option<Arc<WaitingRow>>,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -70,11 +74,13 @@ struct Tally {
 
 impl History {
     pub(super) fn commit(&mut self) {
+        self.open_row = None;
         self.waiting.commit();
         self.tally.commit();
     }
 
     pub(super) fn discard(&mut self) {
+        self.open_row = None;
         self.waiting.discard();
         self.tally.discard();
     }
@@ -83,16 +89,17 @@ impl History {
         self.tally.get(&()).copied().unwrap_or_default()
     }
 
-    fn add(&mut self, record: Arc<WaitingRecord>) {
+    fn add(&mut self, record: Arc<WaitingRow>) {
         let before = self.tally();
-        let bytes = before.bytes.saturating_add(bytes_of(&record));
+        let replaced = self.waiting.get(&record.order).map_or(0, |row| bytes_of(row));
+        let bytes = before.bytes.saturating_add(bytes_of(&record)).saturating_sub(replaced);
         self.tally.put((), Tally { bytes, last_gap: record.is_gap().then_some(record.order), ..before });
         self.waiting.put(record.order, record);
     }
 }
 
-fn bytes_of(record: &WaitingRecord) -> usize {
-    record.json.len().saturating_add(RECORD_BYTES)
+fn bytes_of(record: &WaitingRow) -> usize {
+    record.json.len().saturating_add(ROW_BYTES)
 }
 
 /// Startup.
@@ -132,7 +139,7 @@ impl CoordinatorState {
             Interruption::PowerCut | Interruption::Stop => unbroken.is_none().then_some(Gap::NotRecorded),
         };
         if let Some(gap) = gap {
-            self.add_record(recording, gap.into_json(), now);
+            self.add_row(recording, gap.into_json(), now);
         }
         if let Some((order, is_relaxed)) = self.history.tally().unbroken
             && is_relaxed != recording.is_relaxed
@@ -145,7 +152,7 @@ impl CoordinatorState {
     /// Removes all rows of the history.
     pub(super) fn forget_history(&mut self) {
         for order in self.history.waiting.iter().map(|(order, _)| *order).collect::<Vec<u64>>() {
-            self.remove_record(order);
+            self.remove_row(order);
         }
         self.move_unbroken(None);
     }
@@ -222,7 +229,7 @@ impl CoordinatorState {
         let Some(recording) = self.history.recording else { return true };
         match entry.into_json() {
             Ok(json) if self.history.tally().bytes < self.max_waiting_bytes(recording) => {
-                self.add_record(recording, json, now);
+                self.add_entry(recording, json, now);
                 true
             }
             Ok(_) | Err(_) => {
@@ -246,19 +253,39 @@ impl CoordinatorState {
             && self.history.tally().last_gap.is_none()
             && !is_in(Bug::EntryDroppedSilently)
         {
-            self.add_record(recording, Gap::NoSpace.into_json(), now);
+            self.add_row(recording, Gap::NoSpace.into_json(), now);
         }
     }
 
-    fn add_record(&mut self, Recording { incarnation, is_relaxed, .. }: Recording, json: Vec<u8>, now: Now) {
+    fn add_entry(&mut self, recording: Recording, json: Vec<u8>, now: Now) {
+        let open =
+            self.history.open_row.take().filter(|row| row.wall_ms == now.wall_ms && row.json.len() < FULL_ROW_BYTES);
+        self.history.open_row = Some(match open {
+            Some(row) => self.put_waiting(WaitingRow { json: [&*row.json, b"\n", &json].concat().into(), ..*row }),
+            None => self.add_row(recording, json, now),
+        });
+    }
+
+    fn add_row(
+        &mut self,
+        Recording { incarnation, is_relaxed, .. }: Recording,
+        json: Vec<u8>,
+        now: Now,
+    ) -> Arc<WaitingRow> {
+        self.close_history_row();
         if self.history.tally().unbroken.is_none() {
             let order = self.next_order();
             self.move_unbroken(Some((order, is_relaxed)));
         }
         let order = self.next_order();
-        let record = Arc::new(WaitingRecord { order, incarnation, wall_ms: now.wall_ms, json: json.into() });
-        self.rows.put(RowKey::History(order), Some(RowValue::History(HistoryRow::Waiting(Arc::clone(&record)))));
-        self.history.add(record);
+        self.put_waiting(WaitingRow { order, incarnation, wall_ms: now.wall_ms, json: json.into() })
+    }
+
+    fn put_waiting(&mut self, row: WaitingRow) -> Arc<WaitingRow> {
+        let row = Arc::new(row);
+        self.rows.put(RowKey::History(row.order), Some(RowValue::History(HistoryRow::Waiting(Arc::clone(&row)))));
+        self.history.add(Arc::clone(&row));
+        row
     }
 
     fn move_unbroken(&mut self, unbroken: Option<(u64, bool)>) {
@@ -275,8 +302,13 @@ impl CoordinatorState {
 
 /// Passing records on.
 impl CoordinatorState {
-    /// Iterates in order over the waiting records whose order is at least `from`.
-    pub fn waiting_records(&self, from: u64) -> impl Iterator<Item = &Arc<WaitingRecord>> {
+    /// Call this before rows are passed on, because an entry that joined one of them afterwards would never be written.
+    pub fn close_history_row(&mut self) {
+        self.history.open_row = None;
+    }
+
+    /// Iterates in order over the waiting rows whose order is at least `from`.
+    pub fn waiting_rows(&self, from: u64) -> impl Iterator<Item = &Arc<WaitingRow>> {
         self.history.waiting.range(from, |_| true).map(|(_, record)| record)
     }
 
@@ -285,18 +317,19 @@ impl CoordinatorState {
     }
 
     /// Removes as many records below this order as fit in a turn. They must be on disk in the topic.
-    pub fn remove_written_records(&mut self, end: u64) {
-        let written = self.waiting_records(0).map(|record| record.order).take_while(|order| *order < end);
+    pub fn remove_written_rows(&mut self, end: u64) {
+        let written = self.waiting_rows(0).map(|record| record.order).take_while(|order| *order < end);
         let written: Vec<u64> = written.take(self.portions().visits_per_turn).collect();
         for order in &written {
-            self.remove_record(*order);
+            self.remove_row(*order);
         }
         if let (Some(last), Some((_, is_relaxed))) = (written.last(), self.history.tally().unbroken) {
             self.move_unbroken(Some((*last, is_relaxed)));
         }
     }
 
-    fn remove_record(&mut self, order: u64) {
+    fn remove_row(&mut self, order: u64) {
+        self.history.open_row.take_if(|open| open.order == order);
         let Some(record) = self.history.waiting.get(&order) else { return };
         let before = self.history.tally();
         let bytes = before.bytes.saturating_sub(bytes_of(record));

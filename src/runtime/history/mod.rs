@@ -7,7 +7,7 @@ pub mod task;
 
 use std::sync::Arc;
 
-use oncelog_engine::history::WaitingRecord;
+use oncelog_engine::history::WaitingRow;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::{PartitionId, Refusal};
 
@@ -28,7 +28,7 @@ pub trait HistoryCalls {
     async fn last_key(&self, part: PartitionId) -> Result<Option<Vec<u8>>, Refusal>;
 
     /// Returns when the records are on disk. After an error, they are not stored or the broker is stopping.
-    async fn append(&self, part: PartitionId, records: Vec<Arc<WaitingRecord>>) -> Result<(), Refusal>;
+    async fn append(&self, part: PartitionId, records: Vec<Arc<WaitingRow>>) -> Result<(), Refusal>;
 }
 
 pub struct HistoryWriter<C> {

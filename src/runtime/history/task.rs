@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use oncelog_engine::batch::Header;
 use oncelog_engine::batch::check::TimestampType;
 use oncelog_engine::catalog::is_valid_topic_id;
-use oncelog_engine::history::{self, WaitingRecord};
+use oncelog_engine::history::{self, WaitingRow};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{PartitionId, Refusal};
 
@@ -107,7 +107,7 @@ impl HistoryCalls for OnBroker {
         .await
     }
 
-    async fn append(&self, part: PartitionId, records: Vec<Arc<WaitingRecord>>) -> Result<(), Refusal> {
+    async fn append(&self, part: PartitionId, records: Vec<Arc<WaitingRow>>) -> Result<(), Refusal> {
         let bytes = self.blocking(move |_| history::batch_of(&records).ok_or(Refusal::MessageTooLarge)).await?;
         let header = Header::read(&bytes).ok_or(Refusal::CorruptMessage)?;
         let timestamp_type = TimestampType::CreateTime;

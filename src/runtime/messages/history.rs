@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use oncelog_engine::PartitionId;
-use oncelog_engine::history::WaitingRecord;
+use oncelog_engine::history::WaitingRow;
 
 /// With `written_end`, the writer reports that the records below that order are on disk in the topic.
 #[derive(Debug, Clone)]
@@ -23,6 +23,6 @@ pub enum HistoryCommand {
 pub struct TakenRecords {
     /// The records belong to this partition, and not to one that replaces it after a reset.
     pub part: Option<PartitionId>,
-    pub records: Vec<Arc<WaitingRecord>>,
+    pub records: Vec<Arc<WaitingRow>>,
     pub has_more: bool,
 }

@@ -9,7 +9,7 @@ use oncelog_engine::coordinator::offsets::StoredOffset;
 use oncelog_engine::fields::{Reader, Writer};
 use oncelog_engine::group::GroupOverrides;
 use oncelog_engine::group::share::{Cause, DeadRun, Fate, GivenUp, PendingBatch, WindowRow};
-use oncelog_engine::history::WaitingRecord;
+use oncelog_engine::history::WaitingRow;
 use oncelog_engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
 use oncelog_engine::txn::lost::{AbortedOffset, Stage, TxnRecords, UnfinishedTxn};
 use oncelog_engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
@@ -308,12 +308,13 @@ fn put_no_markers(out: &mut Writer, id: &str, producer: Producer, wall_ms: i64) 
     out.u8(outcome_byte(Outcome::Abort)).count(0).i64(wall_ms);
 }
 
+/// Entries are much alike, and SQLite writes a row's bytes three times before it is gone. So they are compressed.
 pub(super) fn put_history(out: &mut Writer, row: &HistoryRow) {
     let nobody = Producer { id: -1, epoch: -1 };
     match row {
         HistoryRow::Waiting(record) => {
             put_no_markers(out, HISTORY_ID, nobody, record.wall_ms);
-            out.u8(0).i32(record.incarnation).blob(&record.json);
+            out.u8(0).i32(record.incarnation).blob(&lz4_flex::compress_prepend_size(&record.json));
         }
         HistoryRow::Unbroken { is_relaxed } => {
             put_no_markers(out, HISTORY_ID, nobody, 0);
@@ -325,8 +326,9 @@ pub(super) fn put_history(out: &mut Writer, row: &HistoryRow) {
 fn history(from: &mut Reader<'_>, order: u64, wall_ms: i64) -> Option<HistoryRow> {
     match from.u8()? {
         0 => {
-            let record = WaitingRecord { order, incarnation: from.i32()?, wall_ms, json: from.blob()?.into() };
-            Some(HistoryRow::Waiting(Arc::new(record)))
+            let incarnation = from.i32()?;
+            let json = lz4_flex::decompress_size_prepended(from.blob()?).ok()?.into();
+            Some(HistoryRow::Waiting(Arc::new(WaitingRow { order, incarnation, wall_ms, json })))
         }
         1 => Some(HistoryRow::Unbroken { is_relaxed: from.u8()? == 1 }),
         _ => None,

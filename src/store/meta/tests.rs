@@ -555,13 +555,13 @@ fn a_clients_user_follows_the_fields_that_earlier_releases_read() {
 #[test]
 fn rows_of_the_history_come_back_and_begin_like_a_decision_with_an_id_and_no_markers() {
     use oncelog_engine::coordinator::history::HistoryRow;
-    use oncelog_engine::history::WaitingRecord;
+    use oncelog_engine::history::WaitingRow;
     let bytes = |put: &dyn Fn(&mut Writer)| {
         let mut out = Writer::versioned(0);
         put(&mut out);
         out.finish().split_off(1)
     };
-    let waiting = WaitingRecord { order: 41, incarnation: 3, wall_ms: 0, json: (*b"{}").into() };
+    let waiting = WaitingRow { order: 41, incarnation: 3, wall_ms: 0, json: (*b"{}").into() };
     let decision = PendingMarkers {
         id: "__transactions".into(),
         number: 0,

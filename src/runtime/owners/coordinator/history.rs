@@ -10,7 +10,7 @@ use super::{Coordinator, CoordinatorTurn, Effects};
 use crate::events::Event;
 use crate::messages::{HistoryCommand, Outgoing, Reply, TakenRecords};
 
-/// A batch ends with the record that takes it to this size.
+/// A batch ends with the row that takes it to this size.
 const BATCH_BYTES: usize = 256 << 10;
 
 /// What the coordinator knows of the history's writer.
@@ -41,7 +41,7 @@ impl Coordinator {
                 self.history.writer = Some(to);
             }
             HistoryCommand::Resume { last_key } => {
-                let last = self.state.waiting_records(0).find(|record| record.key().as_bytes() == last_key);
+                let last = self.state.waiting_rows(0).find(|row| last_key.starts_with(row.key_prefix().as_bytes()));
                 effects.reply(to, Reply::HistoryOrder(last.map_or(0, |record| record.order + 1)));
             }
             HistoryCommand::Take { written_end } => {
@@ -52,10 +52,11 @@ impl Coordinator {
         }
     }
 
-    fn take_records(&self) -> TakenRecords {
+    fn take_records(&mut self) -> TakenRecords {
+        self.state.close_history_row();
         let mut taken = TakenRecords { part: self.history_partition(), records: Vec::new(), has_more: false };
         let mut bytes = 0;
-        for record in self.state.waiting_records(self.history.written_end) {
+        for record in self.state.waiting_rows(self.history.written_end) {
             if bytes >= BATCH_BYTES {
                 taken.has_more = true;
                 break;
@@ -68,7 +69,7 @@ impl Coordinator {
 
     fn backlog(&self) -> Range<u64> {
         let start = self.history.written_end;
-        start..self.state.waiting_records(start).last().map_or(start, |last| last.order + 1)
+        start..self.state.waiting_rows(start).last().map_or(start, |last| last.order + 1)
     }
 
     fn history_partition(&self) -> Option<PartitionId> {
@@ -76,14 +77,14 @@ impl Coordinator {
     }
 
     /// Whether rows are left whose records are in the topic.
-    pub(super) fn has_written_records(&self) -> bool {
-        self.state.waiting_records(0).next().is_some_and(|first| first.order < self.history.written_end)
+    pub(super) fn has_written_rows(&self) -> bool {
+        self.state.waiting_rows(0).next().is_some_and(|first| first.order < self.history.written_end)
     }
 
     /// Call this after the turn's commit.
     pub(super) fn wake_history_writer(&mut self, turn: &mut CoordinatorTurn) {
         let end = self.history.written_end;
-        if let Some(to) = self.history.writer.take_if(|_| self.state.waiting_records(end).next().is_some()) {
+        if let Some(to) = self.history.writer.take_if(|_| self.state.waiting_rows(end).next().is_some()) {
             turn.at_once.push(Outgoing::Reply(to, Reply::HistoryPartition(self.history_partition())));
         }
     }

@@ -305,7 +305,7 @@ impl Coordinator {
         let dead_letter_writer = self.dead_letter_writer.take_if(|_| self.state.owes_letters());
         turn.held.extend(woken.into_iter().chain(dead_letter_writer).map(|to| Outgoing::Reply(to, Reply::Done)));
         self.wake_history_writer(&mut turn);
-        if self.remove_by_mono_ms.is_none() && self.has_written_records() {
+        if self.remove_by_mono_ms.is_none() && self.has_written_rows() {
             self.remove_by_mono_ms = Some(now.mono_ms.saturating_add(REMOVE_DELAY_MS));
         }
         if self.state.is_sweeping() {
@@ -461,7 +461,7 @@ impl Coordinator {
             if by <= now.mono_ms || steps.iter().any(|step| matches!(step, Step::Decide(_))) {
                 self.remove_by_mono_ms = None;
                 steps.extend(self.completed.drain(..).map(Step::RemoveCompleted));
-                steps.extend(self.has_written_records().then_some(Step::RemoveWritten));
+                steps.extend(self.has_written_rows().then_some(Step::RemoveWritten));
             }
         }
     }
@@ -563,7 +563,7 @@ impl Coordinator {
             Step::GroupTimer(id) => effects.reply_group(self.state.expire_group(id, now)),
             Step::LockTimer(key) => self.expire_locks(key, now, effects),
             Step::RemoveCompleted(decision_id) => self.state.remove_pending_markers(*decision_id),
-            Step::RemoveWritten => self.state.remove_written_records(self.history.written_end),
+            Step::RemoveWritten => self.state.remove_written_rows(self.history.written_end),
             Step::RetireMarker(decision_id, part) => {
                 self.state.retire_marker(*decision_id, *part);
                 effects.after_commit.push(AfterCommit::Retired(*part, *decision_id));

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use oncelog_engine::batch::contents::Contents;
 use oncelog_engine::batch::samples::assemble;
-use oncelog_engine::history::{self, WaitingRecord};
+use oncelog_engine::history::{self, WaitingRow};
 use oncelog_engine::{PartitionId, Refusal, ReplyTo, TopicId};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::build::HistorySetting;
@@ -27,7 +27,7 @@ const FEW_BYTES: usize = 700;
 enum Request {
     Command(Command),
     LastKey(PartitionId),
-    Append(PartitionId, Vec<Arc<WaitingRecord>>),
+    Append(PartitionId, Vec<Arc<WaitingRow>>),
 }
 
 enum Answer {
@@ -62,7 +62,7 @@ impl HistoryCalls for Counter<Request, Answer> {
         Ok(key)
     }
 
-    async fn append(&self, part: PartitionId, records: Vec<Arc<WaitingRecord>>) -> Result<(), Refusal> {
+    async fn append(&self, part: PartitionId, records: Vec<Arc<WaitingRow>>) -> Result<(), Refusal> {
         self.granted(Request::Append(part, records)).await.map(drop)
     }
 }
@@ -201,7 +201,7 @@ impl Run {
         for _ in 0..1_000 {
             writer.act(&mut self.harness);
             self.harness.run_for(300);
-            if self.harness.coordinator().waiting_records(0).next().is_none() {
+            if self.harness.coordinator().waiting_rows(0).next().is_none() {
                 let reasons = Reasons { may_lack_space: *may_lack_space, restores, damaged: damaged.clone() };
                 let part = self.harness.catalog.history().and_then(|topic| topic.part(0));
                 self.harness.load(part.expect("P6: there is no history"));
