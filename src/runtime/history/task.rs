@@ -108,7 +108,8 @@ impl HistoryCalls for OnBroker {
     }
 
     async fn append(&self, part: PartitionId, records: Vec<Arc<WaitingRow>>) -> Result<(), Refusal> {
-        let bytes = self.blocking(move |_| history::batch_of(&records).ok_or(Refusal::MessageTooLarge)).await?;
+        // This takes a few milliseconds at most. In the blocking pool it would keep every thread there alive, with its memory.
+        let bytes = history::batch_of(&records).ok_or(Refusal::MessageTooLarge)?;
         let header = Header::read(&bytes).ok_or(Refusal::CorruptMessage)?;
         let timestamp_type = TimestampType::CreateTime;
         let batch = Batch { header, bytes, id: None, durable: true, timestamp_type, protocol: TxnProtocol::Classic };
