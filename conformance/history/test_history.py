@@ -7,8 +7,6 @@ import pytest
 from checks import WAIT_S, until
 from confluent_kafka import Consumer
 from harness.toolchains import shell
-from launch import ENVIRONMENT
-
 from history.transfers import (
     HISTORY,
     TOPICS,
@@ -21,6 +19,7 @@ from history.transfers import (
     read_committed,
     transfer,
 )
+from launch import ENVIRONMENT
 
 FAULTS = 6
 COMMITS_BETWEEN_FAULTS = 20
