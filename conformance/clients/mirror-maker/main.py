@@ -75,7 +75,7 @@ def copy() -> str:
     feed()
     mirror.start()
     figures = verify()
-    check(source.read(HISTORY) != [], "the source has no history")
+    check(not source.admin.list_topics(HISTORY, WAIT_S).topics[HISTORY].error, "the source has no history")
     copies = [name for name in target.admin.list_topics(timeout=WAIT_S).topics if name.startswith("source.")]
     same("copied topics", [COPY], [name for name in copies if not name.endswith(".internal")])
     return f"{figures}, {source.aborted(TOPIC)} aborted ones left out"
