@@ -34,6 +34,7 @@ const LOCAL: &[(&str, &[&str])] = &[
             "repair::",
             "restored::",
             "verify::a_backup",
+            "history::a_restore",
             "compaction::no_segment_is_replaced_during_a_backup",
             "compaction::the_latest_committed_value_stays",
             "security::stored::changes_are_audited_and_survive_a_kill_and_a_backup",
