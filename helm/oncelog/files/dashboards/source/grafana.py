@@ -211,7 +211,19 @@ def series(title, description, queries, unit="short", width=12, stack=False, at=
 
 def with_console_link(made: dict[str, object], title: str, page: str) -> dict[str, object]:
     """Links a panel to a page of the console."""
-    return {**made, "links": [{"targetBlank": True, "title": title, "url": f"${{console:raw}}/#/{page}"}]}
+    link = {
+        "asDropdown": False,
+        "icon": "external link",
+        "includeVars": False,
+        "keepTime": False,
+        "tags": [],
+        "targetBlank": True,
+        "title": title,
+        "tooltip": "",
+        "type": "link",
+        "url": f"${{console:raw}}/#/{page}",
+    }
+    return {**made, "links": [link]}
 
 
 def bars(title, description, query, unit="short", width=12, at=None, height=8):
