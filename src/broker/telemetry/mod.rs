@@ -1,6 +1,7 @@
 //! Sets up logging to standard error, and tracing if a collector is configured.
 
 mod collector;
+mod escaping;
 mod export;
 mod level;
 mod request;
@@ -14,7 +15,7 @@ use std::sync::Arc;
 
 use opentelemetry::trace::TracerProvider;
 use opentelemetry_sdk::trace::{SdkTracer, SdkTracerProvider};
-use tracing::Subscriber;
+use tracing::{Metadata, Subscriber};
 use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::fmt;
 use tracing_subscriber::fmt::writer::MakeWriterExt;
@@ -22,6 +23,7 @@ use tracing_subscriber::layer::{Layer, SubscriberExt};
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
 
+use escaping::EscapedJson;
 use export::SpanCounts;
 pub use level::{LevelError, LogLevel, TemporaryLevel};
 use oncelog_config::{Config, Log, LogFormat};
@@ -70,12 +72,15 @@ fn lines<S>(log: &Log, throttle: Arc<Throttle>, in_spans: bool) -> Box<dyn Layer
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
 {
-    let writer = MakeWriterExt::with_filter(io::stderr, move |line| throttle.admits(line));
+    let admits = move |line: &Metadata<'_>| throttle.admits(line);
     // A line that cannot be written is dropped. Reporting it would write to the same closed pipe, and that panics.
-    let lines = fmt::layer().with_writer(writer).log_internal_errors(false);
+    let lines = fmt::layer().log_internal_errors(false);
     match log.format {
-        LogFormat::Text => Box::new(lines.with_ansi(io::stderr().is_terminal())),
+        LogFormat::Text => Box::new(
+            lines.with_writer(MakeWriterExt::with_filter(io::stderr, admits)).with_ansi(io::stderr().is_terminal()),
+        ),
         LogFormat::Json => {
+            let lines = lines.with_writer(MakeWriterExt::with_filter(|| EscapedJson(io::stderr()), admits));
             Box::new(lines.json().flatten_event(true).with_current_span(in_spans).with_span_list(!in_spans))
         }
     }
