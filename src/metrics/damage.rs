@@ -1,10 +1,10 @@
 //! The scrub, and the partitions in which it or a read has found damage.
 
-use parking_lot::Mutex;
-use prometheus::{Error, Gauge, GaugeVec, IntCounter};
+use prometheus::{Error, Gauge, IntCounter};
 
 use oncelog_engine::TopicName;
 
+use super::pairs::PairFamily;
 use super::series::Registrar;
 use super::topics::{CAP, OTHER};
 use super::{Metrics, seconds};
@@ -13,9 +13,7 @@ use super::{Metrics, seconds};
 pub(super) struct Damage {
     scrubbed_bytes: IntCounter,
     scrub_finished: Gauge,
-    partitions: GaugeVec,
-    /// The topics and partitions that have a series.
-    shown: Mutex<Vec<[String; 2]>>,
+    partitions: PairFamily<Gauge>,
 }
 
 impl Damage {
@@ -26,14 +24,14 @@ impl Damage {
                 "scrub_finished_timestamp_seconds",
                 "When the scrub last finished reading all partitions, as a Unix timestamp; 0 if it never has",
             )?,
-            partitions: registrar.open_gauges(
+            partitions: registrar.open_pairs(
                 "partition_damaged",
                 "1 for each partition in which damage was found",
-                &["topic", "partition"],
+                ["topic", "partition"],
+                Gauge::with_opts,
             )?,
-            shown: Mutex::default(),
         };
-        damage.partitions.get_metric_with_label_values(&[OTHER, ""])?;
+        damage.partitions.get([OTHER, ""])?;
         Ok(damage)
     }
 }
@@ -54,18 +52,15 @@ impl Metrics {
     /// Replaces the damaged partitions. Fails only on a wrong label count, which would be a bug in this file.
     pub fn set_damaged_partitions(&self, damaged: &[(TopicName, i32)]) -> Result<(), Error> {
         let family = &self.damage.partitions;
-        let mut shown = self.damage.shown.lock();
         let labels = |(topic, index): &(TopicName, i32)| [topic.as_str().to_owned(), index.to_string()];
         let now: Vec<_> = damaged.iter().take(CAP).map(labels).collect();
         // A series that stays is never removed, so that a concurrent scrape cannot miss it.
-        shown
-            .iter()
-            .filter(|labels| !now.contains(labels))
-            .try_for_each(|labels| family.remove_label_values(labels))?;
-        now.iter().try_for_each(|labels| family.get_metric_with_label_values(labels).map(|series| series.set(1.0)))?;
+        family.retain(|labels| *labels == [OTHER, ""] || now.contains(labels));
+        for [topic, index] in &now {
+            family.get([topic, index])?.set(1.0);
+        }
         let others = u32::try_from(damaged.len().saturating_sub(CAP)).unwrap_or(u32::MAX);
-        family.get_metric_with_label_values(&[OTHER, ""])?.set(f64::from(others));
-        *shown = now;
+        family.get([OTHER, ""])?.set(f64::from(others));
         Ok(())
     }
 }

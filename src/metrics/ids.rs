@@ -1,12 +1,14 @@
 //! The few series that name a transactional id: the oldest open transactions, and the ids that are fenced repeatedly.
 
 use std::cmp::Reverse;
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 use parking_lot::Mutex;
-use prometheus::{Error, GaugeVec};
+use prometheus::{Error, Gauge, GaugeVec};
 
 use oncelog_engine::{Producer, SortedMap, SortedSet, TopicName, TransactionalId};
 
+use super::pairs::PairFamily;
 use super::series::Registrar;
 use super::{Metrics, seconds};
 
@@ -36,10 +38,10 @@ pub struct OldTransaction {
 
 #[derive(Debug)]
 pub(super) struct Ids {
-    age: GaugeVec,
-    time_left: GaugeVec,
-    held: GaugeVec,
-    blocks: GaugeVec,
+    age: PairFamily<Gauge>,
+    time_left: PairFamily<Gauge>,
+    held: PairFamily<Gauge>,
+    blocks: PairFamily<Gauge>,
     fencings: GaugeVec,
     /// The key is the id's label. The coordinator takes this lock, so it is not held while a scrape is gathered.
     counted: Mutex<SortedMap<String, RecentFencings>>,
@@ -80,10 +82,20 @@ impl Ids {
         let blocks = "1 for the oldest of the old transactions that block a topic, for up to ten topics";
         let fencings = "Producers fenced in the last five minutes, for up to ten ids that are fenced repeatedly";
         Ok(Self {
-            age: registrar.open_gauges("old_transaction_age_seconds", age, &labels)?,
-            time_left: registrar.open_gauges("old_transaction_time_left_seconds", time_left, &labels)?,
-            held: registrar.open_gauges("old_transaction_held_records", held, &labels)?,
-            blocks: registrar.open_gauges("old_transaction_blocks_topic", blocks, &["transactional_id", "topic"])?,
+            age: registrar.open_pairs("old_transaction_age_seconds", age, labels, Gauge::with_opts)?,
+            time_left: registrar.open_pairs(
+                "old_transaction_time_left_seconds",
+                time_left,
+                labels,
+                Gauge::with_opts,
+            )?,
+            held: registrar.open_pairs("old_transaction_held_records", held, labels, Gauge::with_opts)?,
+            blocks: registrar.open_pairs(
+                "old_transaction_blocks_topic",
+                blocks,
+                ["transactional_id", "topic"],
+                Gauge::with_opts,
+            )?,
             fencings: registrar.open_gauges("transactional_id_recent_fencings", fencings, &["transactional_id"])?,
             counted: Mutex::default(),
             lock: Mutex::default(),
@@ -132,26 +144,23 @@ impl Metrics {
     pub fn set_named_ids(&self, old: &[OldTransaction], mono_ms: i64) -> Result<(), Error> {
         let ids = &self.ids;
         let _held = ids.lock.lock();
-        for family in [&ids.age, &ids.time_left, &ids.held, &ids.blocks, &ids.fencings] {
-            family.reset();
+        for family in [&ids.age, &ids.time_left, &ids.held, &ids.blocks] {
+            family.retain(|_| false);
         }
-        let mut named = SortedSet::new();
+        ids.fencings.reset();
         let mut topics = SortedSet::new();
         for txn in old.iter().take(MAX_NAMED_IDS) {
             let id = label(txn.id.as_str());
             for topic in txn.topics.iter() {
                 if topics.len() < MAX_NAMED_IDS && topics.insert(topic.clone()) {
-                    ids.blocks.get_metric_with_label_values(&[id.as_str(), topic.as_str()])?.set(1.0);
+                    ids.blocks.get([id.as_str(), topic.as_str()])?.set(1.0);
                 }
             }
-            // Of two ids that differ only after the cut, the older transaction is shown.
-            if named.insert(id.clone()) {
-                let client_id = label(&txn.client_id);
-                let labels = [id.as_str(), client_id.as_str()];
-                ids.age.get_metric_with_label_values(&labels)?.set(seconds(txn.age_ms));
-                ids.time_left.get_metric_with_label_values(&labels)?.set(seconds(txn.time_left_ms));
-                ids.held.get_metric_with_label_values(&labels)?.set(txn.held_records as f64);
-            }
+            let client_id = label(&txn.client_id);
+            let labels = [id.as_str(), client_id.as_str()];
+            ids.age.get(labels)?.set(seconds(txn.age_ms));
+            ids.time_left.get(labels)?.set(seconds(txn.time_left_ms));
+            ids.held.get(labels)?.set(txn.held_records as f64);
         }
         for (id, count) in ids.most_fenced(mono_ms) {
             ids.fencings.get_metric_with_label_values(&[id.as_str()])?.set(f64::from(count));
@@ -160,7 +169,8 @@ impl Metrics {
     }
 }
 
-/// Clients choose these names freely, and one label that is too long or cannot be parsed fails a whole scrape.
+/// Clients choose these names freely, and one label that is too long or cannot be parsed fails a whole scrape. A name that
+/// has to be changed ends with its hash, so that two names never share a label.
 fn label(name: &str) -> String {
     let mut label = String::new();
     for (position, character) in name.chars().enumerate() {
@@ -169,6 +179,11 @@ fn label(name: &str) -> String {
             break;
         }
         label.push(if character.is_control() { char::REPLACEMENT_CHARACTER } else { character });
+    }
+    if label != name {
+        let mut hasher = DefaultHasher::new();
+        name.hash(&mut hasher);
+        label = format!("{label} #{:016x}", hasher.finish());
     }
     label
 }

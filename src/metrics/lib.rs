@@ -33,6 +33,7 @@ mod damage;
 mod groups;
 mod ids;
 mod labels;
+mod pairs;
 mod requests;
 mod rounds;
 mod security;
@@ -48,7 +49,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use prometheus::proto::MetricType;
-use prometheus::{Encoder, Error, Gauge, IntCounter, IntCounterVec, IntGauge, Registry, TextEncoder};
+use prometheus::{Encoder, Error, Gauge, IntCounter, IntGauge, Registry, TextEncoder};
 
 pub use cluster::ClusterGauges;
 pub use groups::{GroupGauges, GroupLag};
@@ -150,7 +151,7 @@ struct Fetches {
     counted_evictions: Mutex<u64>,
     held: IntCounter,
     aborted_ranges: IntCounter,
-    aborted_records: IntCounterVec,
+    aborted_records: pairs::PairFamily<IntCounter>,
 }
 
 impl Metrics {
@@ -250,14 +251,13 @@ impl Metrics {
     /// Counts aborted records that a consumer was sent, by its topic and client id, or among the others.
     pub fn aborted_records_read(&self, reader: Option<(&TopicName, &str)>, records: u64) {
         let labels = reader.map_or([OTHER; 2], |(topic, client_id)| [topic.as_str(), client_id]);
-        if let Ok(series) = self.fetches.aborted_records.get_metric_with_label_values(&labels) {
+        if let Ok(series) = self.fetches.aborted_records.get(labels) {
             series.inc_by(records);
         }
     }
 
     pub fn forget_aborted_reader(&self, topic: &TopicName, client_id: &str) {
-        // An error means that it has no series.
-        drop(self.fetches.aborted_records.remove_label_values(&[topic.as_str(), client_id]));
+        self.fetches.aborted_records.retain(|labels| *labels != [topic.as_str(), client_id]);
     }
 
     pub fn connection_opened(&self, listener: &ListenerName) {
@@ -299,12 +299,13 @@ impl Metrics {
 impl Fetches {
     fn new(registrar: &Registrar) -> Result<Self, Error> {
         let held = "Partitions for which a read_committed fetch returned nothing because of an open transaction";
-        let aborted_records = registrar.open_counters(
+        let aborted_records = registrar.open_pairs(
             "aborted_records_read_total",
             "Aborted records sent to consumers; to hide them, set isolation.level=read_committed in the consumer or on the topic",
-            &["topic", "client_id"],
+            ["topic", "client_id"],
+IntCounter::with_opts,
         )?;
-        aborted_records.get_metric_with_label_values(&[OTHER; 2])?;
+        aborted_records.get([OTHER; 2])?;
         Ok(Self {
             aborted_records,
             sessions: registrar.int_gauge("fetch_sessions", "Open fetch sessions")?,

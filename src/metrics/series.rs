@@ -11,6 +11,7 @@ use prometheus::{
 use oncelog_engine::SortedSet;
 
 use super::labels::Label;
+use super::pairs::PairFamily;
 
 /// Creates metrics and registers them with the prefix `oncelog_`.
 #[derive(Debug)]
@@ -117,6 +118,16 @@ impl Registrar {
     /// The caller must bound the number of label values.
     pub(super) fn open_gauges(&self, name: &str, help: &str, labels: &[&str]) -> Result<GaugeVec, Error> {
         self.add(GaugeVec::new(opts(name, help), labels)?)
+    }
+
+    pub(super) fn open_pairs<M: Collector + Clone + 'static>(
+        &self,
+        name: &str,
+        help: &str,
+        labels: [&'static str; 2],
+        new_series: fn(Opts) -> Result<M, Error>,
+    ) -> Result<PairFamily<M>, Error> {
+        self.add(PairFamily::new(opts(name, help), labels, new_series)?)
     }
 
     /// The caller must bound the number of label values.

@@ -317,6 +317,20 @@ fn state_gauges_are_hidden_until_they_are_set() {
 }
 
 #[test]
+fn labels_that_spell_alike_have_series_of_their_own() {
+    let metrics = metrics();
+    metrics.set_damaged_partitions(&[("t".into(), 11), ("t1".into(), 1)]).unwrap();
+    metrics.aborted_records_read(Some((&"t".into(), "11")), 1);
+    metrics.aborted_records_read(Some((&"t1".into(), "1")), 1);
+    let ones =
+        |name: &str| series(&metrics).iter().filter(|(key, value)| key.starts_with(name) && **value > 0.0).count();
+    assert_eq!([ones("oncelog_partition_damaged"), ones("oncelog_aborted_records_read_total")], [2, 2]);
+    metrics.forget_aborted_reader(&"t".into(), "11");
+    metrics.set_damaged_partitions(&[("t1".into(), 1)]).unwrap();
+    assert_eq!([ones("oncelog_partition_damaged"), ones("oncelog_aborted_records_read_total")], [1, 1]);
+}
+
+#[test]
 fn topics_beyond_the_cap_share_one_series() {
     let metrics = metrics();
     let lag = |records: i64| StableLag { records, seconds: 0.5 };

@@ -98,7 +98,7 @@ fn an_id_is_named_while_it_is_fenced_again_and_again() {
 #[test]
 fn ids_are_cut_and_stay_text_unless_they_are_switched_off() {
     let long = "ä".repeat(200);
-    let all = ["a\\\"\\\\\u{fffd}\u{fffd}<b> 33".to_owned(), format!("{long}… 22")];
+    let all = ["a\\\"\\\\\u{fffd}\u{fffd}<b> #".to_owned(), format!("{long}… #"), format!("{long}… #")];
     for (is_on, expected) in [(true, &all[..]), (false, &[])] {
         let (broker, clock) = start(Some(is_on));
         let mut client = broker.connect();
@@ -108,7 +108,33 @@ fn ids_are_cut_and_stay_text_unless_they_are_switched_off() {
             hang(&mut client, id, "t");
             clock.advance(11_000);
         }
-        assert_eq!(named(&broker, "age_seconds"), expected);
+        let before_hash = |line: &String| line.split_inclusive('#').next().unwrap().to_owned();
+        assert_eq!(named(&broker, "age_seconds").iter().map(before_hash).collect::<Vec<_>>(), expected);
         assert_eq!(named(&broker, "").is_empty(), !is_on);
+    }
+}
+
+#[test]
+fn names_that_spell_alike_have_series_of_their_own() {
+    let (broker, clock) = start(None);
+    let long = "x".repeat(300);
+    let (first, second) = (format!("{long}1"), format!("{long}2"));
+    let names = [
+        ("job-1", "12", "1t"),
+        ("job-11", "2", "t"),
+        (&first, "", "u"),
+        (&second, "", "v"),
+        ("a\n", "", "w"),
+        ("a\t", "", "x"),
+    ];
+    for (id, client_id, topic) in names {
+        let mut client = broker.connect().named(Some(client_id));
+        assert_eq!(client.create_topic(topic, 1), 0);
+        hang(&mut client, id, topic);
+    }
+    clock.advance(11_000);
+    for metric in ["age_seconds", "time_left", "held_records", "blocks_topic"] {
+        let found: std::collections::BTreeSet<String> = named(&broker, metric).into_iter().collect();
+        assert_eq!(found.len(), names.len(), "{metric}: {found:?}");
     }
 }
