@@ -1,5 +1,6 @@
 //! What `oncelog produce` and `oncelog consume` need because they may run for a long time.
 
+use std::cell::LazyCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -41,10 +42,11 @@ pub(super) async fn retrying<T>(
     timeout: Duration,
     mut request: impl AsyncFnMut() -> Result<T, ClientError>,
 ) -> Result<T, ClientError> {
-    let deadline = Instant::now() + timeout;
+    // The time counts from the first failure, because the process may have been suspended during the first try.
+    let deadline = LazyCell::new(|| Instant::now() + timeout);
     loop {
         match request().await {
-            Err(failure) if failure.may_pass() && Instant::now() < deadline => sleep(RETRY_PAUSE).await,
+            Err(failure) if failure.may_pass() && Instant::now() < *deadline => sleep(RETRY_PAUSE).await,
             result => return result,
         }
     }

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::io;
 use std::ops::RangeInclusive;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -189,7 +189,7 @@ impl Connection {
                 sleep_until(end).await;
             }
             let request_timeout = self.request_timeout;
-            let pending = timeout(request_timeout, async {
+            let pending = within_running_time(request_timeout, async {
                 let sent = async {
                     self.stream.write_all(&frame).await?;
                     self.stream.flush().await
@@ -200,9 +200,9 @@ impl Connection {
                 sent.map(|()| response)
             });
             let mut response = match pending.await {
-                Err(_) => return Err(ClientError::TimedOut { what, after: request_timeout }),
-                Ok(Err(error)) => return Err(classify_io_error(what, error)),
-                Ok(Ok(response)) => response,
+                None => return Err(ClientError::TimedOut { what, after: request_timeout }),
+                Some(Err(error)) => return Err(classify_io_error(what, error)),
+                Some(Ok(response)) => response,
             };
             let header = ResponseHeader::decode(&mut response, header_version);
             if header.map_err(|error| unreadable(what, &error))?.correlation_id != id {
@@ -211,6 +211,17 @@ impl Connection {
             Ok(response)
         })
     }
+}
+
+/// Waits in ten parts. While the process is suspended, as by Ctrl-Z, only one of them runs out.
+async fn within_running_time<T>(limit: Duration, work: impl Future<Output = T>) -> Option<T> {
+    let mut work = pin!(work);
+    for _ in 0..10 {
+        if let Ok(done) = timeout(limit / 10, &mut work).await {
+            return Some(done);
+        }
+    }
+    None
 }
 
 pub(super) fn unreadable(what: &'static str, error: &dyn Display) -> ClientError {

@@ -8,6 +8,8 @@ use serde_json::{Value, json};
 
 use crate::broker::TestBroker;
 use crate::commands::told;
+use crate::operators::series;
+use crate::process::child::now;
 use crate::process::child::{eventually, output_of, run};
 use crate::process::oncelog;
 use crate::quotas;
@@ -251,6 +253,26 @@ fn members_of_one_group_follow_their_own_topics_until_they_are_stopped() {
         assert!(eventually("the member's end", || member.try_wait().unwrap()).success(), "{topic}");
         assert_eq!(broker.connect().offset_fetch("g", topic, 0, true), (0, 1), "{topic}");
     }
+}
+
+#[test]
+fn a_consumer_that_was_suspended_beyond_its_timeout_goes_on() {
+    let broker = TestBroker::start();
+    assert_eq!(finish(start(&broker, "produce t", "before")).0, 0);
+    let mut consumer = start(&broker, "consume t --follow --timeout 3s", "");
+    let mut lines = BufReader::new(consumer.stdout.take().unwrap()).lines();
+    assert_eq!(lines.next().unwrap().unwrap(), "before");
+    let fetches = || series(&broker, "oncelog_requests_total{api=\"Fetch\"}");
+    let before = fetches();
+    eventually("a Fetch that waits", || (fetches() > before).then_some(()));
+    signal(&consumer, Signal::STOP);
+    let stopped = now();
+    eventually("the end of its timeout", || (stopped.elapsed().as_secs() > 3).then_some(()));
+    signal(&consumer, Signal::CONT);
+    assert_eq!(finish(start(&broker, "produce t", "after")).0, 0);
+    assert_eq!(lines.next().unwrap().unwrap(), "after");
+    signal(&consumer, Signal::INT);
+    consumer.wait().unwrap();
 }
 
 #[test]
