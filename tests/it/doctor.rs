@@ -6,6 +6,9 @@ use oncelog_config::ListenerName;
 use tempfile::TempDir;
 
 use crate::broker::TestBroker;
+use crate::commands::told;
+use crate::faults::cause;
+use crate::operators::txn;
 use crate::process::child::{Said, free_port, run};
 use crate::process::oncelog;
 
@@ -129,5 +132,18 @@ fn flags_that_cannot_be() {
         let said = run(oncelog(dir.path()).args(line.split(' ')));
         assert_eq!(said.code, Some(2), "{line}: {said:?}");
         assert!(said.stderr.contains(sentence), "{line}: {said:?}");
+    }
+}
+
+#[test]
+fn a_failed_transaction_leaves_nothing_behind() {
+    for api in ["InitProducerId", "Produce", "TxnOffsetCommit"] {
+        let broker = TestBroker::with(|config| config.faults.enabled = true);
+        cause(&broker, &format!("error?api={api}&error=INVALID_REQUEST"));
+        fails(&broker.address().to_string(), &["--transaction"], &["INVALID_REQUEST"]);
+        for line in ["topic list", "group list"] {
+            assert!(!told(&broker, line).contains("oncelog-doctor"), "{api}: {line}");
+        }
+        assert!(!txn(broker.admin(), &["list"]).1.contains("Ongoing"), "{api}");
     }
 }

@@ -8,6 +8,7 @@ use oncelog_client::{Bootstrap, ClientError, Cluster, Isolation, OffsetSpec, Par
 use oncelog_engine::SortedMap;
 
 use super::report::Report;
+use crate::cli::broker::{GROUP_ID_NOT_FOUND, UNKNOWN_TOPIC_OR_PARTITION};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The broker aborts a transaction that this command leaves open after this time.
@@ -32,7 +33,12 @@ impl Trial {
     /// Runs the trial and reports unexpected results.
     pub(super) async fn run(&self, report: &mut Report<'_>) {
         report.heading("a transaction".to_owned());
-        if let Err(failure) = self.steps(report).await {
+        let mut producer = None;
+        if let Err(failure) = self.steps(&mut producer, report).await {
+            if let Some(mut producer) = producer {
+                // If there is nothing to abort or the abort fails too, the first failure is the one to report.
+                drop(producer.end(false).await);
+            }
             let sentence = format!("a transaction does not go through: {failure}");
             report.fail(failure, sentence);
         }
@@ -42,20 +48,21 @@ impl Trial {
         Cluster::connect(&self.bootstrap, "oncelog-doctor", REQUEST_TIMEOUT).await
     }
 
-    async fn steps(&self, report: &mut Report<'_>) -> Result<(), ClientError> {
+    async fn steps(&self, producer: &mut Option<Producer>, report: &mut Report<'_>) -> Result<(), ClientError> {
         let mut watch = Stopwatch(Instant::now());
         let mut cluster = self.connect().await?;
         cluster.ensure_topic(&self.name, 2, &[]).await?;
         report.ok(format!("topic {} with two partitions {}", self.name, watch.lap()));
-        let mut producer = Producer::transactional(self.connect().await?, &self.name, TIMEOUT_MS).await?;
+        let producer = producer.insert(Producer::transactional(self.connect().await?, &self.name, TIMEOUT_MS).await?);
         report.ok(format!("producer of the same transactional.id {}", watch.lap()));
 
-        self.write(&mut producer, "committed", 1).await?;
+        // No marker follows either offset, so groups.offsets_skip_markers does not change them.
+        self.write(producer, "committed", 0).await?;
         self.expect(&mut cluster, Isolation::ReadCommitted, &[], report).await?;
         report.ok(format!("records in both and an offset of the group written {}", watch.lap()));
         producer.end(true).await?;
         report.ok(format!("committed {}", watch.lap()));
-        self.write(&mut producer, "aborted", 2).await?;
+        self.write(producer, "aborted", 2).await?;
         producer.end(false).await?;
         report.ok(format!("a second transaction aborted {}", watch.lap()));
 
@@ -75,11 +82,11 @@ impl Trial {
         }
         let [first, _] = &self.parts;
         match cluster.committed(&self.name, first).await? {
-            Some(1) => report.ok(format!("the group's offset is the committed one {}", watch.lap())),
+            Some(0) => report.ok(format!("the group's offset is the committed one {}", watch.lap())),
             other => {
                 let found = other.map_or("none".to_owned(), |offset| offset.to_string());
-                let sentence = format!("offset 1 was committed in a transaction, and the group has {found}");
-                report.fail(format!("the group's offset is {found}, not 1"), sentence);
+                let sentence = format!("offset 0 was committed in a transaction, and the group has {found}");
+                report.fail(format!("the group's offset is {found}, not 0"), sentence);
             }
         }
         Ok(())
@@ -119,8 +126,11 @@ impl Trial {
     pub(super) async fn clean(&self, report: &mut Report<'_>) {
         let removed = async {
             let mut cluster = self.connect().await?;
-            cluster.delete_group(&self.name).await?;
-            cluster.delete_topic(&self.name).await
+            // A trial that has failed may have created only one of them, or neither.
+            let results = [cluster.delete_group(&self.name).await, cluster.delete_topic(&self.name).await];
+            let is_absent =
+                |failure: &ClientError| matches!(failure.code(), Some(GROUP_ID_NOT_FOUND | UNKNOWN_TOPIC_OR_PARTITION));
+            results.into_iter().filter_map(Result::err).find(|failure| !is_absent(failure)).map_or(Ok(()), Err)
         };
         match removed.await {
             Ok(()) => report.ok("topic and group are removed"),
