@@ -21,6 +21,8 @@ use crate::names::saved_from;
 pub struct DroppedSegments {
     pub segments: u64,
     pub bytes: u64,
+    /// The largest timestamp of their records. It is known if they have expired by age, or were written in this run.
+    pub newest_ms: Option<i64>,
 }
 
 /// Whether dropped segments still have files to delete.
@@ -158,7 +160,8 @@ impl Log {
             self.dropped.push_back(Arc::clone(segment));
         }
         let bytes = gone.iter().fold(0_u64, |sum, segment| sum.saturating_add(segment.bytes()));
-        DroppedSegments { segments: as_u64(gone.len()), bytes }
+        let newest_ms = gone.iter().filter_map(|segment| segment.known_largest_ms()).max();
+        DroppedSegments { segments: as_u64(gone.len()), bytes, newest_ms }
     }
 
     /// Deletes the files of up to `most` dropped segments without flushing the directory. [`Log::open`] removes any

@@ -298,6 +298,14 @@ impl Segment {
         }
     }
 
+    /// Returns the largest timestamp, if that needs no read.
+    pub(super) fn known_largest_ms(&self) -> Option<i64> {
+        match *self.largest.lock() {
+            Largest::Known(largest) => largest.map(|(timestamp, _)| timestamp),
+            Largest::Unknown => None,
+        }
+    }
+
     /// Has a replicated disk download what [`largest`](Self::largest) will read.
     pub(super) fn prefetch_largest(&self) {
         if self.disk().is_replicated() && matches!(*self.largest.lock(), Largest::Unknown) {

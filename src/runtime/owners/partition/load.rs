@@ -105,6 +105,7 @@ impl PartitionOwner {
             producers,
             early_seals: SortedSet::new(),
             moving: None,
+            expiry: None,
             preparing: None,
             memory: MemoryState::InSync,
             marker_end: 0,

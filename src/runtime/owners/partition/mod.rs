@@ -90,6 +90,8 @@ pub struct PartitionOwner {
     early_seals: SortedSet<(i64, u64)>,
     /// A new log start that is not stored yet.
     moving: Option<Offset>,
+    /// The config by which the last check has found segments expired.
+    expiry: Option<&'static str>,
     preparing: Option<compact::Preparing>,
     memory: MemoryState,
     /// The offset after the last marker that this process has written.

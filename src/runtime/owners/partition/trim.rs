@@ -10,6 +10,7 @@
 //! Messages connect the steps, so appends do not wait for the whole sequence.
 
 use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_engine::log::Retention;
 use oncelog_engine::{Now, Offset, Refusal, ReplyTo};
 use oncelog_store::StoreError;
 use oncelog_store::log::{DroppedSegments, FilesLeft, RecoveryPoint};
@@ -24,6 +25,9 @@ const UNLINKED_AT_ONCE: usize = 4;
 impl PartitionOwner {
     /// Begins to move the log start past the expired segments, and to delete those that are below it already.
     pub(super) fn retain(&mut self, now: Now, buffer: &mut TurnBuffer) -> Result<(), StoreError> {
+        if self.moving.is_none() {
+            self.expiry = None;
+        }
         // Deleted records go only with their whole segment, which further appends would keep alive.
         if self.log.active_base() < self.engine.log_start() {
             self.roll_soon(now, buffer)?;
@@ -50,6 +54,11 @@ impl PartitionOwner {
     fn expired(&mut self, now: Now, buffer: &TurnBuffer) -> Result<Option<Offset>, StoreError> {
         let Some(retention) = &self.source.retention else { return Ok(None) };
         let expired = self.log.expired(retention, self.stable_end(), now.wall_ms)?;
+        if expired.is_some() {
+            let by_size =
+                self.log.expired(&Retention { age_ms: None, ..*retention }, self.stable_end(), now.wall_ms)?;
+            self.expiry = Some(if by_size >= expired { "retention.bytes" } else { "retention.ms" });
+        }
         let Some(end) = expired.filter(|end| *end == self.log.next_offset()) else {
             return Ok(expired);
         };
@@ -201,12 +210,16 @@ impl PartitionOwner {
         turn.at_once.extend(to.map(|to| Outgoing::Reply(to, Reply::LogStart(log_start))));
         // After a roll since the request, a segment that no snapshot covers may be below the start. It must stay.
         let covered = self.source.row.point.map_or(0, |point| point.snapshot_at);
-        let DroppedSegments { segments, bytes } = self.log.drop_below(log_start.min(covered));
+        let DroppedSegments { segments, bytes, newest_ms } = self.log.drop_below(log_start.min(covered));
         if segments > 0 {
             self.settings.events.metrics().segments_removed(segments, bytes);
             let part = self.part.0;
             let dir = self.source.dir.display();
-            tracing::info!(part, %dir, log_start, segments, bytes, "segments removed");
+            let expiry = self.expiry.filter(|_| to.is_none());
+            let reason = expiry.unwrap_or("DeleteRecords");
+            let newest = newest_ms.filter(|ms| *ms >= 0).and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
+            let newest_timestamp = newest.map(|time| time.to_string());
+            tracing::info!(part, %dir, log_start, segments, bytes, reason, newest_timestamp, "segments removed");
             self.unlink(turn);
         }
     }
