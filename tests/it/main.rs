@@ -59,6 +59,7 @@ mod produce_files;
 mod quotas;
 mod recovery;
 mod recreated_topics;
+mod refusals;
 mod released;
 mod repair;
 mod restored;

@@ -19,5 +19,6 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     if verdict.is_ok() {
         stuck_producer::await_offsets(&call.peer.state, id);
     }
-    Ok(Handled::of_body(AddOffsets::response(call.version, Codes::new(ctx, call).of(verdict.err()))))
+    let code = Codes::new(ctx, call).in_group(group).in_transaction(Some(transactional_id)).of(verdict.err());
+    Ok(Handled::of_body(AddOffsets::response(call.version, code)))
 }

@@ -32,9 +32,15 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     call.trace(TraceFact::Producer(request.producer));
     call.trace_partitions(request.partitions());
     let found = resolve_all(&ctx.broker.catalog(), request.partitions(), call.rights(ctx).topics(Operation::Write));
-    let mut codes = Codes::new(ctx, call);
-    Ok(Handled::of_body(match found.map_err(Vec::into_iter) {
-        Err(mut verdicts) => request.response(call.version, || codes.of(verdicts.next().flatten())),
+    let mut codes = Codes::new(ctx, call).in_transaction(Some(request.transactional_id));
+    Ok(Handled::of_body(match found {
+        Err(verdicts) => {
+            let mut refused = request.partitions().zip(verdicts);
+            request.response(call.version, || match refused.next() {
+                Some(((topic, index), Some(refusal))) => codes.at(topic, Some(index), refusal, None),
+                Some((_, None)) | None => codes.of(None),
+            })
+        }
         Ok(found) => {
             let id = call.transactional_id(request.transactional_id);
             let addition = Addition::of_parts(found);

@@ -20,26 +20,27 @@ const UNCHANGED: i32 = -1;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: ConsumerGroupHeartbeatRequest = call.decode()?;
+    let group = GroupId::from(request.group_id.as_str());
     if !ctx.config.groups.offers(GroupType::Consumer) {
         let message =
             "group.protocol=consumer is switched off by groups.protocols (group.coordinator.rebalance.protocols).";
-        return refuse(ctx, call, Refusal::UnsupportedVersion, Some(message.to_owned()));
+        return refuse(ctx, call, &group, Refusal::UnsupportedVersion, Some(message.to_owned()));
     }
-    let group = GroupId::from(request.group_id.as_str());
     let mut heartbeat = heartbeat(call, request);
     // From version 1 on, the client chooses its member id.
     if call.version == 0 && heartbeat.sender.epoch == 0 && heartbeat.sender.member.is_empty() {
         heartbeat.sender.member = ctx.broker.new_member_id("consumer");
     }
     let permissions = || ctx.broker.reader().permissions(call.peer.principal(), call.peer.address.ip());
-    match ctx.broker.consumer_heartbeat(group, heartbeat, permissions).await {
+    match ctx.broker.consumer_heartbeat(group.clone(), heartbeat, permissions).await {
         Ok(reply) => call.encode(&to_response(reply)),
-        Err(error) => refuse(ctx, call, error.refusal, error.message),
+        Err(error) => refuse(ctx, call, &group, error.refusal, error.message),
     }
 }
 
-fn refuse(ctx: &Ctx, call: &Call, refusal: Refusal, message: Option<String>) -> HandlerResult {
-    let response = ConsumerGroupHeartbeatResponse::default().with_error_code(Codes::new(ctx, call).of(Some(refusal)));
+fn refuse(ctx: &Ctx, call: &Call, group: &GroupId, refusal: Refusal, message: Option<String>) -> HandlerResult {
+    let code = Codes::new(ctx, call).in_group(group.as_str()).because(refusal, message.as_deref());
+    let response = ConsumerGroupHeartbeatResponse::default().with_error_code(code);
     call.encode(&response.with_error_message(message.map(StrBytes::from_string)))
 }
 

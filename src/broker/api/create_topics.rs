@@ -59,7 +59,10 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
             let message = format!("Topic '{name}' collides with another: the names differ only in '.' and '_'.");
             failure(name, codes.of(Some(Refusal::InvalidTopic)), message)
         }
-        Err((refusal, message)) => failure(name, codes.of(Some(refusal)), message),
+        Err((refusal, message)) => {
+            let code = codes.at(&name, None, refusal, Some(&message));
+            failure(name, code, message)
+        }
     });
     let response = CreateTopicsResponse::default().with_topics(topics.collect());
     call.encode(&response)

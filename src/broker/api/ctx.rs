@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
-use oncelog_metrics::Metrics;
 use oncelog_runtime::reading::FetchReader;
 use parking_lot::Mutex;
 
 use oncelog_config::{Config, ListenerName};
 use oncelog_engine::coordinator::clients::TxnClient;
+use oncelog_engine::history::READER_CLIENT_ID;
 use oncelog_engine::{Refusal, SortedSet, TransactionalId};
 use oncelog_runtime::audit::Author;
 use oncelog_runtime::broker::Broker;
@@ -22,6 +22,7 @@ use oncelog_wire::guard::earlier::{Earlier, is_rewritten, rewrite};
 use oncelog_wire::{Api, codes};
 
 use super::allotment::Wait;
+use super::refusal_log::Subject;
 use super::rights::RightsCache;
 use super::service::{Handled, Incoming, MAX_REMEMBERED_ID_BYTES, Peer};
 use super::traces::{Trace, TraceFact};
@@ -128,6 +129,13 @@ impl Call {
         };
         let first = self.peer.state.txn_client.get_or_init(new);
         Some(if first.client_id.as_deref() == self.client_id.as_deref() { Arc::clone(first) } else { new() })
+    }
+
+    /// Whether the client is one of oncelog's commands. They read what their user asks for, and are no application to advise.
+    pub(super) fn is_own_command(&self) -> bool {
+        const CLIENT_IDS: [&str; 5] =
+            ["oncelog", "oncelog-admin", "oncelog-doctor", "oncelog-import", READER_CLIENT_ID];
+        self.client_id.as_deref().is_some_and(|client_id| CLIENT_IDS.contains(&client_id))
     }
 
     pub(super) fn author(&self) -> Author {
@@ -248,29 +256,55 @@ impl Ctx {
     }
 }
 
-/// Maps the refusals of one response to error codes. Metrics count each kind of refusal once per response.
+/// Maps the refusals of one response to error codes. Metrics count each kind of refusal once per response. A refusal is
+/// also logged if its group, transactional id or topic is named.
 pub(super) struct Codes<'a> {
-    metrics: &'a Metrics,
+    reader: &'a FetchReader,
     call: &'a Call,
+    subject: Subject<'a>,
     counted: SortedSet<Refusal>,
 }
 
 impl<'a> Codes<'a> {
     pub(super) fn new(ctx: &'a Ctx, call: &'a Call) -> Self {
-        Self::counted_in(ctx.broker.metrics(), call)
+        Self::counted_in(ctx.broker.reader(), call)
     }
 
-    pub(super) fn counted_in(metrics: &'a Metrics, call: &'a Call) -> Self {
-        Self { metrics, call, counted: SortedSet::new() }
+    pub(super) fn counted_in(reader: &'a FetchReader, call: &'a Call) -> Self {
+        Self { reader, call, subject: Subject::default(), counted: SortedSet::new() }
+    }
+
+    pub(super) fn in_group(mut self, group: &'a str) -> Self {
+        self.subject.group = Some(group);
+        self
+    }
+
+    pub(super) fn in_transaction(mut self, transactional_id: Option<&'a str>) -> Self {
+        self.subject.transactional_id = transactional_id;
+        self
     }
 
     /// Returns the error code, or 0 for `None`.
     pub(super) fn of(&mut self, refusal: Option<Refusal>) -> i16 {
-        let Some(refusal) = refusal else { return codes::NONE };
+        refusal.map_or(codes::NONE, |refusal| self.because(refusal, None))
+    }
+
+    /// Returns the error code of a refusal whose cause may be known.
+    pub(super) fn because(&mut self, refusal: Refusal, cause: Option<&str>) -> i16 {
+        self.refuse(self.subject, refusal, cause)
+    }
+
+    /// The same for a topic, or one of its partitions.
+    pub(super) fn at(&mut self, topic: &str, partition: Option<i32>, refusal: Refusal, cause: Option<&str>) -> i16 {
+        self.refuse(Subject { topic: Some(topic), partition, ..self.subject }, refusal, cause)
+    }
+
+    fn refuse(&mut self, subject: Subject<'_>, refusal: Refusal, cause: Option<&str>) -> i16 {
         if self.counted.insert(refusal) {
-            self.metrics.request_refused(self.call.api.key(), refusal);
+            self.reader.metrics().request_refused(self.call.api.key(), refusal);
             self.call.trace(TraceFact::Refused(refusal));
         }
+        subject.log(self.reader, self.call, refusal, cause);
         self.call.code(refusal)
     }
 

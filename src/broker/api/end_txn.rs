@@ -20,6 +20,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     if outcome == Outcome::Abort && verdict == Ok(producer) {
         ctx.broker.aborts().record(producer.id, call.peer.connection);
     }
-    let verdict = verdict.map_err(|refusal| Codes::new(ctx, call).of(Some(refusal)));
+    let verdict =
+        verdict.map_err(|refusal| Codes::new(ctx, call).in_transaction(Some(transactional_id)).of(Some(refusal)));
     Ok(Handled::of_body(EndTxn::response(call.version, verdict)))
 }

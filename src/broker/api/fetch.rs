@@ -47,7 +47,7 @@ pub(super) const DOWNLOAD_PAUSE: Duration = Duration::from_millis(100);
 pub(super) async fn handle(ctx: &FetchCtx<'_>, call: &Call) -> HandlerResult {
     let request: FetchRequest = call.decode()?;
     call.count_as_consumer(ctx.reader);
-    let mut codes = Codes::counted_in(ctx.reader.metrics(), call);
+    let mut codes = Codes::counted_in(ctx.reader, call);
     let mut session = match session(ctx, call, &request) {
         Ok(session) => session,
         Err(refusal) => return Ok(Handled::Response(Writer::refusal(call.version, codes.of(Some(refusal))))),
@@ -92,7 +92,7 @@ pub(super) async fn handle(ctx: &FetchCtx<'_>, call: &Call) -> HandlerResult {
     let is_denied = !rights.are_unrestricted() && found.iter().all(FetchEntry::is_denied);
     let outcomes: Vec<FetchOutcome> = found.iter().map(FetchEntry::outcome).collect();
     let orders: Vec<(u64, bool)> = found.iter().map(|entry| (entry.order, entry.is_idle)).collect();
-    let topics = topics(call, wanted, found, &mut codes);
+    let topics = topics(ctx, call, wanted, found, &mut codes);
     if let Some(cached) = session.session_mut() {
         for ((order, is_idle), outcome) in orders.into_iter().zip(&outcomes) {
             let next_order = cached.record(order, *outcome);
@@ -366,6 +366,7 @@ async fn woken(watch: &SessionWatch, deadline: Pin<&mut impl Future<Output = ()>
 
 /// Groups the results by topic and keeps their order. In a session, only changed partitions are included.
 fn topics(
+    ctx: &FetchCtx<'_>,
     call: &Call,
     wanted: Wanted<'_>,
     found: Vec<FetchEntry>,
@@ -377,7 +378,7 @@ fn topics(
         if !wanted.must_report(found.order, found.outcome()) {
             continue;
         }
-        let partition = partition(call, requested.index, found.served, codes);
+        let partition = partition(ctx, call, requested, found.served, codes);
         match topics.last_mut().filter(|(topic, _)| *topic == requested.topic) {
             Some((_, partitions)) => partitions.push(partition),
             None => topics.push((requested.topic.clone(), vec![partition])),
@@ -386,7 +387,14 @@ fn topics(
     topics
 }
 
-fn partition(call: &Call, index: i32, served: FetchData, codes: &mut Codes<'_>) -> Partition<Piece> {
+fn partition(
+    ctx: &FetchCtx<'_>,
+    call: &Call,
+    requested: &PartitionFetch,
+    served: FetchData,
+    codes: &mut Codes<'_>,
+) -> Partition<Piece> {
+    let index = requested.index;
     let preferred_replica = if let FetchData::Elsewhere { node, .. } = served { Some(node) } else { None };
     let (bounds, diverging, aborted, records) = match served {
         FetchData::Refused(refusal) => {
@@ -399,7 +407,9 @@ fn partition(call: &Call, index: i32, served: FetchData, codes: &mut Codes<'_>) 
                 Refusal::UnknownTopicOrPartition | Refusal::UnknownTopicId | Refusal::TopicAuthorizationFailed
             )
             .then(Vec::new);
-            return Partition::refused(index, codes.of(Some(reported)), aborted);
+            let catalog = ctx.reader.catalog();
+            let code = codes.at(Named::from(&requested.topic).name(&catalog), Some(index), reported, None);
+            return Partition::refused(index, code, aborted);
         }
         FetchData::Diverged { bounds, epoch, end, aborted } => {
             (bounds, Some((epoch, end)), aborted, bytes::Bytes::new().into())

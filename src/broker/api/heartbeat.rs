@@ -11,6 +11,6 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: HeartbeatRequest = call.decode()?;
     let claim = convert::claim(request.generation_id, &request.member_id, request.group_instance_id.as_ref());
     let verdict = ctx.broker.heartbeat(GroupId::from(request.group_id.as_str()), claim).await;
-    let code = Codes::new(ctx, call).of(verdict.err());
+    let code = Codes::new(ctx, call).in_group(&request.group_id).of(verdict.err());
     call.encode(&HeartbeatResponse::default().with_error_code(code))
 }

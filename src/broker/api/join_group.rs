@@ -20,9 +20,9 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let group = GroupId::from(request.group_id.as_str());
     let member = join.member.clone();
     drop(request);
-    let joined = call.parked(ctx, ctx.broker.join(group, join)).await;
+    let joined = call.parked(ctx, ctx.broker.join(group.clone(), join)).await;
     let joined = joined.unwrap_or_else(|refusal| JoinReply::refused(refusal, member));
-    let code = Codes::new(ctx, call).of(joined.refusal);
+    let code = Codes::new(ctx, call).in_group(group.as_str()).of(joined.refusal);
     call.encode(&to_response(&joined, call.version).with_error_code(code))
 }
 

@@ -72,7 +72,14 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
                     describe_topic(&topic, &placement).with_is_internal(false)
                 }
                 Ok(topic) => describe_topic(&topic, &placement),
-                Err(refusal) => absent(requested, codes.of(Some(refusal))),
+                Err(refusal) => {
+                    // A client that only asks whether a topic exists does not allow its creation.
+                    let code = match requested.name().filter(|_| request.allow_auto_topic_creation) {
+                        Some(name) => codes.at(name, None, refusal, None),
+                        None => codes.of(Some(refusal)),
+                    };
+                    absent(requested, code)
+                }
             });
             described.collect()
         }

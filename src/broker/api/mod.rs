@@ -60,6 +60,7 @@ mod offset_for_leader_epoch;
 mod offsets_readers;
 pub mod presence;
 mod produce;
+mod refusal_log;
 mod refused;
 mod rights;
 pub(crate) mod routing;

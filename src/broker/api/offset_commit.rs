@@ -33,7 +33,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
                 .await
         }
     };
-    let mut codes = Codes::new(ctx, call);
+    let mut codes = Codes::new(ctx, call).in_group(&request.group_id);
     respond(call, request.topics, &mut entries.verdicts(verdict).map(|verdict| codes.of(verdict)))
 }
 

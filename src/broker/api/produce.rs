@@ -433,33 +433,29 @@ fn respond(
     stored: Vec<Result<Produced, ProduceError>>,
     throttle_ms: i32,
 ) -> HandlerResult {
-    let mut codes = Codes::new(ctx, call);
-    if request.acks == 0 {
-        // There is no response, so an error closes the connection (T-312).
-        let mut first = None;
-        for refused in stored.iter().filter_map(|stored| stored.as_ref().err()) {
-            codes.of(Some(refused.refusal));
-            first = first.or(Some(refused.refusal));
-        }
-        let close = |refusal| Err(Close(format!("a Produce with acks=0 was refused: {refusal}")));
-        return first.map_or(Ok(Handled::Nothing), close);
-    }
-    let results = stored.into_iter().map(|stored| partition(stored, &mut codes));
-    Ok(Handled::of_body(request.response(call.version, results, throttle_ms)))
-}
-
-fn partition(stored: Result<Produced, ProduceError>, codes: &mut Codes<'_>) -> PartitionResponse {
-    match stored {
+    let mut codes = Codes::new(ctx, call).in_transaction(request.transactional_id);
+    let places = request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it.index)));
+    let mut first_refusal = None;
+    let results = stored.into_iter().zip(places).map(|(stored, (topic, index))| match stored {
         Ok(Produced { base_offset, append_time_ms, log_start }) => {
             let code = codes::NONE;
             let bad_records = Vec::new();
             PartitionResponse { code, base_offset, append_time_ms, log_start, bad_records, message: None }
         }
         Err(ProduceError { refusal, log_start, message, bad_records }) => {
-            let code = codes.of(Some(refusal));
+            first_refusal.get_or_insert(refusal);
+            let code =
+                codes.at(named(call, topic).name(&ctx.broker.catalog()), Some(index), refusal, message.as_deref());
             PartitionResponse { code, base_offset: -1, append_time_ms: -1, log_start, bad_records, message }
         }
+    });
+    if request.acks != 0 {
+        return Ok(Handled::of_body(request.response(call.version, results, throttle_ms)));
     }
+    // There is no response, so an error closes the connection (T-312).
+    results.for_each(drop);
+    first_refusal
+        .map_or(Ok(Handled::Nothing), |refusal| Err(Close(format!("a Produce with acks=0 was refused: {refusal}"))))
 }
 
 #[cfg(test)]

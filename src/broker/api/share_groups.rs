@@ -33,7 +33,9 @@ pub(super) async fn heartbeat(ctx: &Ctx, call: &Call) -> HandlerResult {
     call.encode(&match ctx.broker.share_heartbeat(request.group_id.as_str().into(), heartbeat).await {
         Ok(reply) => answered(reply),
         Err(error) => ShareGroupHeartbeatResponse::default()
-            .with_error_code(Codes::new(ctx, call).of(Some(error.refusal)))
+            .with_error_code(
+                Codes::new(ctx, call).in_group(&request.group_id).because(error.refusal, error.message.as_deref()),
+            )
             .with_error_message(error.message.map(StrBytes::from_string)),
     })
 }

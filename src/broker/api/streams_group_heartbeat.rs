@@ -20,8 +20,10 @@ const UNCHANGED: i32 = -1;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: StreamsGroupHeartbeatRequest = call.decode()?;
+    let group = request.group_id.clone();
     let response = respond(ctx, call, request).await.unwrap_or_else(|error| {
-        StreamsGroupHeartbeatResponse::refused(Codes::new(ctx, call).of(Some(error.refusal)), error.message)
+        let code = Codes::new(ctx, call).in_group(&group).because(error.refusal, error.message.as_deref());
+        StreamsGroupHeartbeatResponse::refused(code, error.message)
     });
     call.encode(&response)
 }

@@ -13,16 +13,16 @@ const NAMES_PROTOCOL: i16 = 5;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: SyncGroupRequest = call.decode()?;
+    let group = GroupId::from(request.group_id.as_str());
     let synced = if is_complete(&request, call.version) {
-        let group = GroupId::from(request.group_id.as_str());
         let sync = sync(&request);
         drop(request);
-        call.parked(ctx, ctx.broker.sync(group, sync)).await.unwrap_or_else(SyncReply::refused)
+        call.parked(ctx, ctx.broker.sync(group.clone(), sync)).await.unwrap_or_else(SyncReply::refused)
     } else {
         SyncReply::refused(Refusal::InconsistentGroupProtocol)
     };
     let response = SyncGroupResponse::default()
-        .with_error_code(Codes::new(ctx, call).of(synced.refusal))
+        .with_error_code(Codes::new(ctx, call).in_group(group.as_str()).of(synced.refusal))
         .with_protocol_type(synced.protocol_type.as_deref().map(convert::text))
         .with_protocol_name(synced.protocol.as_deref().map(convert::text))
         .with_assignment(synced.assignment);

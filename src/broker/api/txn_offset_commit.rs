@@ -33,7 +33,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         Some(_) if request.group_id.is_empty() => Err(Refusal::InvalidGroupId),
         Some(offsets) => ctx.broker.stage_offsets(stage(&request, offsets, call)).await,
     };
-    let mut codes = Codes::new(ctx, call);
+    let mut codes = Codes::new(ctx, call).in_group(&request.group_id).in_transaction(Some(&request.transactional_id));
     respond(call, request.topics, &mut entries.verdicts(verdict).map(|verdict| codes.of(verdict)))
 }
 

@@ -316,7 +316,14 @@ fn check_record(record: &Record, index: i32, rules: &Rules, findings: &mut Findi
     let earliest = rules.now_wall_ms.saturating_sub(rules.before_max_ms);
     let latest = rules.now_wall_ms.saturating_add(rules.after_max_ms);
     if record.timestamp < earliest || record.timestamp > latest {
-        let message = || format!("timestamp {} is not within {earliest} and {latest}", record.timestamp);
+        let (side, limit_ms) =
+            if record.timestamp > latest { ("after", rules.after_max_ms) } else { ("before", rules.before_max_ms) };
+        let message = || {
+            format!(
+                "timestamp {} is more than message.timestamp.{side}.max.ms ({limit_ms}) {side} the broker's time {}",
+                record.timestamp, rules.now_wall_ms
+            )
+        };
         findings.add(index, Refusal::InvalidTimestamp, message);
     }
 }

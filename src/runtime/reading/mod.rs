@@ -5,6 +5,7 @@ pub mod codec_pool;
 pub mod denials;
 pub mod fetch_sessions;
 mod inspect;
+pub mod line_limit;
 pub mod log_reads;
 mod open;
 pub mod throttling;
@@ -19,7 +20,7 @@ use oncelog_clock::Clock;
 use oncelog_config::Config;
 use oncelog_engine::access::{Access, Permissions, Policy, Principal};
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::{Offset, TopicKey, history};
+use oncelog_engine::{Offset, Refusal, TopicKey, history};
 use oncelog_metrics::Metrics;
 
 use crate::audit::Consumers;
@@ -32,6 +33,7 @@ use aborted_reads::AbortedReads;
 use codec_pool::CodecPool;
 use denials::Denials;
 use fetch_sessions::FetchSessions;
+use line_limit::LineLimit;
 use log_reads::Reads;
 use throttling::Throttling;
 
@@ -50,6 +52,8 @@ pub struct FetchReader {
     /// Set if ACLs are enforced.
     policy: Option<Policy>,
     denials: Denials,
+    /// For each cause, the names in the lines about refused requests.
+    pub refusals: LineLimit<Refusal, [String; 4]>,
     throttling: Throttling,
     consumers: Consumers,
     aborted_reads: Arc<AbortedReads>,
@@ -84,7 +88,8 @@ impl FetchReader {
             fetches: FetchSessions::of(memory.session_bytes, config.net.max_fetch_sessions),
             codec_pool: CodecPool::of(memory.unpacking_bytes),
             policy: policy_of(&config.acl),
-            denials: Denials::default(),
+            denials: Denials::new(),
+            refusals: LineLimit::new(),
             throttling: Throttling::new(config.net.quota_burst_ms()),
             consumers: Consumers::default(),
             faults: None,

@@ -2,7 +2,6 @@
 
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::fetch::Isolation;
-use oncelog_engine::history::READER_CLIENT_ID;
 use oncelog_runtime::reading::aborted_reads::SentOffsets;
 
 use super::open::FetchTarget;
@@ -26,7 +25,7 @@ pub(super) fn count(ctx: &FetchCtx<'_>, call: &Call, catalog: &Catalog, targets:
     }
     if !due.is_empty()
         && let Some(client) = call.client()
-        && client.client_id.as_deref() != Some(READER_CLIENT_ID)
+        && !call.is_own_command()
     {
         for SentOffsets { log, offsets, .. } in ctx.reader.count_aborted(due, client) {
             uncounted.put_back(log.part(), offsets);
