@@ -17,7 +17,7 @@ use oncelog_http::probe;
 use oncelog_server::Dependencies;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use crate::cli::run::{Run, UNDER_RUN, cleanup, end_like};
+use crate::cli::run::{Run, cleanup, end_like};
 use crate::cli::{Command, Credentials, backup, demo, dev_certs, doctor, fault, repair, txn, verify};
 
 const BUILD: BuildFacts = BuildFacts { revision: env!("BUILT_FROM_REVISION"), rustc: env!("BUILT_WITH_RUSTC") };
@@ -192,7 +192,7 @@ fn run_fault(args: &fault::Fault, flags: &Flags) -> Result<ExitCode, Failure> {
 }
 
 fn run_cluster(args: &cli::cluster::Cluster, flags: &Flags) -> Result<(), Failure> {
-    if std::env::var_os(UNDER_RUN).is_some() {
+    if std::env::var_os(oncelog_config::UNDER_RUN).is_some() {
         let why = "the broker of `oncelog run` is a single node, so this command could only reach a real cluster";
         return Err(ConfigError(why.to_owned()).into());
     }
@@ -299,7 +299,8 @@ fn serve(loaded: LoadedConfig) -> Result<(), Failure> {
 
 fn serve_temporarily(args: &Run, flags: Flags) -> Result<ExitCode, Failure> {
     let mut cleanup = cleanup::Cleanup::start().map_err(Failure::Run)?;
-    let LoadedConfig { config, notes, .. } = load(&Flags { temporary_dir: Some(cleanup.dir.clone()), ..flags })?;
+    let LoadedConfig { config, notes, .. } =
+        load(&Flags { temporary_dir: Some(cleanup.dir.clone()), ..args.with_port(flags) })?;
     let telemetry = telemetry::init(&config).map_err(Failure::System)?;
     for note in &notes {
         tracing::warn!("{note}");

@@ -1,36 +1,53 @@
-"""Copies orders to receipts. The arguments are `right` or `wrong`, and the group protocol."""
+"""Copies orders to receipts. The arguments are its kind, the group protocol and, without a subscription, a partition.
+
+After an abort, `right` and `no-plus-one` rewind, `merges` adds the aborted records to its next transaction, `exits` and
+`latest` end, and `wrong` goes on. All but `right` and `merges` also end when they have read their share of the input.
+"""
 
 import os
 import sys
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer
+from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer, TopicPartition
 
-rewinds = sys.argv[1] == "right"
+kind, protocol, *partition = sys.argv[1:]
 broker = {"bootstrap.servers": os.environ["ONCELOG_CLIENT_BOOTSTRAP"]}
-reading = {"group.protocol": sys.argv[2], "enable.auto.commit": False, "auto.offset.reset": "earliest"}
-consumer = Consumer({**broker, **reading, "group.id": "receipts"})
-producer = Producer({**broker, "transactional.id": "receipts-1"})
+reading = {"group.id": "receipts", "group.protocol": protocol, "enable.auto.commit": False}
+consumer = Consumer({**broker, **reading, "auto.offset.reset": "latest" if kind == "latest" else "earliest"})
+producer = Producer({**broker, "transactional.id": "-".join(["receipts", *partition])})
 producer.init_transactions()
-consumer.subscribe(["orders"])
+if partition:
+    consumer.assign([TopicPartition("orders", int(partition[0]))])
+else:
+    consumer.subscribe(["orders"])
 unread = int(os.environ["RECORDS"])
-while rewinds or unread > 0:
+kept = []
+while kind in ("right", "merges") or unread > 0:
     batch = [message for message in consumer.consume(10, 0.2) if not message.error()]
-    if not batch:
+    if not batch and not kept:
         continue
     unread -= len(batch)
     producer.begin_transaction()
     try:
-        for message in batch:
+        for message in kept + batch:
             producer.produce("receipts", key=message.key(), value=message.value())
         # Unlike the guide's loop, it also sends the positions that have not moved.
         positions = consumer.position(consumer.assignment())
+        if kind == "no-plus-one":
+            lasts = {message.partition(): message.offset() for message in batch}
+            positions = [TopicPartition("orders", index, offset) for index, offset in lasts.items()]
         producer.send_offsets_to_transaction(positions, consumer.consumer_group_metadata())
         producer.commit_transaction()
+        kept = []
     except KafkaException as failure:
         if not failure.args[0].txn_requires_abort():
             raise
         producer.abort_transaction()
-        if rewinds:
+        if kind in ("exits", "latest"):
+            break
+        if kind == "merges":
+            kept += batch
+        elif kind != "wrong":
+            unread += len(batch)
             for position in consumer.committed(consumer.assignment()):
                 position.offset = max(position.offset, OFFSET_BEGINNING)
                 consumer.seek(position)

@@ -1,7 +1,7 @@
 """Stands in for an application's tests: writes input, runs the program, and checks its output.
 
-The arguments are the program's name and its command. A right program is stopped when its output is complete, and a
-wrong one ends by itself when it has read all input.
+The arguments are the program's name and its command. A right program is stopped when its output is complete, and the
+others end by themselves. The end of the name selects the way in which it is started.
 """
 
 import os
@@ -11,6 +11,8 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from textwrap import indent
+from urllib.request import urlopen
 
 from checks import WAIT_S, CheckFailed, until
 
@@ -29,12 +31,15 @@ def save_programs_of_manual() -> None:
         blocks = re.findall(r"^```\w+\n((?:#|//) ([\w.]+): .*?)^```$", (ROOT / "docs" / page).read_text(), re.M | re.S)
         for text, name in blocks:
             Path(name).write_text(text.replace("127.0.0.1:9092", BOOTSTRAP))
+    [body] = re.findall(r"^```python\n(try:.*?)^```$", (ROOT / "docs/guide/exactly-once.md").read_text(), re.M | re.S)
+    loop = re.sub(r'(?m)^( +)producer.produce\("receipts".*\n', lambda it: indent(body, it[1]), Path("loop.py").read_text())
+    Path("poison.py").write_text("def process(value):\n    return str(int(value))\n" + loop)
     Path("balances.py").write_text((ROOT / "examples/balances.py").read_text().replace("127.0.0.1:9092", BOOTSTRAP))
 
 
 @contextmanager
-def running(command: list[str]) -> Iterator[subprocess.Popen[bytes]]:
-    with subprocess.Popen(command, stdout=sys.stderr, env={**os.environ, "RECORDS": str(len(RECORDS))}) as program:
+def running(command: list[str], records: int = len(RECORDS)) -> Iterator[subprocess.Popen[bytes]]:
+    with subprocess.Popen(command, stdout=sys.stderr, env={**os.environ, "RECORDS": str(records)}) as program:
         try:
             yield program
         finally:
@@ -51,25 +56,67 @@ def ledger(program: str) -> None:
         call("verify", "--bootstrap", BOOTSTRAP, "--wait-s", str(WAIT_S))
 
 
+def run_to_end(command: list[str], records: int = len(RECORDS)) -> None:
+    with running(command, records) as program:
+        if program.wait(WAIT_S) != 0:
+            raise CheckFailed(f"the exit code is {program.returncode}")
+
+
+def has_fetched() -> bool:
+    with urlopen(f"http://{os.environ['ONCELOG_ADMIN__BIND']}/metrics") as page:
+        return bool(re.search(rb'^oncelog_requests_total{api="Fetch"} ([3-9]|\d\d)', page.read(), re.M))
+
+
 def copier(name: str, command: list[str]) -> None:
     source, sink = ("deposits", "balances") if name == "manual-balances" else ("orders", "receipts")
     for topic in (source, sink):
         oncelog("topic", "create", topic, "--partitions", "3")
-    # The markers leave a right program's offsets one below the end, which must not look like a missing +1.
-    oncelog("produce", source, "-K", ":", "--transactional-id", "input", text="\n".join(RECORDS))
     save_programs_of_manual()
+
+    def feed() -> None:
+        # The markers leave a right program's offsets one below the end, which must not look like a missing +1.
+        oncelog("produce", source, "-K", ":", "--transactional-id", "input", text="\n".join(RECORDS))
 
     def output() -> list[str]:
         return sorted(oncelog("consume", sink, "-K", ":"))
 
-    with running(command) as program:
-        if name.endswith("wrong"):
-            is_expected = program.wait(WAIT_S) == 0 and len(output()) < len(RECORDS)
-        else:
+    def of_kind(kind: str) -> list[str]:
+        return [*command[:-2], kind, command[-1]]
+
+    if name.endswith("latest"):
+        with running(command) as program:
+            until("the program waits at the end", has_fetched)
+            feed()
+            is_expected = program.wait(WAIT_S) == 0 and not output()
+    elif name.endswith("wrong"):
+        feed()
+        run_to_end(command)
+        is_expected = len(output()) < len(RECORDS)
+    elif name.endswith("no-plus-one"):
+        feed()
+        run_to_end(command)
+        # The second start gets the last record of each partition again.
+        run_to_end(command, 3)
+        is_expected = len(output()) == len(RECORDS) + 3
+    elif name.endswith("one-exits"):
+        feed()
+        for partition in "012":
+            run_to_end([*of_kind("exits"), partition], len(oncelog("consume", source, "--partition", partition)))
+        is_expected = output() == sorted(oncelog("consume", source, "-K", ":", "--partition", "1", "--partition", "2"))
+    else:
+        if name.endswith("poison"):
+            oncelog("produce", source, "-K", ":", text="0:poison")
+        feed()
+        if name.endswith("then-right"):
+            run_to_end(of_kind(name.split("-")[2]))
+            command = of_kind("right")
+        with running(command) as program:
             until("all results", lambda: program.poll() is not None or set(output()) == set(RECORDS))
             is_expected = output() == RECORDS
-        if not is_expected:
-            raise CheckFailed(f"the exit code is {program.poll()}, and the results are {output()}")
+        if name.endswith("poison"):
+            is_expected &= oncelog("consume", "orders.dead") == ["poison"]
+    if not is_expected:
+        raise CheckFailed(f"the results are {output()}")
 
 
 if sys.argv[1] == "ledger":

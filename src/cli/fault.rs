@@ -85,7 +85,11 @@ pub(crate) enum FaultCommand {
         for_ms: Option<u64>,
     },
     /// Make each group abort one transaction, to check that its application repeats the aborted work
-    Probe,
+    Probe {
+        /// Leave this group alone; may be repeated
+        #[arg(long = "exempt-group", value_name = "GROUP")]
+        exempt_groups: Vec<String>,
+    },
     /// Print what the probe has found, and fail if an application can lose input
     Verdicts,
     /// Delete all topics, records, groups, offsets and transactions
@@ -147,7 +151,9 @@ impl FaultCommand {
         };
         let (name, parameters) = match self {
             Self::List | Self::Verdicts => return None,
-            Self::Probe => ("probe", Vec::new()),
+            Self::Probe { exempt_groups } => {
+                ("probe", exempt_groups.iter().map(|group| ("exempt_group", Some(group.clone()))).collect())
+            }
             Self::Timeout { id } => ("timeout", vec![("transactional_id", Some(id.clone()))]),
             Self::Fence { id } => ("fence", vec![("transactional_id", Some(id.clone()))]),
             Self::HoldMarkers { transactional_id, for_ms } => {

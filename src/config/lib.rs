@@ -93,6 +93,7 @@ pub use security::{CERTS_DIR, Jwks, KeyPairFiles, Mechanism, OAuth, Protocol, So
 pub use settings::*;
 pub use sources::{Environment, Origin};
 pub use syntax::certificate_host;
+pub use temporary::UNDER_RUN;
 pub use traces::{Endpoint, Ratio};
 pub use transactions::PrefixTimeout;
 pub use users::DeclaredUser;

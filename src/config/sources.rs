@@ -36,9 +36,12 @@ pub struct Environment {
 impl Environment {
     /// Reads the real environment. Variables that are not valid UTF-8 are skipped.
     pub fn of_process() -> Self {
-        let vars = std::env::vars_os()
+        let mut vars: SortedMap<String, String> = std::env::vars_os()
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
             .collect();
+        for name in vars.get(super::UNDER_RUN).cloned().unwrap_or_default().split('=') {
+            vars.remove(name);
+        }
         let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
         let mounts = std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
         let memory = available(&|path| std::fs::read_to_string(path).ok());

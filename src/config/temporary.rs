@@ -5,6 +5,9 @@ use std::path::Path;
 use super::sources::{Entry, Origin, SourceEntries, entry};
 use super::{ConfigError, console};
 
+/// An internal variable that the command of `oncelog run` gets. No variable could take the cluster of `oncelog.toml` away
+/// from it. The value lists the variables of `--env`, which are no settings. It has `=` between them, which no name can have.
+pub const UNDER_RUN: &str = "_ONCELOG_RUN";
 const FREE_PORT: &str = "127.0.0.1:0";
 
 /// Puts the broker into `dir` and on free ports. Files and variables may be meant for a real broker, so what they say
@@ -17,6 +20,7 @@ pub(super) fn isolate(sources: &mut SourceEntries, dir: &Path) -> Result<(), Con
         of_run("console.bind", FREE_PORT)?,
         of_run("faults.enabled", "true")?,
         of_run("log.level", "warn")?,
+        of_run("topics.accept_replication_factor", "true")?,
     ];
     for given in std::mem::take(&mut sources.entries) {
         let is_flag = matches!(given.origin, Origin::Flag(_));

@@ -7,11 +7,13 @@
 //! 2. A partition is settled when anybody fetches it below its first refused offset.
 //! 3. A later request that names an owed partition is refused if it goes beyond what was refused before. Otherwise it is
 //!    a retry from memory, which passes and settles its partitions.
+//! 4. If the application starts again after it has gone on without owed input, a fetch no longer clears it: the new start
+//!    finds that input only because the probe has refused the commits that would have lost it.
 
 use std::sync::Arc;
 
 use crate::coordinator::clients::TxnClient;
-use crate::{GroupId, Offset, PartitionId, SortedMap, TopicName};
+use crate::{GroupId, Offset, PartitionId, SortedMap, SortedSet, TopicName, TransactionalId};
 
 /// Beyond this, no further group or partition is probed.
 const MAX_BYTES: usize = 8 << 20;
@@ -25,16 +27,21 @@ pub struct SentOffset {
     pub part: PartitionId,
     pub topic: TopicName,
     pub index: i32,
-    /// The group's offset at that time.
+    /// The group's offset at that time, or 0 if it had none.
     pub committed: Offset,
+    pub has_committed: bool,
     pub offset: Offset,
 }
 
 /// What the coordinator has done for a group.
 #[derive(Debug, Clone)]
 pub enum Observation {
-    Refused(Vec<SentOffset>),
-    Staged(Vec<SentOffset>),
+    Refused(TransactionalId, Vec<SentOffset>),
+    Staged(TransactionalId, Vec<SentOffset>),
+    /// A transaction has committed records, and offsets that were all the group's own already.
+    WroteAgain,
+    /// A new member has asked to join.
+    Joined,
     /// A member has committed these outside a transaction.
     Committed(Vec<SentOffset>),
     Overtaken(SentOffset),
@@ -46,6 +53,8 @@ pub enum Verdict {
     Retried,
     Skipped,
     Stopped,
+    /// It has stopped, and a restart would begin at the end of the owed input.
+    RestartSkips,
     Untested,
 }
 
@@ -54,15 +63,20 @@ enum Stage {
     #[default]
     Armed,
     Refused,
-    /// After the refusal, the group has sent offsets of further input, or a plain commit has passed the owed input.
+    /// After the refusal, a commit has passed the owed input, or the refused producer has moved another partition.
     WentOn,
 }
 
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 struct RefusedOffsets {
     first: SentOffset,
     highest: Offset,
     is_owed: bool,
+    /// Whether it was owed when the application started again after it had gone on.
+    is_skipped: bool,
+    /// Whether it has no committed offset, and its consumer began at its end.
+    restarts_at_end: bool,
 }
 
 /// The probe's test of one group.
@@ -71,6 +85,9 @@ pub struct Trial {
     stage: Stage,
     /// The producer that was refused first, or else one that has sent offsets.
     pub client: Option<Arc<TxnClient>>,
+    /// The id that was refused first, and whether it has had a new producer since. The epoch cannot tell that, because
+    /// it may change with every transaction.
+    producer: Option<(TransactionalId, bool)>,
     refused: SortedMap<PartitionId, RefusedOffsets>,
     /// For each partition, the last offset with which a transaction was allowed to move it.
     pub staged: SortedMap<PartitionId, SentOffset>,
@@ -78,22 +95,27 @@ pub struct Trial {
     pub overtaken: Option<SentOffset>,
     /// A transaction's offset that a member has committed again, as automatic commits do.
     pub echoed: Option<SentOffset>,
+    /// See [`Observation::WroteAgain`].
+    pub wrote_again: bool,
 }
 
 impl Trial {
     pub fn verdict(&self) -> Verdict {
         match self.stage {
             Stage::Armed => Verdict::Untested,
+            Stage::Refused | Stage::WentOn if self.refused.values().any(|it| it.is_skipped) => Verdict::Skipped,
             Stage::Refused | Stage::WentOn if !self.owes_any() => Verdict::Retried,
+            Stage::Refused if self.refused.values().any(|it| it.is_owed && it.restarts_at_end) => Verdict::RestartSkips,
             Stage::Refused => Verdict::Stopped,
             Stage::WentOn => Verdict::Skipped,
         }
     }
 
-    /// Returns the refused offsets that are still owed, or all of them if none is.
+    /// Returns the refused offsets that are skipped or still owed, or all of them if none is.
     pub fn aborted_work(&self) -> Vec<SentOffset> {
-        let owes_any = self.owes_any();
-        let chosen = self.refused.values().filter(|refused| refused.is_owed == owes_any);
+        let is_open = |refused: &RefusedOffsets| refused.is_owed || refused.is_skipped;
+        let has_open = self.refused.values().any(is_open);
+        let chosen = self.refused.values().filter(|refused| is_open(refused) == has_open);
         chosen.map(|refused| refused.first.clone()).collect()
     }
 
@@ -109,26 +131,55 @@ impl Trial {
         sent.offset > sent.committed && self.refused.get(&sent.part).is_none_or(|refused| sent.offset > refused.highest)
     }
 
-    fn note_refused(&mut self, offsets: Vec<SentOffset>) {
-        self.stage = if self.stage == Stage::Armed { Stage::Refused } else { Stage::WentOn };
+    /// Another instance may work on while the refused one has stopped.
+    fn note_progress(&mut self, id: &TransactionalId, offsets: &[SentOffset]) {
+        let is_refused_producer = self.producer.as_ref().is_some_and(|(refused, is_new)| refused == id && !is_new);
+        if offsets.iter().any(|sent| self.goes_further(sent) && (is_refused_producer || self.owes(sent))) {
+            self.stage = Stage::WentOn;
+        }
+    }
+
+    fn note_refused(&mut self, id: TransactionalId, offsets: Vec<SentOffset>, starts: &Starts) {
+        if self.stage == Stage::Armed {
+            self.stage = Stage::Refused;
+            self.producer = Some((id, false));
+        } else {
+            self.note_progress(&id, &offsets);
+        }
         for sent in offsets.into_iter().filter(|sent| sent.offset > sent.committed) {
-            let new = || RefusedOffsets { first: sent.clone(), highest: sent.offset, is_owed: true };
+            let restarts_at_end = !sent.has_committed && starts.began_at_end(&sent);
+            let new = || RefusedOffsets {
+                first: sent.clone(),
+                highest: sent.offset,
+                is_owed: true,
+                is_skipped: false,
+                restarts_at_end,
+            };
             let refused = self.refused.entry(sent.part).or_insert_with(new);
             refused.highest = refused.highest.max(sent.offset);
             if !refused.is_owed {
                 refused.first = sent;
                 refused.is_owed = true;
+                refused.restarts_at_end = restarts_at_end;
             }
         }
     }
 
-    fn note_staged(&mut self, offsets: Vec<SentOffset>) {
+    fn note_new_start(&mut self) {
+        if self.stage == Stage::WentOn {
+            self.refused.values_mut().for_each(|refused| refused.is_skipped |= refused.is_owed);
+        }
+    }
+
+    fn note_staged(&mut self, id: &TransactionalId, offsets: Vec<SentOffset>) {
+        if self.stage == Stage::Refused {
+            self.note_progress(id, &offsets);
+        }
         for sent in offsets {
-            if self.stage == Stage::Refused && self.goes_further(&sent) {
-                self.stage = Stage::WentOn;
-            }
-            if let Some(refused) = self.refused.get_mut(&sent.part) {
+            if let Some(refused) = self.refused.get_mut(&sent.part).filter(|refused| refused.is_owed) {
+                // Nobody has fetched that input again, so the application had kept it.
                 refused.is_owed = false;
+                refused.is_skipped = false;
             }
             if sent.offset > sent.committed {
                 self.staged.insert(sent.part, sent);
@@ -139,6 +190,7 @@ impl Trial {
     fn note_committed(&mut self, offsets: Vec<SentOffset>) {
         for sent in offsets {
             let was_staged = self.staged.get(&sent.part).is_some_and(|staged| staged.offset == sent.offset);
+            self.refused.entry(sent.part).and_modify(|refused| refused.restarts_at_end = false);
             let refused = self.refused.get(&sent.part);
             let skips = refused.is_some_and(|refused| refused.is_owed && sent.offset >= refused.first.offset);
             if skips {
@@ -155,8 +207,27 @@ impl Trial {
     }
 }
 
+/// What clients have asked ListOffsets. The request names no group, so this covers all of them.
+#[derive(Debug, Clone, Default)]
+struct Starts {
+    /// The lowest end that each partition has reported.
+    ends: SortedMap<PartitionId, Offset>,
+    /// The partitions in which anything else was looked up.
+    searched: SortedSet<PartitionId>,
+}
+
+impl Starts {
+    /// A client that asked for the end when the input was there already has begun elsewhere.
+    fn began_at_end(&self, sent: &SentOffset) -> bool {
+        !self.searched.contains(&sent.part) && self.ends.get(&sent.part).is_some_and(|end| *end < sent.offset)
+    }
+}
+
 #[derive(Debug, Clone, Default)]
 pub struct Probe {
+    /// The groups that are left alone.
+    pub exempt: Vec<GroupId>,
+    starts: Starts,
     pub open: SortedMap<GroupId, Trial>,
     /// The trials whose group or topic was deleted, oldest first.
     pub closed: Vec<(GroupId, Trial)>,
@@ -164,6 +235,10 @@ pub struct Probe {
 }
 
 impl Probe {
+    pub fn without(exempt: Vec<GroupId>) -> Self {
+        Self { exempt, ..Self::default() }
+    }
+
     pub fn is_full(&self) -> bool {
         self.bytes >= MAX_BYTES
     }
@@ -182,13 +257,16 @@ impl Probe {
     pub fn record(&mut self, group: &GroupId, client: Option<Arc<TxnClient>>, observation: Observation) -> bool {
         let is_full = self.is_full();
         if !self.open.contains_key(group) {
-            if is_full || matches!(observation, Observation::Deleted) {
+            if is_full
+                || self.exempt.contains(group)
+                || matches!(observation, Observation::Deleted | Observation::Joined)
+            {
                 return false;
             }
             self.bytes = self.bytes.saturating_add(GROUP_BYTES).saturating_add(group.as_str().len());
         }
         let trial = self.open.entry(group.clone()).or_default();
-        let is_first = trial.stage == Stage::Armed && matches!(observation, Observation::Refused(_));
+        let is_first = trial.stage == Stage::Armed && matches!(observation, Observation::Refused(..));
         if is_first || trial.client.is_none() {
             trial.client = client;
         }
@@ -200,8 +278,10 @@ impl Probe {
             offsets
         };
         match observation {
-            Observation::Refused(offsets) => trial.note_refused(admit(trial, offsets)),
-            Observation::Staged(offsets) => trial.note_staged(admit(trial, offsets)),
+            Observation::Refused(id, offsets) => trial.note_refused(id, admit(trial, offsets), &self.starts),
+            Observation::Staged(id, offsets) => trial.note_staged(&id, admit(trial, offsets)),
+            Observation::WroteAgain => trial.wrote_again = true,
+            Observation::Joined => trial.note_new_start(),
             Observation::Committed(offsets) => trial.note_committed(offsets),
             Observation::Overtaken(sent) => {
                 trial.overtaken.get_or_insert(sent);
@@ -221,8 +301,30 @@ impl Probe {
         }
     }
 
+    /// `end` is the answer to a question for the partition's end, and `None` for any other question.
+    pub fn note_lookup(&mut self, part: PartitionId, end: Option<Offset>) {
+        if let Some(end) = end {
+            self.starts.ends.entry(part).or_insert(end);
+        } else {
+            self.starts.searched.insert(part);
+        }
+    }
+
+    pub fn note_new_producer(&mut self, id: &TransactionalId) {
+        for trial in self.open.values_mut() {
+            if let Some((_, is_new)) = trial.producer.as_mut().filter(|(refused, _)| refused == id) {
+                *is_new = true;
+                trial.note_new_start();
+            }
+        }
+    }
+
     /// Closes the trials that concern deleted partitions, so that their groups are probed again.
     pub fn note_deleted(&mut self, parts: &[PartitionId]) {
+        for part in parts {
+            self.starts.ends.remove(part);
+            self.starts.searched.remove(part);
+        }
         self.closed.extend(self.open.take_where(|_, trial| parts.iter().any(|part| trial.knows(*part))));
     }
 }
@@ -233,16 +335,23 @@ mod tests {
 
     #[test]
     fn a_full_probe_leaves_new_groups_alone_and_still_settles_old_ones() {
-        let sent = |part| SentOffset { part: PartitionId(part), topic: "t".into(), index: 0, committed: 0, offset: 5 };
+        let sent = |part| SentOffset {
+            part: PartitionId(part),
+            topic: "t".into(),
+            index: 0,
+            committed: 0,
+            has_committed: true,
+            offset: 5,
+        };
         let mut probe = Probe::default();
         for number in 0..5_000 {
-            probe.record(&format!("{number}").into(), None, Observation::Refused(vec![sent(0)]));
+            probe.record(&format!("{number}").into(), None, Observation::Refused("id".into(), vec![sent(0)]));
         }
         assert!(probe.is_full() && probe.open.len() < MAX_BYTES / GROUP_BYTES);
         assert!(!probe.refuses(&"new".into(), &[sent(0)]));
         let old = GroupId::from("0");
         assert!(!probe.refuses(&old, &[sent(0), sent(1)]));
-        probe.record(&old, None, Observation::Staged(vec![sent(0), sent(1)]));
+        probe.record(&old, None, Observation::Staged("id".into(), vec![sent(0), sent(1)]));
         let trial = probe.open.get(&old).unwrap();
         assert_eq!((trial.verdict(), trial.staged.len()), (Verdict::Retried, 1));
     }

@@ -1,20 +1,27 @@
 //! What the broker tells an application about its own mistakes (T-624 to T-626).
 
-use oncelog_test_support::error_codes::{ILLEGAL_GENERATION, PRODUCER_FENCED, UNKNOWN_MEMBER_ID};
+use oncelog_test_support::error_codes::{
+    GROUP_AUTHORIZATION_FAILED, ILLEGAL_GENERATION, PRODUCER_FENCED, UNKNOWN_MEMBER_ID,
+};
 use serde_json::{Value, json};
 
 use crate::broker::TestBroker;
 use crate::commands::{ask, told, told_json};
 use crate::console::{fields, open};
+use crate::diagnoses::assignment;
 use crate::faults::{by_hand, cause};
 use crate::operators::series;
+use crate::process::child::until;
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
-use crate::raw::data::Isolation::ReadCommitted;
+use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 use crate::raw::groups::reads;
 use crate::raw::http::request;
 use crate::raw::txn::{Member, txn_offset_commit_request};
-use Step::{Abort, Commit, DeleteGroup, Fault, Fetch, Operator, Plain, Refused, Rejoin, Sent, Stranger};
+use Step::{
+    Abort, Commit, Crowd, DeleteGroup, Fault, Fetch, Input, Instance, Lookup, Operator, Plain, Refused, Rejoin, Sent,
+    Stranger, Write,
+};
 
 #[derive(Debug, Clone, Copy)]
 enum Step {
@@ -34,6 +41,16 @@ enum Step {
     DeleteGroup,
     Fetch(i32, i64),
     Fault(&'static str),
+    /// The application goes on with a new producer of this transactional id.
+    Instance(&'static str),
+    /// It adds its output to the transaction.
+    Write,
+    /// It asks ListOffsets for this timestamp in partition 0.
+    Lookup(i64),
+    /// Partition 0 gets ten more records.
+    Input,
+    /// A member of another group commits many partitions. Its long name makes each take much room.
+    Crowd,
 }
 
 /// The only member of group `g`, with the transactional id `app`. Its input `in` has 30 records in each of two partitions.
@@ -41,6 +58,7 @@ struct Application<'a> {
     broker: &'a TestBroker,
     client: Client,
     member: Member,
+    id: &'static str,
     owner: Pid,
 }
 
@@ -53,13 +71,13 @@ impl<'a> Application<'a> {
         }
         let member = join(&mut client);
         let owner = open(&mut client, "app", 1);
-        Self { broker, client, member, owner }
+        Self { broker, client, member, id: "app", owner }
     }
 
     fn send(&mut self, member: &Member, offsets: &[(i32, i64)]) -> i16 {
-        assert_eq!(self.client.add_offsets("app", self.owner, "g"), 0);
+        assert_eq!(self.client.add_offsets(self.id, self.owner, "g"), 0);
         let one = |&(part, offset): &(i32, i64)| {
-            txn_offset_commit_request("app", self.owner, "g", member, ("in", part, offset))
+            txn_offset_commit_request(self.id, self.owner, "g", member, ("in", part, offset))
         };
         let request = one(&offsets[0]).with_topics(offsets.iter().flat_map(|offset| one(offset).topics).collect());
         self.client.call(3, &request).topics[0].partitions[0].error_code
@@ -75,8 +93,8 @@ impl<'a> Application<'a> {
                     self.play(what, &[Abort]);
                 }
                 Stranger => assert_eq!(self.send(&Member { id: "x".to_owned(), ..member }, TEN), UNKNOWN_MEMBER_ID),
-                Commit => self.client.end_txn_surely("app", self.owner, true),
-                Abort => self.client.end_txn_surely("app", self.owner, false),
+                Commit => self.client.end_txn_surely(self.id, self.owner, true),
+                Abort => self.client.end_txn_surely(self.id, self.owner, false),
                 Plain(offset) => assert_eq!(self.client.offset_commit("g", &member, "in", 0, offset), 0),
                 Operator(offset) => {
                     self.client.leave("g", &member);
@@ -92,6 +110,21 @@ impl<'a> Application<'a> {
                 }
                 Fetch(part, offset) => assert_eq!(self.client.fetch("in", part, offset, ReadCommitted).code, 0),
                 Fault(fault) => drop(cause(self.broker, fault)),
+                Instance(id) => {
+                    self.id = id;
+                    self.owner = self.client.owner(id);
+                }
+                Write => assert_eq!(self.client.add_partitions(self.id, self.owner, &[("t", 0)]), [0]),
+                Lookup(timestamp) => assert_eq!(self.client.list_offsets("in", 0, timestamp, ReadCommitted).0, 0),
+                Input => assert_eq!(self.client.produce("in", 0, None, &Batch::plain(10)).code, 0),
+                Crowd => {
+                    let group = "other".repeat(6_000);
+                    let member = self.client.join(&group, "consumer", &reads("wide"));
+                    assert_eq!([self.client.sync(&group, &member, &[]), self.client.create_topic("wide", 40)], [0, 0]);
+                    for part in 0..40 {
+                        assert_eq!(self.client.offset_commit(&group, &member, "wide", part, 1), 0);
+                    }
+                }
             }
         }
     }
@@ -99,7 +132,7 @@ impl<'a> Application<'a> {
 
 fn join(client: &mut Client) -> Member {
     let member = client.join("g", "consumer", &reads("in"));
-    assert_eq!(client.sync("g", &member, &[]), 0);
+    assert_eq!(client.sync("g", &member, &assignment("in", &[0, 1])), 0);
     member
 }
 
@@ -109,6 +142,9 @@ fn admin_json(broker: &TestBroker, path: &str) -> Value {
 
 const TEN: &[(i32, i64)] = &[(0, 10)];
 const TWENTY: &[(i32, i64)] = &[(0, 20)];
+const FORTY: &[(i32, i64)] = &[(0, 40)];
+const OTHER: &[(i32, i64)] = &[(1, 10)];
+const LAST: &[(i32, i64)] = &[(0, 29)];
 const BOTH: &[(i32, i64)] = &[(0, 10), (1, 10)];
 
 #[test]
@@ -133,19 +169,71 @@ fn the_probe_judges_what_follows_its_refusal() {
         ("overtaken", &[Refused(TEN), Sent(TEN), Plain(10)], "retried overtaken"),
         ("no +1", &[Refused(TEN), Fetch(0, 0), Sent(&[(0, 29), (1, 29)]), Commit], "retried missing_plus_one"),
         ("one is at its end", &[Refused(TEN), Fetch(0, 0), Sent(&[(0, 29), (1, 30)]), Commit], "retried"),
+        ("another instance works on", &[Refused(TEN), Instance("second"), Sent(OTHER)], "stopped"),
+        ("a new producer works elsewhere", &[Refused(TEN), Instance("app"), Sent(OTHER)], "stopped"),
+        ("another instance passes it", &[Refused(TEN), Instance("second"), Refused(TWENTY)], "skipped"),
+        ("a second start", &[Refused(TEN), Refused(TWENTY), Rejoin, Fetch(0, 0), Sent(TEN), Commit], "skipped"),
+        ("one without a member", &[Refused(TEN), Sent(OTHER), Commit, Instance("app"), Fetch(0, 0)], "skipped"),
+        ("a restart after an exit", &[Refused(TEN), Rejoin, Instance("app"), Fetch(0, 0), Sent(TEN)], "retried"),
+        ("carried over a join", &[Refused(TEN), Refused(TWENTY), Rejoin, Sent(TWENTY)], "retried"),
+        ("an exit from the end", &[Lookup(-1), Input, Refused(FORTY)], "stopped!"),
+        ("with a committed offset", &[Lookup(-1), Plain(30), Input, Refused(FORTY)], "stopped"),
+        ("one that it commits as it exits", &[Lookup(-1), Input, Refused(FORTY), Plain(30)], "stopped"),
+        ("both ends are asked for", &[Lookup(-2), Lookup(-1), Input, Refused(FORTY)], "stopped"),
+        ("the end is only watched", &[Lookup(-1), Refused(TEN)], "stopped"),
+        ("a rewind from the end", &[Lookup(-1), Input, Refused(FORTY), Fetch(0, 30)], "retried"),
+        (
+            "a result twice",
+            &[Refused(LAST), Sent(LAST), Commit, Write, Sent(LAST), Commit],
+            "retried missing_plus_one!",
+        ),
+        ("its abort", &[Refused(LAST), Sent(LAST), Commit, Write, Sent(LAST), Abort], "retried missing_plus_one"),
+        ("only offsets twice", &[Refused(LAST), Sent(LAST), Commit, Sent(LAST), Commit], "retried missing_plus_one"),
+        ("a result without input", &[Refused(TEN), Sent(TEN), Commit, Write, Sent(TEN), Commit], "retried"),
+        ("an exempt group", &[Fault("probe?exempt_group=x&exempt_group=g"), Sent(TEN), Plain(10)], ""),
     ];
     let (broker, _) = by_hand();
+    // A `!` marks a kind that does not always fail the run.
     for (what, steps, expected) in rows {
         cause(&broker, "reset");
         cause(&broker, "probe");
         Application::start(&broker).play(what, steps);
         let report = admin_json(&broker, "faults/probe");
         let kinds = report["findings"].as_array().unwrap().iter().map(|found| found["kind"].as_str().unwrap());
-        assert_eq!(kinds.collect::<Vec<_>>().join(" "), *expected, "T-626: {what}");
-        assert_eq!(report["failed"], expected.contains("skipped") || expected.contains("overtaken"), "{what}");
+        assert_eq!(kinds.collect::<Vec<_>>().join(" "), expected.replace('!', ""), "T-626: {what}");
+        assert_eq!(report["failed"], ["skipped", "overtaken", "!"].iter().any(|it| expected.contains(it)), "{what}");
     }
+    cause(&broker, "probe");
     cause(&broker, "reset");
     Application::start(&broker).play("a reset arms it again", &[Refused(TEN)]);
+}
+
+#[test]
+fn the_probe_refuses_a_version_without_generations_with_a_code_that_it_knows() {
+    let (broker, _) = by_hand();
+    cause(&broker, "probe");
+    let Application { mut client, owner, .. } = Application::start(&broker);
+    for version in 0..3 {
+        let group = format!("group-{version}");
+        assert_eq!(client.add_offsets("app", owner, &group), 0);
+        let request = txn_offset_commit_request("app", owner, &group, &Member::default(), ("in", 0, 10));
+        assert_eq!(client.call(version, &request).topics[0].partitions[0].error_code, GROUP_AUTHORIZATION_FAILED);
+    }
+}
+
+#[test]
+fn oncelogs_commands_are_no_readers_of_aborted_records() {
+    let broker = TestBroker::start();
+    let mut app = Application::start(&broker);
+    app.play("", &[Abort]);
+    for line in ["consume t --by-transaction", "consume t --isolation read_uncommitted", "doctor --transaction"] {
+        assert_eq!(ask(broker.address(), line).code, Some(0), "{line}");
+    }
+    assert_eq!(app.client.fetch("t", 0, 0, ReadUncommitted).code, 0);
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    let readers = || runtime.block_on(broker.running().broker.reader().aborted_reads().all_readers());
+    until("the application's read", || !readers().is_empty());
+    assert!(readers().len() == 1 && readers()[0].client.address == app.client.own_address().to_string());
 }
 
 #[test]
@@ -154,6 +242,7 @@ fn only_a_members_commit_of_uncommitted_work_is_reported() {
         ("to the offset", &[Sent(TEN), Plain(10), Plain(10)], true),
         ("past it", &[Sent(TEN), Plain(20)], true),
         ("before the offsets", &[Plain(0), Plain(10), Plain(10), Sent(TEN)], true),
+        ("beside a busy group", &[Plain(0), Plain(10), Crowd, Sent(TEN)], true),
         ("short of it", &[Sent(TEN), Plain(9)], false),
         ("after the transaction", &[Sent(TEN), Commit, Plain(10), Sent(TEN)], false),
         ("the transaction moves nothing", &[Sent(TEN), Commit, Sent(TEN), Plain(20)], false),
@@ -180,6 +269,7 @@ fn a_plain_commit_does_not_end_a_lost_commit() {
         ("a first commit of where it began", &[Plain(4), Sent(TEN)], &[Sent(TEN), Commit], 0),
         ("overtaken", &[Sent(TEN), Plain(10)], &[Sent(TWENTY), Commit], 1),
         ("overtaken by the first commit", &[Plain(10), Sent(TEN)], &[Sent(TWENTY), Commit], 1),
+        ("beside a busy group", &[Plain(10), Sent(TEN), Crowd], &[Sent(TWENTY), Commit], 1),
         ("the consumer commits as it closes", &[Sent(TEN)], &[Plain(10)], 1),
         ("the consumer goes on", &[Sent(TEN)], &[Plain(10), Plain(11), Sent(TWENTY), Commit], 1),
         ("any commit before the abort", &[Sent(TEN), Operator(10)], &[], 1),
@@ -214,7 +304,7 @@ fn an_overtaken_commit_stays_listed_across_a_restart() {
         let Application { member, owner, .. } = app;
         broker.stop();
         broker.start_again(|_| {});
-        let mut app = Application { broker: &broker, client: broker.connect(), member, owner };
+        let mut app = Application { broker: &broker, client: broker.connect(), member, id: "app", owner };
         app.play(what, &[*after, &[Fault("timeout?transactional_id=app")]].concat());
         assert_eq!(app.client.end_txn("app", app.owner, true), PRODUCER_FENCED);
         app.owner = app.client.owner("app");

@@ -1,4 +1,4 @@
-// Copies orders to receipts with franz-go. The argument is `right` or `wrong`.
+// Copies orders to receipts with franz-go. The argument is `right` or `wrong`, and a second one selects Sarama.
 package main
 
 import (
@@ -23,6 +23,12 @@ func check(err error) {
 	}
 }
 
+func records() int {
+	count, err := strconv.Atoi(os.Getenv("RECORDS"))
+	check(err)
+	return count
+}
+
 func write(client *kgo.Client, order *kgo.Record) {
 	check(client.ProduceSync(ctx, &kgo.Record{Topic: "receipts", Key: order.Key, Value: order.Value}).FirstErr())
 }
@@ -40,9 +46,7 @@ func right(session *kgo.GroupTransactSession) {
 
 // This loop ends its transactions without the session, and forgets the rewind.
 func wrong(client *kgo.Client) {
-	unread, err := strconv.Atoi(os.Getenv("RECORDS"))
-	check(err)
-	for unread > 0 {
+	for unread := records(); unread > 0; {
 		for _, order := range client.PollFetches(ctx).Records() {
 			unread--
 			check(client.BeginTransaction())
@@ -72,6 +76,9 @@ func sendOffset(client *kgo.Client, order *kgo.Record) error {
 }
 
 func main() {
+	if len(os.Args) > 2 {
+		runSarama(os.Args[1] == "right")
+	}
 	session, err := kgo.NewGroupTransactSession(
 		kgo.SeedBrokers(os.Getenv("ONCELOG_CLIENT_BOOTSTRAP")), kgo.TransactionalID(transactionalID), kgo.ConsumerGroup(group),
 		kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(200*time.Millisecond),

@@ -36,9 +36,12 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         let part = part?;
         let query = parse_query(partition, call.version, is_repeated)?;
         let part = part.ok_or(Refusal::UnknownTopicOrPartition)?;
-        OffsetTarget { ctx, part, isolation: isolation?, leader_epoch: partition.current_leader_epoch }
-            .find(query)
-            .await
+        let target = OffsetTarget { ctx, part, isolation: isolation?, leader_epoch: partition.current_leader_epoch };
+        let found = target.find(query).await?;
+        if !call.is_own_command() {
+            ctx.broker.reader().probe_lookup(part, (query == OffsetQuery::Latest).then_some(found.offset));
+        }
+        Ok(found)
     });
     let found = join_all(found.collect()).await;
     call.encode(&response(ctx, call, request, found))

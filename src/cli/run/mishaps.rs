@@ -9,12 +9,14 @@ use crate::cli::table::{time, warn};
 pub(super) async fn report(running: &Running) {
     let broker = &running.broker;
     let mishaps = broker.faults().map(|faults| faults.mishaps().clone()).unwrap_or_default();
-    for (id, timeout_ms) in mishaps.timeouts {
-        warn(&format!(
-            "a transaction of {id:?} timed out after {}, which fenced its producer. End it sooner, or raise \
-             transaction.timeout.ms.",
-            time(Some(timeout_ms.into()))
-        ));
+    for (id, timeout) in mishaps.timeouts {
+        let after = time(Some(timeout.timeout_ms.into()));
+        let advice = if timeout.is_connected {
+            "which fenced its producer. End it sooner, or raise transaction.timeout.ms"
+        } else {
+            "and blocked readers until then. Its program had gone without ending it; abort the transaction before an exit"
+        };
+        warn(&format!("a transaction of {id:?} timed out after {after}, {advice}."));
     }
     for (id, [old, new]) in mishaps.takeovers {
         warn(&format!(

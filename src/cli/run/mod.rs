@@ -15,15 +15,19 @@ use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SI
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithRawSiginfo;
 
-use oncelog_config::Config;
+use oncelog_config::{Config, Flags, UNDER_RUN};
 use oncelog_http::admin::verdicts::ProbeReport;
 use oncelog_server::Running;
 
 use super::warn;
 use cleanup::Cleanup;
 
-/// An internal variable that the command gets. No variable could take the cluster of `oncelog.toml` away from it.
-pub(crate) const UNDER_RUN: &str = "_ONCELOG_RUN";
+/// The variables that every command gets. Our own commands read these names, so they reach this broker and not the one of
+/// `oncelog.toml`.
+const VARIABLES: [&str; 5] =
+    ["ONCELOG_CLIENT_BOOTSTRAP", "ONCELOG_ADMIN__BIND", "ONCELOG_CONSOLE__BIND", "ONCELOG_DATA_DIR", UNDER_RUN];
+const NO_CLIENT: &str = "no client connected to the temporary broker. Have the tests read its address from \
+    ONCELOG_CLIENT_BOOTSTRAP, name their own variable with --env, or give --port 9092 if that port is in their source.";
 const PASSED_ON: [c_int; 6] = [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
 // These exit codes are those of a shell.
 const NOT_EXECUTABLE: i32 = 126;
@@ -33,10 +37,23 @@ const SIGNALED: i32 = 128;
 type Signals = SignalsInfo<WithRawSiginfo>;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
 pub(crate) struct Run {
     /// Make each group abort one transaction, and fail if an application can lose input
     #[arg(long)]
     chaos: bool,
+    /// With --chaos, leave this group alone; may be repeated
+    #[arg(long = "exempt-group", value_name = "GROUP", requires = "chaos")]
+    exempt_groups: Vec<String>,
+    /// Fail if no client connects
+    #[arg(long)]
+    require_clients: bool,
+    /// Serve clients at 127.0.0.1 on this port, such as 9092, instead of a free one
+    #[arg(long, value_name = "PORT")]
+    port: Option<u16>,
+    /// Also put the broker's address into this variable, such as SPRING_KAFKA_BOOTSTRAP_SERVERS; may be repeated
+    #[arg(long = "env", value_name = "NAME", requires = "command", value_parser = variable_name)]
+    address_variables: Vec<String>,
     /// The command to run. It finds the broker at ONCELOG_CLIENT_BOOTSTRAP and its admin port at ONCELOG_ADMIN__BIND.
     /// Without a command, the addresses are printed as JSON, and the broker runs until standard input closes
     #[arg(value_name = "COMMAND", trailing_var_arg = true)]
@@ -61,25 +78,44 @@ impl Addresses {
             data_dir: config.data_dir.display().to_string(),
         })
     }
+}
 
-    /// Our own commands read these names, so they reach this broker and not the one of `oncelog.toml`.
-    fn variables(&self) -> [(&str, &str); 5] {
-        [
-            ("ONCELOG_CLIENT_BOOTSTRAP", &self.bootstrap),
-            ("ONCELOG_ADMIN__BIND", &self.admin),
-            ("ONCELOG_CONSOLE__BIND", self.console.as_deref().unwrap_or("off")),
-            ("ONCELOG_DATA_DIR", &self.data_dir),
-            (UNDER_RUN, "1"),
-        ]
+fn variable_name(name: &str) -> Result<String, &'static str> {
+    if name.is_empty() || name.contains('=') {
+        return Err("give only the variable's name; its value is the broker's address");
     }
+    if VARIABLES.contains(&name) {
+        return Err("oncelog run sets this variable anyway");
+    }
+    Ok(name.to_owned())
 }
 
 impl Run {
+    pub(crate) fn with_port(&self, mut flags: Flags) -> Flags {
+        if let Some(port) = self.port {
+            flags.set.push((
+                "listeners.external.bind".to_owned(),
+                format!("127.0.0.1:{port}"),
+                format!("--port {port}"),
+            ));
+        }
+        flags
+    }
+
+    fn variables(&self, addresses: &Addresses) -> Vec<(&str, String)> {
+        let Addresses { bootstrap, admin, console, data_dir } = addresses;
+        let values =
+            [bootstrap, admin, console.as_deref().unwrap_or("off"), data_dir, &self.address_variables.join("=")];
+        let named = self.address_variables.iter().map(|name| (name.as_str(), bootstrap.clone()));
+        VARIABLES.into_iter().zip(values.map(str::to_owned)).chain(named).collect()
+    }
+
     /// Hands the broker to the test suite, and returns when the suite needs it no more.
     pub(crate) fn lend(&self, config: &Config, running: &Running, cleanup: &mut Cleanup) -> io::Result<ExitStatus> {
         let addresses = Addresses::of(config, running).ok_or_else(|| io::Error::other("the broker has no listener"))?;
         if self.chaos {
-            running.broker.faults().ok_or_else(|| io::Error::other("--chaos needs faults.enabled"))?.arm_probe();
+            let faults = running.broker.faults().ok_or_else(|| io::Error::other("--chaos needs faults.enabled"))?;
+            faults.arm_probe(self.exempt_groups.iter().map(|group| group.as_str().into()).collect());
         }
         let mut signals = catch_signals()?;
         let Some((program, arguments)) = self.command.split_first() else {
@@ -87,7 +123,7 @@ impl Run {
             return wait_for_end_of_input(&mut signals);
         };
         signals.add_signal(SIGCHLD)?;
-        let mut child = match Command::new(program).args(arguments).envs(addresses.variables()).spawn() {
+        let mut child = match Command::new(program).args(arguments).envs(self.variables(&addresses)).spawn() {
             Ok(child) => child,
             Err(error) => {
                 warn(&format!("cannot run {}: {error}", program.display()));
@@ -104,16 +140,20 @@ impl Run {
     /// Says on standard error what the broker has seen, and returns the status of the whole run.
     pub(crate) async fn conclude(&self, running: &Running, status: ExitStatus) -> ExitStatus {
         mishaps::report(running).await;
-        if !self.chaos {
-            return status;
+        let mut has_failed = false;
+        if !running.broker.has_had_clients() && (self.require_clients || status.success() && !self.command.is_empty()) {
+            warn(NO_CLIENT);
+            has_failed = self.require_clients;
         }
-        let has_failed = if let Ok(report) = ProbeReport::of(&running.broker).await {
-            report.lines().into_iter().for_each(warn);
-            report.failed
-        } else {
-            warn("the probe has no verdicts, because the broker has stopped");
-            true
-        };
+        if self.chaos {
+            if let Ok(report) = ProbeReport::of(&running.broker).await {
+                report.lines().into_iter().for_each(warn);
+                has_failed |= report.failed;
+            } else {
+                warn("the probe has no verdicts, because the broker has stopped");
+                has_failed = true;
+            }
+        }
         if has_failed && status.success() { ExitStatus::from_raw(1 << 8) } else { status }
     }
 }

@@ -1,7 +1,7 @@
 //! Parses the requests of `/v1/faults/…`.
 
 use oncelog_broker::api::faults::{LOSABLE, TRANSACTIONAL, can_inject_error};
-use oncelog_engine::TransactionalId;
+use oncelog_engine::{GroupId, TransactionalId};
 use oncelog_runtime::owners::faults::{Fault, MAX_FAULT_COUNT, MAX_FAULT_MS, RequestPattern};
 use oncelog_wire::{Api, codes};
 
@@ -15,8 +15,8 @@ pub(super) enum FaultRequest {
     Fence(String),
     /// Deletes all topics, groups and open transactions.
     Reset,
-    /// Arms the probe.
-    Probe,
+    /// Arms the probe for all groups but these.
+    Probe(Vec<GroupId>),
     /// Activates a fault until it has triggered `count` times or `lasts_ms` has passed.
     Inject { fault: Fault, count: u32, lasts_ms: i64 },
     /// Removes the fault with this number, or all faults.
@@ -47,7 +47,7 @@ const FAULTS: &[(&str, &[&str])] = &[
     (ERROR, &["api", "error", "transactional_id", "client_id", "count"]),
     (DISK_FULL, &["for_ms"]),
     (FAIL_MARKERS, &["for_ms"]),
-    (PROBE, &[]),
+    (PROBE, &["exempt_group"]),
     (RESET, &[]),
     (LIFT, &["number"]),
 ];
@@ -59,7 +59,7 @@ impl FaultRequest {
             Self::TimeOut(_) => TIMEOUT,
             Self::Fence(_) => FENCE,
             Self::Reset => RESET,
-            Self::Probe => PROBE,
+            Self::Probe(_) => PROBE,
             Self::Inject { fault, .. } => fault.name(),
             Self::Lift(_) => LIFT,
         }
@@ -76,7 +76,9 @@ impl FaultRequest {
             TIMEOUT => Self::TimeOut(params.required("transactional_id")?),
             FENCE => Self::Fence(params.required("transactional_id")?),
             RESET => Self::Reset,
-            PROBE => Self::Probe,
+            PROBE => {
+                Self::Probe(params.query.0.iter().map(|it| it.value().map(GroupId::from)).collect::<Result<_, _>>()?)
+            }
             LIFT => Self::Lift(params.number("number", u64::MAX)?),
             HOLD_MARKERS => {
                 let id = params.query.take("transactional_id")?.map(|id| TransactionalId::from(id.as_str()));

@@ -172,8 +172,8 @@ impl Ops {
                 metrics.fault(FaultKind::Fence);
                 Ok(FaultResponse::Acted(Box::new(acted)))
             }
-            FaultRequest::Probe => {
-                self.broker.faults().ok_or_else(|| OpsError::Forbidden(DISABLED.to_owned()))?.arm_probe();
+            FaultRequest::Probe(exempt) => {
+                self.broker.faults().ok_or_else(|| OpsError::Forbidden(DISABLED.to_owned()))?.arm_probe(exempt);
                 ProbeReport::of(&self.broker).await.map(FaultResponse::Armed)
             }
             FaultRequest::Reset => self.reset_broker().await.map(FaultResponse::Emptied),

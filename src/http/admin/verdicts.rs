@@ -20,7 +20,7 @@ const MAX_NAMED: usize = 4;
 #[derive(Debug, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent fields of the JSON response")]
 pub struct ProbeReport {
-    /// Whether a group has skipped input, or a plain commit has overtaken a transaction.
+    /// Whether any finding fails the run.
     pub failed: bool,
     /// False if the probe has reached its memory limit.
     pub is_complete: bool,
@@ -30,6 +30,9 @@ pub struct ProbeReport {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Finding {
     pub kind: FindingKind,
+    /// Whether it shows that the application can lose input or write a result twice.
+    #[serde(default)]
+    pub fails: bool,
     pub group_id: String,
     pub client_id: Option<String>,
     pub offsets: Vec<FoundOffset>,
@@ -68,7 +71,10 @@ impl ProbeReport {
         let broker = Arc::clone(broker);
         let judge = move || {
             for (id, listing) in groups {
-                if listing.group_type != GroupType::Share && probe.closed.iter().all(|(closed, _)| *closed != id) {
+                if listing.group_type != GroupType::Share
+                    && !probe.exempt.contains(&id)
+                    && probe.closed.iter().all(|(closed, _)| *closed != id)
+                {
                     probe.open.entry(id).or_default();
                 }
             }
@@ -82,25 +88,27 @@ impl ProbeReport {
         let is_complete = !probe.is_full();
         let mut findings = Vec::new();
         for (group, trial) in probe.closed.into_iter().chain(probe.open) {
-            let mut add = |kind, offsets: &[SentOffset]| findings.push(Finding::new(kind, &group, &trial, offsets));
-            let verdict = match trial.verdict() {
-                Verdict::Retried => FindingKind::Retried,
-                Verdict::Skipped => FindingKind::Skipped,
-                Verdict::Stopped => FindingKind::Stopped,
-                Verdict::Untested => FindingKind::Untested,
+            let mut add =
+                |kind, fails, offsets: &[SentOffset]| findings.push(Finding::new(kind, fails, &group, &trial, offsets));
+            let (verdict, fails) = match trial.verdict() {
+                Verdict::Retried => (FindingKind::Retried, false),
+                Verdict::Skipped => (FindingKind::Skipped, true),
+                Verdict::Stopped => (FindingKind::Stopped, false),
+                Verdict::RestartSkips => (FindingKind::Stopped, true),
+                Verdict::Untested => (FindingKind::Untested, false),
             };
-            add(verdict, &trial.aborted_work());
+            add(verdict, fails, &trial.aborted_work());
             if trial.overtaken.is_some() {
-                add(FindingKind::Overtaken, trial.overtaken.as_slice());
+                add(FindingKind::Overtaken, true, trial.overtaken.as_slice());
             } else if trial.echoed.is_some() {
-                add(FindingKind::AutomaticCommits, trial.echoed.as_slice());
+                add(FindingKind::AutomaticCommits, false, trial.echoed.as_slice());
             }
             let staged: Vec<SentOffset> = trial.staged.values().cloned().collect();
             if !staged.is_empty() && staged.iter().all(|sent| broker.is_last_record(sent.part, sent.offset)) {
-                add(FindingKind::MissingPlusOne, &staged);
+                add(FindingKind::MissingPlusOne, trial.wrote_again, &staged);
             }
         }
-        let failed = findings.iter().any(|found| matches!(found.kind, FindingKind::Skipped | FindingKind::Overtaken));
+        let failed = findings.iter().any(|found| found.fails);
         Self { failed, is_complete, findings }
     }
 
@@ -117,7 +125,7 @@ impl ProbeReport {
 }
 
 impl Finding {
-    fn new(kind: FindingKind, group: &GroupId, trial: &Trial, offsets: &[SentOffset]) -> Self {
+    fn new(kind: FindingKind, fails: bool, group: &GroupId, trial: &Trial, offsets: &[SentOffset]) -> Self {
         let client_id = trial.client.as_ref().and_then(|client| client.client_id.clone());
         let who = match &client_id {
             Some(client_id) => format!("group {group:?} (client {client_id:?})"),
@@ -129,12 +137,19 @@ impl Finding {
             offset: sent.offset,
             committed_offset: sent.committed,
         };
-        let message = message(kind, &who, offsets);
-        Self { kind, group_id: group.to_string(), client_id, offsets: offsets.iter().map(found).collect(), message }
+        let message = message(kind, fails, &who, offsets);
+        Self {
+            kind,
+            fails,
+            group_id: group.to_string(),
+            client_id,
+            offsets: offsets.iter().map(found).collect(),
+            message,
+        }
     }
 }
 
-fn message(kind: FindingKind, who: &str, offsets: &[SentOffset]) -> String {
+fn message(kind: FindingKind, fails: bool, who: &str, offsets: &[SentOffset]) -> String {
     let at = places(offsets, |sent| format!("offset {}", sent.offset));
     let input = places(offsets, |sent| match sent.offset.saturating_sub(1) {
         last if last == sent.committed => format!("offset {last}"),
@@ -144,7 +159,11 @@ fn message(kind: FindingKind, who: &str, offsets: &[SentOffset]) -> String {
         FindingKind::Retried => format!("retried: {who} went back to the input of an aborted transaction: {input}."),
         FindingKind::Skipped => format!(
             "skipped: {who} went on without the input of an aborted transaction: {input}. After an abort, seek back to \
-             the committed offsets."
+             the committed offsets. If the consumer cannot seek, as in Sarama's groups, end its session and consume again."
+        ),
+        FindingKind::Stopped if fails => format!(
+            "stopped: {who} did not go on after an aborted transaction, and a restart would skip its input: {input}. The \
+             group has no committed offset there, and began at the end. Set auto.offset.reset=earliest."
         ),
         FindingKind::Stopped => format!(
             "stopped: {who} did not go on after an aborted transaction: {input}. That is safe if something restarts \
@@ -161,6 +180,10 @@ fn message(kind: FindingKind, who: &str, offsets: &[SentOffset]) -> String {
         FindingKind::AutomaticCommits => format!(
             "hint: automatic commits seem to be on in {who}, which committed {at} again outside its transaction. Set \
              enable.auto.commit=false."
+        ),
+        FindingKind::MissingPlusOne if fails => format!(
+            "warning: the +1 is missing in {who}, which committed results without moving its offsets, and would read its \
+             last records again: {at}. Send the offset of the last processed record plus one."
         ),
         FindingKind::MissingPlusOne => format!(
             "hint: the +1 seems to be missing in {who}, which would read its last records again: {at}. Send the \

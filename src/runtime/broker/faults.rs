@@ -10,11 +10,16 @@ use oncelog_engine::coordinator::diagnosis::Lag;
 use oncelog_engine::coordinator::reset::ResetSummary;
 use oncelog_engine::{Offset, PartitionId, Refusal, TransactionalId};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 impl Broker {
     /// Returns `None` unless fault injection is enabled.
     pub fn faults(&self) -> Option<&Arc<Faults>> {
         self.reader.faults.as_ref()
+    }
+
+    pub fn has_had_clients(&self) -> bool {
+        self.connected.has_had_any.load(Ordering::Relaxed)
     }
 
     pub(crate) fn simulates_full_disk(&self) -> bool {

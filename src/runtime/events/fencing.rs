@@ -4,7 +4,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
@@ -47,6 +47,7 @@ impl Fencing {
 #[derive(Debug, Default)]
 pub struct ConnectedClients {
     addresses: Mutex<SortedSet<SocketAddr>>,
+    pub(crate) has_had_any: AtomicBool,
     pub(crate) expected: ExpectedProducers,
 }
 
@@ -92,6 +93,7 @@ impl ExpectedProducers {
 
 impl ConnectedClients {
     pub fn opened(&self, address: SocketAddr) {
+        self.has_had_any.store(true, Ordering::Relaxed);
         self.addresses.lock().insert(address);
     }
 

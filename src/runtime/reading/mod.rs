@@ -20,7 +20,7 @@ use oncelog_clock::Clock;
 use oncelog_config::Config;
 use oncelog_engine::access::{Access, Permissions, Policy, Principal};
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::{Offset, Refusal, TopicKey, history};
+use oncelog_engine::{Offset, PartitionId, Refusal, TopicKey, history};
 use oncelog_metrics::Metrics;
 
 use crate::audit::Consumers;
@@ -197,6 +197,13 @@ impl FetchReader {
             if let Some(part) = topic.and_then(|topic| topic.part(index)) {
                 probe.note_fetch(part, offset);
             }
+        }
+    }
+
+    /// Shows the probe a lookup of ListOffsets; see [`note_lookup`](oncelog_engine::probe::Probe::note_lookup).
+    pub fn probe_lookup(&self, part: PartitionId, end: Option<Offset>) {
+        if let Some(mut probe) = self.faults.as_ref().and_then(|faults| faults.probe()) {
+            probe.note_lookup(part, end);
         }
     }
 

@@ -10,7 +10,7 @@ use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value;
 use tempfile::{TempDir, tempdir};
 
-use super::child::{eventually, page, run, until};
+use super::child::{eventually, free_port, page, run, until};
 use super::{PROGRAM, oncelog, serve};
 use crate::console::open;
 use crate::raw::Client;
@@ -41,11 +41,16 @@ fn exit_code(child: &mut Child) -> Option<i32> {
 
 #[test]
 fn the_exit_code_is_that_of_the_command() {
-    let rows: [(&[&str], i32, &str); 11] = [
+    let rows: [(&[&str], i32, &str); 16] = [
         (&["--chaos", "--", "true"], 0, "untested: no group"),
         (&["--chaos", "--set", "faults.enabled=false", "--", "true"], 1, "--chaos needs faults.enabled"),
         (&["--", PROGRAM, "cluster", "status"], 2, "could only reach a real cluster"),
-        (&["--", "true"], 0, ""),
+        (&["--", "true"], 0, "no client connected"),
+        (&["--require-clients", "--", "true"], 1, "no client connected"),
+        (&["--require-clients", "sh", "-c", r#""$PROGRAM" topic create t --replication-factor 3 >&2"#], 0, "created"),
+        (&["--env", "A=b", "--", "true"], 2, "only the variable's name"),
+        (&["--env", "ONCELOG_DATA_DIR", "--", "true"], 2, "sets this variable anyway"),
+        (&["--exempt-group", "g", "--", "true"], 2, "--chaos"),
         (&["sh", "-c", "echo $0 >&2; exit 7", "--set"], 7, "--set"),
         (&["--", "sh", "-c", "kill -9 $$"], 137, ""),
         (&["--", "no-such-program"], 127, "cannot run no-such-program"),
@@ -91,6 +96,17 @@ fn settings_apply_except_those_that_lead_to_a_real_broker() {
         assert!(said.code == Some(0) && said.stdout.contains("\none\n"), "{file} {variables:?}: {said:?}");
         assert_eq!(files(&dir), ["oncelog.toml"]);
     }
+}
+
+#[test]
+fn the_port_and_the_variables_can_be_those_that_a_program_has() {
+    let dir = tempdir().unwrap();
+    let port = free_port().to_string();
+    let script = r#"echo "$KAFKA_BOOTSTRAP_SERVERS $ONCELOG_BROKERS"; "$PROGRAM" config && "$PROGRAM" healthcheck && "$PROGRAM" topic list"#;
+    let flags = ["--port", &port, "--env", "KAFKA_BOOTSTRAP_SERVERS", "--env", "ONCELOG_BROKERS", "sh", "-c", script];
+    let said = run(&mut command(&dir, &flags));
+    assert_eq!((said.code, said.stderr.as_str()), (Some(0), ""), "{said:?}");
+    assert!(said.stdout.starts_with(&format!("localhost:{port} localhost:{port}\n")), "{said:?}");
 }
 
 #[test]
@@ -197,12 +213,18 @@ fn a_run_ends_with_what_went_wrong() {
         let (_, slow) = new.init_producer(Some("slow"), 1);
         assert_eq!(new.add_partitions("slow", slow, &[("t", 0)]), [0]);
         until("the timeout", || new.state_of("slow").is_ok_and(|state| state == "CompleteAbort"));
+        let mut gone = Client::connect(address.parse().unwrap());
+        let (_, owner) = gone.init_producer(Some("gone"), 1_000);
+        assert_eq!(gone.add_partitions("gone", owner, &[("t", 0)]), [0]);
+        drop(gone);
+        until("the timeout", || new.state_of("gone").is_ok_and(|state| state == "CompleteAbort"));
 
         let output = child.wait_with_output().unwrap();
         let errors = String::from_utf8(output.stderr).unwrap();
         let lines: Vec<&str> = errors.lines().filter(|line| line.starts_with("oncelog: ")).collect();
         let mut expected = vec![
-            r#"a transaction of "slow" timed out after 1 ms"#,
+            r#"of "gone" timed out after 1.0 s, and blocked readers until then. Its program had gone"#,
+            r#"a transaction of "slow" timed out after 1 ms, which fenced its producer. End it sooner"#,
             r#"fenced client "old""#,
             r#"Both use the transactional.id "zombie""#,
             r#"read aborted records of topic "t" (1 in all)"#,

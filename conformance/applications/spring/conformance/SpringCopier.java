@@ -6,12 +6,12 @@ import org.apache.kafka.common.serialization.StringSerializer;
 import org.springframework.kafka.core.DefaultKafkaConsumerFactory;
 import org.springframework.kafka.core.DefaultKafkaProducerFactory;
 import org.springframework.kafka.core.KafkaTemplate;
+import org.springframework.kafka.listener.ConcurrentMessageListenerContainer;
 import org.springframework.kafka.listener.ContainerProperties;
-import org.springframework.kafka.listener.KafkaMessageListenerContainer;
 import org.springframework.kafka.listener.MessageListener;
 import org.springframework.kafka.transaction.KafkaTransactionManager;
 
-/** Copies orders to receipts in the transactions of a listener container. The argument is the group protocol. */
+/** Copies orders to receipts in a listener container's transactions. The arguments are the group protocol and the number of threads. */
 public final class SpringCopier {
     private SpringCopier() {}
 
@@ -28,7 +28,9 @@ public final class SpringCopier {
         var properties = new ContainerProperties("orders");
         properties.setMessageListener(copy);
         properties.setKafkaAwareTransactionManager(new KafkaTransactionManager<>(producers));
-        new KafkaMessageListenerContainer<>(consumers, properties).start();
+        var container = new ConcurrentMessageListenerContainer<>(consumers, properties);
+        container.setConcurrency(Integer.parseInt(args[1]));
+        container.start();
         Thread.currentThread().join();
     }
 }

@@ -37,7 +37,10 @@ impl Coordinator {
                 self.end_txn(to, command, TxnClaim { id, producer: *producer }, requested, now, effects)
             }
             Command::WriteMarkers { mark, parts } => self.write_admin_markers(mark, parts, now, effects),
-            Command::Join(id, join) => effects.reply_group(self.state.join(id, join, to, &self.settings.groups, now)),
+            Command::Join(id, join) => {
+                self.observe_join(id, join.member.is_empty(), effects);
+                effects.reply_group(self.state.join(id, join, to, &self.settings.groups, now));
+            }
             Command::Sync(id, sync) => effects.reply_group(self.state.sync(id, sync, to, now)),
             Command::Heartbeat(id, claim) => effects.reply_group(self.state.heartbeat(id, claim, to, now)),
             Command::Leave(id, leaving) => effects.reply_group(self.state.leave(id, leaving, to, now)),

@@ -18,6 +18,7 @@ use crate::audit::AuditLines;
 use crate::events::fencing::Fencing;
 use crate::events::{Decision, Event};
 use crate::messages::{Outgoing, Reply};
+use crate::owners::faults::mishaps::Timeout;
 
 /// The lists of a turn are kept for the next one, unless they have room for more than this.
 const KEPT_EFFECTS: usize = 1_024;
@@ -146,7 +147,8 @@ impl Coordinator {
             && let Some(txn) = self.state.txns.get(id)
             && open_ms >= i64::from(txn.timeout_ms)
         {
-            faults.mishaps().add_timeout(id, txn.timeout_ms);
+            let is_connected = self.state.client_of(id).is_some_and(|last| self.events.connected().has(&last.client));
+            faults.mishaps().add_timeout(id, Timeout { timeout_ms: txn.timeout_ms, is_connected });
         }
     }
 

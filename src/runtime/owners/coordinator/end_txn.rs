@@ -372,6 +372,9 @@ impl Coordinator {
         let timed_out = txn.filter(|_| ending.has_timed_out()).cloned();
         let records = |part| ending.seals.get(&part).map_or(TxnRecords::Unknown, |seal| seal.records);
         let entry = self.state.entry_of(id, outcome, cause.into(), &records, now);
+        if let Some(open) = txn.and_then(Txn::ongoing).filter(|_| outcome == Outcome::Commit && partitions > 0) {
+            self.observe_commit(open, effects);
+        }
         let Ok(decision_id) = self.state.decide(id, number, resolution, &|part| ending.log_end(part), now) else {
             effects.after_commit.push(AfterCommit::Void(id.clone()));
             return;

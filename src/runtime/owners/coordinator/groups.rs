@@ -24,6 +24,7 @@ impl Coordinator {
         now: Now,
         effects: &mut Effects,
     ) {
+        self.observe_join(id, request.sender.epoch == 0, effects);
         let (outcome, others) = self.state.consumer_heartbeat(id, request, &self.settings.groups, now);
         effects.reply(to, Reply::ConsumerHeartbeat(Box::new(outcome)));
         effects.reply_group(others);
@@ -37,6 +38,7 @@ impl Coordinator {
         now: Now,
         effects: &mut Effects,
     ) {
+        self.observe_join(id, request.sender.epoch == 0, effects);
         let (outcome, others) = self.state.streams_heartbeat(id, request, &self.settings.groups, now);
         effects.reply(to, Reply::StreamsHeartbeat(Box::new(outcome)));
         effects.reply_group(others);
@@ -80,7 +82,8 @@ impl Coordinator {
             is_first,
         });
         let Overtaking { ref key, committed, sent: offset, .. } = *overtaking;
-        let sent = SentOffset { part: key.part, topic: topic.name.clone(), index, committed, offset };
+        let sent =
+            SentOffset { part: key.part, topic: topic.name.clone(), index, committed, has_committed: true, offset };
         self.on_observed(&key.group, client, Observation::Overtaken(sent));
     }
 

@@ -247,6 +247,9 @@ impl Coordinator {
         if init.expected.is_some() {
             return self.state.record_client(id, client, now);
         }
+        if let Some(mut probe) = self.probe() {
+            probe.note_new_producer(id);
+        }
         let before = self.record_takeover(id, client, now);
         if let (Some(old), Some(before)) = (old, before) {
             let id = id.clone();

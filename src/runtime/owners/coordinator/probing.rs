@@ -10,7 +10,7 @@ use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::group::share::letters::REDRIVE_SUFFIX;
 use oncelog_engine::probe::{Observation, Probe, SentOffset};
-use oncelog_engine::txn::{ConsumerOffset, TxnClaim};
+use oncelog_engine::txn::{ConsumerOffset, Ongoing, TxnClaim};
 use oncelog_engine::{GroupId, Now, PartitionId, Refusal};
 use oncelog_metrics::FaultKind;
 
@@ -28,14 +28,15 @@ impl Coordinator {
         group: &GroupId,
         offsets: &[(PartitionId, ConsumerOffset)],
     ) -> Option<Vec<SentOffset>> {
-        if self.probe().is_none() || group.as_str().ends_with(REDRIVE_SUFFIX) {
+        if self.probe().is_none_or(|probe| probe.exempt.contains(group)) || group.as_str().ends_with(REDRIVE_SUFFIX) {
             return None;
         }
         let mut all = Vec::new();
         for &(part, ConsumerOffset { offset, .. }) in offsets {
             let Some((topic, index)) = self.state.catalog().part(part) else { continue };
             let committed = self.state.reached_offset(&OffsetKey { group: group.clone(), part });
-            all.push(SentOffset { part, topic: topic.name.clone(), index, committed, offset });
+            let has_committed = committed > 0 || self.state.committed(group, part).is_some();
+            all.push(SentOffset { part, topic: topic.name.clone(), index, committed, has_committed, offset });
         }
         Some(all)
     }
@@ -52,14 +53,31 @@ impl Coordinator {
         if let Some(sent) = probed.take_if(|sent| self.probe().is_some_and(|probe| probe.refuses(group, sent))) {
             // A request that fails anyway keeps its own error, and tests nothing.
             self.state.check_staging(claimed, group, claim, offsets, now)?;
-            effects.observe(group, client.clone(), Observation::Refused(sent));
+            effects.observe(group, client.clone(), Observation::Refused(id.clone(), sent));
             return Err(Refusal::IllegalGeneration);
         }
         self.state.stage_for_group(claimed, group, claim, offsets.clone(), now)?;
         if let Some(sent) = probed {
-            effects.observe(group, client.clone(), Observation::Staged(sent));
+            effects.observe(group, client.clone(), Observation::Staged(id.clone(), sent));
         }
         Ok(())
+    }
+
+    /// Call it with a transaction that has records and is about to commit.
+    pub(super) fn observe_commit(&self, open: &Ongoing, effects: &mut Effects) {
+        let stays = |key, offset| offset == self.state.reached_offset(key);
+        if let Some((key, _)) = open.staged.first_key_value()
+            && self.probed_offsets(&key.group, &[]).is_some()
+            && open.staged.iter().all(|(key, staged)| stays(key, staged.position.offset))
+        {
+            effects.observe(&key.group, None, Observation::WroteAgain);
+        }
+    }
+
+    pub(super) fn observe_join(&self, group: &GroupId, is_new: bool, effects: &mut Effects) {
+        if is_new && self.probe().is_some() {
+            effects.observe(group, None, Observation::Joined);
+        }
     }
 
     pub(super) fn on_observed(&self, group: &GroupId, client: Option<Arc<TxnClient>>, observation: Observation) {
@@ -67,7 +85,7 @@ impl Coordinator {
             self.events.metrics().fault(FaultKind::Probe);
             tracing::warn!(
                 target: "oncelog::audit", group = group.as_str(),
-                "the probe has refused a transaction's offsets with ILLEGAL_GENERATION; the application must abort, and \
+                "the probe has refused a transaction's offsets as after a rebalance; the application must abort, and \
                  process that input again"
             );
         }

@@ -10,10 +10,17 @@ use super::ActiveFault;
 /// The first ones are enough to find the cause. An id has at most 32 KiB, so a list takes less than 1 MiB.
 const MAX_IDS: usize = 20;
 
+#[derive(Debug, Clone, Copy)]
+pub struct Timeout {
+    pub timeout_ms: i32,
+    /// Whether the producer was still connected.
+    pub is_connected: bool,
+}
+
 #[derive(Debug, Clone, Default)]
 pub struct Mishaps {
-    /// The ids whose transaction has timed out, each with its timeout in milliseconds.
-    pub timeouts: SortedMap<TransactionalId, i32>,
+    /// The ids whose transaction has timed out.
+    pub timeouts: SortedMap<TransactionalId, Timeout>,
     /// The ids that were taken from a working producer, each with the old and the new client.
     pub takeovers: SortedMap<TransactionalId, [Arc<TxnClient>; 2]>,
     /// The faults that have not been triggered, including those that have ended. They have the limit of active faults.
@@ -21,9 +28,9 @@ pub struct Mishaps {
 }
 
 impl Mishaps {
-    pub(crate) fn add_timeout(&mut self, id: &TransactionalId, timeout_ms: i32) {
+    pub(crate) fn add_timeout(&mut self, id: &TransactionalId, timeout: Timeout) {
         if self.timeouts.len() < MAX_IDS {
-            self.timeouts.insert(id.clone(), timeout_ms);
+            self.timeouts.insert(id.clone(), timeout);
         }
     }
 

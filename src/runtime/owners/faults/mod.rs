@@ -14,7 +14,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::{Mutex, MutexGuard};
 
 use oncelog_engine::probe::Probe;
-use oncelog_engine::{Now, TransactionalId};
+use oncelog_engine::{GroupId, Now, TransactionalId};
 use oncelog_metrics::{FaultKind, Metrics};
 
 use mishaps::Mishaps;
@@ -150,9 +150,9 @@ impl Faults {
         self.mishaps.lock()
     }
 
-    /// Arms the probe for all groups, and forgets its earlier verdicts.
-    pub fn arm_probe(&self) {
-        *self.probe.get_or_init(Mutex::default).lock() = Probe::default();
+    /// Arms the probe for all groups but the `exempt` ones, and forgets its earlier verdicts.
+    pub fn arm_probe(&self, exempt: Vec<GroupId>) {
+        *self.probe.get_or_init(Mutex::default).lock() = Probe::without(exempt);
     }
 
     /// Locks the probe, if it is armed.
