@@ -217,6 +217,7 @@ STEPS = [
     suite("postgres-14", FULL, 0.75, f"{SUITE} back-ends --postgres 14 {OF_POSTGRES}", SERVERS),
     suite("postgres-18", FULL, 0.75, f"{SUITE} back-ends --postgres 18 {OF_POSTGRES} cloudnativepg", SERVERS),
     Step("manual", FULL, 1, f"{SUITE} manual", SERVERS, ignores=SOURCES),
+    suite("lags", FULL, 1, f"{SUITE} lags"),
     Step("applications", FULL, 1, f"{SUITE} applications", ignores=SOURCES),
     Step("databases", FULL, 0.75, f"{SUITE} databases", SERVERS, ignores=SOURCES),
     Step("alarms", FULL, 0.75, f"{SUITE} alarms", SERVERS, ignores=SOURCES),

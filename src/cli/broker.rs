@@ -112,7 +112,7 @@ fn connect_error(failure: ClientError) -> String {
 }
 
 pub(super) const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
-const UNKNOWN_MEMBER_ID: i16 = 25;
+pub(super) const UNKNOWN_MEMBER_ID: i16 = 25;
 pub(super) const NON_EMPTY_GROUP: i16 = 68;
 pub(super) const GROUP_ID_NOT_FOUND: i16 = 69;
 

@@ -8,13 +8,13 @@ use serde::Serialize;
 use oncelog_client::{
     ClientError, Cluster, Configured, HeldTask, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin,
 };
-use oncelog_engine::coordinator::diagnosis::{Diagnosis, GroupStatus};
+use oncelog_engine::coordinator::diagnosis::{Cause, Diagnosis, GroupStatus};
 use oncelog_engine::group::GroupType;
 use oncelog_engine::group::share::letters::TOPIC_CONFIG;
 use oncelog_engine::group::streams::Role;
 use oncelog_engine::{SortedMap, SortedSet};
 
-use super::broker::{BrokerArgs, explain};
+use super::broker::{BrokerArgs, NON_EMPTY_GROUP, UNKNOWN_MEMBER_ID, explain};
 use super::configure::Changes;
 use super::redrive::Redrive;
 use super::reset::Reset;
@@ -61,6 +61,15 @@ pub(crate) enum GroupCommand {
     },
     /// Send a share group's dead-letter records back to their original partitions, in one transaction
     Redrive(Redrive),
+    /// Remove a static member that is away, so that the group need not wait for it; one that still runs joins anew
+    RemoveMember {
+        /// The group id
+        #[arg(value_name = "GROUP")]
+        name: String,
+        /// The member's group.instance.id, as `group show` prints it
+        #[arg(value_name = "INSTANCE_ID")]
+        instance_id: String,
+    },
     /// Delete a group and its offsets, without confirmation
     #[command(aliases = ["remove", "rm"])]
     Delete {
@@ -88,8 +97,20 @@ impl Group {
                 Ok(said)
             }),
             GroupCommand::Redrive(redrive) => redrive.run(broker, as_json),
+            GroupCommand::RemoveMember { name, instance_id } => broker.change(async |cluster| {
+                cluster.remove_member(name, instance_id).await.map_err(|failure| match failure.code() {
+                    Some(UNKNOWN_MEMBER_ID) => {
+                        format!("group {name:?} has no static member {instance_id:?}: {failure}")
+                    }
+                    Some(_) | None => explain("group", name, &failure),
+                })?;
+                let removed = GroupAction { group: name, action: "member removed" };
+                done(as_json, &removed, &format!("{} is removed from group {}", escape(instance_id), escape(name)))
+            }),
             GroupCommand::Delete { name } => broker.change(async |cluster| {
-                cluster.delete_group(name).await.map_err(|failure| explain("group", name, &failure))?;
+                if let Err(failure) = cluster.delete_group(name).await {
+                    return Err(explain_with_absences(cluster, name, &failure).await);
+                }
                 let deleted = GroupAction { group: name, action: "deleted" };
                 done(as_json, &deleted, &format!("group {} is deleted", escape(name)))
             }),
@@ -142,7 +163,13 @@ impl Group {
         }
         let member = |item: &MemberRow| {
             let parts: Vec<String> = item.partitions.iter().map(|item| escape(item)).collect();
-            vec![cell(&item.member), cell(&item.client), cell(&item.host), cell(&parts.join(" "))]
+            let instance = item.instance_id.as_deref().map(|id| format!(" (static: {})", escape(id)));
+            vec![
+                cell(&item.member) + &instance.unwrap_or_default(),
+                cell(&item.client),
+                cell(&item.host),
+                cell(&parts.join(" ")),
+            ]
         };
         if output.members.is_empty() {
             text.push_str("\nit has no members\n");
@@ -177,7 +204,7 @@ fn why_stuck(status: &GroupStatus) -> Vec<String> {
             "its offsets are pending in {which}; no consumer can start on their partitions until it ends"
         ));
     }
-    let cause = match status.diagnosis {
+    let summary = match status.diagnosis {
         Diagnosis::Held if sentences.is_empty() => {
             "it waits for records that an open transaction hides; `oncelog txn blocked` names the transaction"
         }
@@ -189,10 +216,37 @@ fn why_stuck(status: &GroupStatus) -> Vec<String> {
         | Diagnosis::NotReady
         | Diagnosis::Redrive
         | Diagnosis::Idle
-        | Diagnosis::Well => return sentences,
+        | Diagnosis::Well
+        | Diagnosis::Aborting
+        | Diagnosis::Away
+        | Diagnosis::Waiting
+        | Diagnosis::Unassigned
+        | Diagnosis::Missed
+        | Diagnosis::Unknown => "",
     };
-    sentences.push(cause.to_owned());
+    if !summary.is_empty() {
+        sentences.push(summary.to_owned());
+    }
+    sentences.extend(status.causes.iter().map(with_remedy));
     sentences
+}
+
+fn with_remedy(cause: &Cause) -> String {
+    let remedy = if cause.instance_id.is_some() { " `oncelog group remove-member` removes it now." } else { "" };
+    cause.message.replace(char::is_control, " ") + remedy
+}
+
+/// Explains a failure on a group. If the group has members, it names those that are away, which nobody can stop.
+pub(super) async fn explain_with_absences(cluster: &mut Cluster, name: &str, failure: &ClientError) -> String {
+    let mut text = explain("group", name, failure);
+    if failure.code() == Some(NON_EMPTY_GROUP)
+        && let Ok(Some(status)) = cluster.group_status(name).await
+    {
+        for cause in status.causes.iter().filter(|cause| cause.diagnosis == Diagnosis::Away) {
+            text = text + "\n" + &with_remedy(cause);
+        }
+    }
+    text
 }
 
 /// Escapes text for a table. Empty text becomes `-`.
@@ -207,7 +261,7 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
         Err(failure) if failure.code().is_some() => None,
         found => Some(found?),
     };
-    let offsets = match group.kind {
+    let mut offsets = match group.kind {
         GroupType::Share => share_offsets(cluster, name, settings.as_deref()).await?,
         GroupType::Classic | GroupType::Consumer | GroupType::Streams => {
             committed_offsets(cluster, name, &group.members).await?
@@ -215,11 +269,18 @@ async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, Clie
     };
     // This comes after the offsets, whose lookup has opened the partitions.
     let status = if group.kind == GroupType::Share { None } else { cluster.group_status(name).await? };
+    let finished: SortedSet<(&str, i32)> =
+        status.iter().flat_map(|status| &status.finished).map(|(topic, index)| (topic.as_str(), *index)).collect();
+    for row in offsets.iter_mut().filter(|row| finished.contains(&(row.topic.as_str(), row.partition))) {
+        row.lag_to_end = row.lag_to_end.zip(row.lag).map(|(to_end, lag)| to_end - lag);
+        row.lag = row.lag.and(Some(0));
+    }
     let is_own = |setting: &Setting| setting.source == SettingOrigin::Topic;
     let member = |item: oncelog_client::MemberDetails| MemberRow {
         member: item.id,
         client: item.client,
         host: item.host,
+        instance_id: item.instance_id,
         partitions: item.assigned.iter().map(|part| format!("{}-{}", part.topic, part.index)).collect(),
     };
     Ok(GroupOutput {
@@ -379,6 +440,7 @@ struct MemberRow {
     member: String,
     client: String,
     host: String,
+    instance_id: Option<String>,
     partitions: Vec<String>,
 }
 

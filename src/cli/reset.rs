@@ -11,6 +11,7 @@ use oncelog_engine::group::GroupType;
 use oncelog_engine::{SortedMap, SortedSet};
 
 use super::broker::{GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, explain, offset_in_each, select_partitions};
+use super::group::explain_with_absences;
 use super::table::{escape, json, or_dash, with_header};
 use super::values;
 
@@ -79,7 +80,8 @@ impl Reset {
             Err(failure) => return Err(wrong(failure)),
         };
         if is_active && !self.dry_run {
-            return Err(wrong(ClientError::Refused { what: "OffsetCommit", code: NON_EMPTY_GROUP }));
+            let refusal = ClientError::Refused { what: "OffsetCommit", code: NON_EMPTY_GROUP };
+            return Err(explain_with_absences(cluster, &self.name, &refusal).await);
         }
         let committed = if is_share {
             let starts = cluster.start_offsets(&self.name).await.map_err(wrong)?;

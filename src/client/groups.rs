@@ -46,6 +46,7 @@ pub struct MemberDetails {
     /// The client id.
     pub client: String,
     pub host: String,
+    pub instance_id: Option<String>,
     pub assigned: Vec<PartitionName>,
 }
 
@@ -96,6 +97,7 @@ impl Cluster {
                 id: member.member_id.to_string(),
                 client: member.client_id.to_string(),
                 host: member.client_host.to_string(),
+                instance_id: member.group_instance_id.as_deref().map(str::to_owned),
                 // The group's leader chooses the format, and only consumers write partitions there.
                 assigned: assigned(member.member_assignment.clone()).unwrap_or_default(),
             });
@@ -127,6 +129,7 @@ impl Cluster {
             id: member.member_id.to_string(),
             client: member.client_id.to_string(),
             host: member.client_host.to_string(),
+            instance_id: member.instance_id.as_deref().map(str::to_owned),
             assigned: parts(&member.assignment),
         };
         let members = group.members.iter().map(describe).collect();
@@ -146,7 +149,8 @@ impl Cluster {
             .with_topics(Some(Vec::new()))
             .with_unknown_tagged_field(GroupStatus::TAG, bytes::Bytes::new());
         let response = self.call(&Recipient::Group(group.to_owned()), 2..=7, &request).await?;
-        Ok(response.unknown_tagged_fields.get(&GroupStatus::TAG).and_then(|bytes| GroupStatus::decode(bytes)))
+        let field = |tag| response.unknown_tagged_fields.get(&tag).map(|bytes| &**bytes);
+        Ok(field(GroupStatus::TAG).and_then(|bytes| GroupStatus::decode(bytes, field(GroupStatus::DETAILS_TAG))))
     }
 
     /// Returns all committed offsets of a group, without those pending in open transactions.

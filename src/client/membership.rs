@@ -5,14 +5,15 @@ use std::time::Duration;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::consumer_protocol_assignment::TopicPartition;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use kafka_protocol::messages::offset_fetch_response::OffsetFetchResponsePartition;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::messages::{
     ConsumerProtocolAssignment, ConsumerProtocolSubscription, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse,
-    LeaveGroupRequest, OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest, OffsetFetchResponse,
-    SyncGroupRequest,
+    LeaveGroupRequest, LeaveGroupResponse, OffsetCommitRequest, OffsetCommitResponse, OffsetFetchRequest,
+    OffsetFetchResponse, SyncGroupRequest,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
@@ -163,6 +164,17 @@ impl Cluster {
         self.call_with_retry(&Recipient::Group(member.group.clone()), 0..=2, &request, |response| response.error_code)
             .await
             .map(drop)
+    }
+
+    /// Removes a static member from its group. Fails with UNKNOWN_MEMBER_ID if none has this instance id.
+    pub async fn remove_member(&mut self, group: &str, instance_id: &str) -> Result<(), ClientError> {
+        let member = MemberIdentity::default()
+            .with_group_instance_id(Some(text(instance_id)))
+            .with_reason(Some(text("removed with oncelog group remove-member")));
+        let request = LeaveGroupRequest::default().with_group_id(text(group).into()).with_members(vec![member]);
+        let code =
+            |response: &LeaveGroupResponse| response.members.first().map_or(response.error_code, |it| it.error_code);
+        self.call_with_retry(&Recipient::Group(group.to_owned()), 3..=5, &request, code).await.map(drop)
     }
 
     /// Commits offsets for a group without members. If the group has members, [`must_rejoin`] is true for the error.

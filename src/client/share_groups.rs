@@ -46,6 +46,7 @@ impl Cluster {
         };
         let describe = |member: &Member| MemberDetails {
             id: member.member_id.to_string(),
+            instance_id: None,
             client: member.client_id.to_string(),
             host: member.client_host.to_string(),
             assigned: member.assignment.topic_partitions.iter().flat_map(parts).collect(),

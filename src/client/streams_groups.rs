@@ -54,6 +54,7 @@ impl Cluster {
             let assigned = active.flat_map(|task| task.inputs.iter().cloned()).collect();
             members.push(MemberDetails {
                 id: member.member_id,
+                instance_id: member.instance_id.as_deref().map(str::to_owned),
                 client: member.client_id,
                 host: member.client_host,
                 assigned,

@@ -322,6 +322,8 @@ settings! {
     /// Limits of consumer groups (G-402).
     [groups: Groups] {
         max_groups: usize = 1_000_000, count("groups", 1, INT), "maximum number of consumer groups";
+        offsets_skip_markers: bool = false, Switch,
+            "OffsetFetch steps over the transaction markers that directly follow a committed offset, so that tools such as KEDA compute a lag of 0";
         protocols: Vec<String>, Words(&["classic", "consumer", "share", "streams"]),
             kafka "group.coordinator.rebalance.protocols",
             "enabled group protocols; leave out consumer or streams to refuse clients with that group.protocol; classic and share are always enabled";

@@ -181,6 +181,8 @@ pub fn code_for(api: Api, version: i16, refusal: Refusal) -> i16 {
             Refusal::CoordinatorNotAvailable
         }
         (Api::TxnOffsetCommit, Refusal::NotLeaderOrFollower | Refusal::KafkaStorageError) => Refusal::NotCoordinator,
+        // These versions have no generation, so only the probe refuses them. aiokafka aborts after no other code (T-626).
+        (Api::TxnOffsetCommit, Refusal::IllegalGeneration) if version < 3 => Refusal::GroupAuthorizationFailed,
         (Api::TxnOffsetCommit, Refusal::StaleMemberEpoch) if version < 6 => Refusal::IllegalGeneration,
         (_, other) => other,
     };

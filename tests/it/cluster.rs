@@ -49,6 +49,7 @@ const LOCAL: &[(&str, &[&str])] = &[
             "large_fetches::limits",
             "names::",
             "scrub::",
+            "lags::an_unchanged_partition",
             "damage::",
             "recovery::a_flipped_bit",
             "recovery::a_lost_meta_db",

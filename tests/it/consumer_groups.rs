@@ -19,12 +19,12 @@ use crate::raw::txn::Member;
 use crate::raw::{Client, http, text};
 use crate::sign_in::SignIn;
 
-fn beat(member: &str, epoch: i32) -> ConsumerGroupHeartbeatRequest {
+pub(crate) fn beat(member: &str, epoch: i32) -> ConsumerGroupHeartbeatRequest {
     let request = ConsumerGroupHeartbeatRequest::default().with_group_id(text("g").into());
     request.with_member_id(text(member)).with_member_epoch(epoch)
 }
 
-fn joining(member: &str, topics: &[&str]) -> ConsumerGroupHeartbeatRequest {
+pub(crate) fn joining(member: &str, topics: &[&str]) -> ConsumerGroupHeartbeatRequest {
     beat(member, 0)
         .with_rebalance_timeout_ms(60_000)
         .with_subscribed_topic_names(Some(topics.iter().map(|topic| text(topic).into()).collect()))

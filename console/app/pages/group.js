@@ -47,7 +47,20 @@ const Overtaken = ({ last }) => html`<${Notice} kind="bad"><div><p><strong>This 
 /** @param {T.PendingTxn} txn */
 const pendingIn = (txn) => html`<p>Its offsets are pending in ${transactionOf(txn)}, open for ${lasting(txn.age_ms)}.${txn.time_left_ms !== null && ` The broker aborts it in ${lasting(txn.time_left_ms)} unless it ends.`}</p>`;
 
-/** Explains why the group lags. @param {{ group: T.GroupDetail }} props */
+/** @type {Partial<Record<T.Diagnosis, [heading: string, kind: 'open' | 'bad']>>} */
+const CAUSES = {
+  aborting: ['Its transactions keep aborting.', 'bad'], away: ['A member is away.', 'bad'], waiting: ['A rebalance waits for a member.', 'open'],
+  unassigned: ['Nobody reads some partitions.', 'bad'], missed: ['The group has missed records.', 'bad'], unknown: ['The group is late.', 'open'],
+};
+
+/** What the broker has found, in its own sentences. @param {{ group: T.GroupDetail, onRemove: (instance: string) => void }} props */
+const Causes = ({ group, onRemove }) => group.causes.map(({ diagnosis, message, instance_id: instance }) => {
+  const [heading, kind] = CAUSES[diagnosis] ?? [];
+  return html`<${Notice} kind=${kind}><p>${heading && html`<strong>${heading}</strong> `}${message}</p>
+    ${instance !== null && html`<button type="button" ...${needs(group, 'Read')} onClick=${() => onRemove(instance)}>Remove member…</button>`}</${Notice}>`;
+});
+
+/** Explains why the group lags, unless a cause does. @param {{ group: T.GroupDetail }} props */
 function Why({ group }) {
   const waits = group.offsets.flatMap((each) => {
     const waiting = heldBack(each);
@@ -63,6 +76,7 @@ function Why({ group }) {
   if (group.diagnosis === 'rebalancing') return html`<${Notice} kind="bad"><p><strong>The group keeps rebalancing.</strong> ${group.streams ? `It has reached epoch ${group.generation}. A task does no work while it moves to another member.` : `It has reached generation ${group.generation}. Consumers do not read while their partitions are being assigned.`} Most often a member takes longer than its <code>max.poll.interval.ms</code>, or keeps restarting.</p></${Notice}>`;
   if (group.diagnosis === 'slow') return html`<${Notice} kind="open"><p><strong>The consumers are falling behind.</strong> ${counted(own, 'offset is', 'offsets are')} ready to be read. This lag is not caused by an open transaction.</p>${held}</${Notice}>`;
   if (waits.length > 0) return html`<${Notice} kind="open">${held}</${Notice}>`;
+  if (CAUSES[group.diagnosis]) return null;
   const unknown = group.offsets.filter((each) => left(each) === null && each.high_watermark !== 0).length;
   if (unknown > 0) return html`<${Notice}><p><strong>The lag is unknown in ${counted(unknown, 'partition')}.</strong> The group has not committed an offset there yet, or the partition cannot be read.${own > 0 && ` In the other partitions, the lag is ${counted(own, 'offset')}.`}</p></${Notice}>`;
   return html`<${Notice} kind=${group.share?.dead_letters?.problem ? '' : 'good'}><p><strong>The group keeps up.</strong> ${own === 0 ? 'It has read every available record.' : `Its lag is ${counted(own, 'offset')}.`}</p></${Notice}>`;
@@ -130,6 +144,7 @@ export function Group({ id, tab = '' }) {
   const path = /** @type {const} */ (`/v1/groups/${encodeURIComponent(id)}`);
   const { answer, problem, since_ms, again } = useAsk(path, {}, { every_ms: 2000 });
   const [asked, setAsked] = useState(/** @type {'reset' | 'delete' | null} */ (null));
+  const [away, setAway] = useState(/** @type {string | null} */ (null));
   useTick(1000);
   const absent = problem?.status === 404;
   const group = absent ? null : answer;
@@ -145,12 +160,14 @@ export function Group({ id, tab = '' }) {
     <nav class="tabs" aria-label="Parts of the group">${TABS.map(([key, text]) => html`<${Link} to=${['groups', id, key].filter(Boolean)} aria-current=${tab === key ? 'page' : undefined}>${text}</${Link}>`)}</nav>
     ${!group && !problem && html`<${Waiting} />`}
     ${tab === 'settings' && (group || absent) && html`<${Settings} path=${path} group=${group} />`}
-    ${tab === '' && group && html`${group.overtaken && html`<${Overtaken} last=${group.overtaken} />`}<${Why} group=${group} />
+    ${tab === '' && group && html`${group.overtaken && html`<${Overtaken} last=${group.overtaken} />`}<${Causes} group=${group} onRemove=${setAway} /><${Why} group=${group} />
       ${group.streams && html`<${Tasks} id=${id} tasks=${group.streams.tasks} />`}
       <h2 class="section">Offsets</h2>${group.offsets.length > 0 ? html`<${Table} stack caption="Offsets of ${id}" columns=${group.share ? STARTS : OFFSETS} items=${group.offsets} keyOf=${place} />` : html`<p class="dim">The group has no offsets yet.</p>`}
       ${group.share && html`<${Queue} group=${group} queue=${group.share} />`}
       <h2 class="section">Members</h2>${running ? html`<${Table} stack caption="Members of ${id}" columns=${MEMBERS} items=${group.members} keyOf="member_id" />` : html`<p class="dim">The group has no members. Its offsets are kept.</p>`}
       ${running && html`<p class="scan">To reset the offsets or delete the group, stop all members first.</p>`}`}
+    ${away !== null && html`<${Confirm} title="Remove this member?" action="Remove member" onClose=${() => setAway(null)} onDo=${async () => { await change('POST', `${path}/remove-member`, { instance_id: away }); again(); }}>
+      <p>The group stops waiting for the static member <${Raw} text=${away} cut=${200} />, and gives its partitions to the other members. If it comes back, it joins anew.</p></${Confirm}>`}
     ${group && asked === 'reset' && html`<${Reset} group=${group} onClose=${() => setAsked(null)} />`}
     ${asked === 'delete' && html`<${Confirm} title="Delete this group?" action="Delete group" type=${id.length > 40 ? 'delete' : id} onClose=${() => setAsked(null)} onDo=${async () => { await change('DELETE', path); go(['groups']); }}>
       <p>The group's offsets will be deleted${group?.share ? ', together with the delivery state of each record and any dead-letter records that are not written yet' : ''}. A member that joins later starts as in a new group. The group's settings are kept.</p></${Confirm}>`}`;

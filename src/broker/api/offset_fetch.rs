@@ -77,6 +77,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
             let mut response = response::single_group(call.version, found, &mut codes);
             if let Some(status) = status {
                 response.unknown_tagged_fields.insert(GroupStatus::TAG, status.encode().into());
+                response.unknown_tagged_fields.insert(GroupStatus::DETAILS_TAG, status.encode_details().into());
             }
             return call.encode(&response);
         }
@@ -157,7 +158,7 @@ async fn look_up(ctx: &Ctx, call: &Call, query: GroupQuery, require_stable: bool
     let mut denied = Vec::new();
     let topics = match topics {
         None => {
-            let seen = ctx.broker.fetch_offsets(id, member, None, require_stable).await;
+            let seen = fetch(ctx, id, member, None, require_stable).await;
             let is_visible = |topic: &Topic<_>| rights.may_describe(ResourceType::Topic, &topic.name);
             let catalog = ctx.broker.catalog();
             let as_requested = |topic: Topic<_>| match catalog.topic(&topic.name) {
@@ -178,13 +179,27 @@ async fn look_up(ctx: &Ctx, call: &Call, query: GroupQuery, require_stable: bool
             });
             let ids = resolve(&requested, |name, index| Named::of_offsets(call, name).lookup(&catalog)?.part(index));
             let known = ids.iter().flat_map(|topic| topic.parts.iter().filter_map(|(_, part)| *part)).collect();
-            match ctx.broker.fetch_offsets(id, member, Some(known), require_stable).await {
+            match fetch(ctx, id, member, Some(known), require_stable).await {
                 Ok(seen) => Ok(in_request_order(ids, seen)),
                 Err(refusal) => Err(RefusedGroup { refusal, requested }),
             }
         }
     };
     GroupLookup { group, topics, denied }
+}
+
+async fn fetch(
+    ctx: &Ctx,
+    group: GroupId,
+    member: Option<MemberClaim>,
+    parts: Option<Vec<PartitionId>>,
+    require_stable: bool,
+) -> Result<Vec<(PartitionId, OffsetLookup)>, Refusal> {
+    let mut found = ctx.broker.fetch_offsets(group.clone(), member, parts, require_stable).await?;
+    if ctx.config.groups.offsets_skip_markers {
+        Box::pin(ctx.broker.skip_markers(&group, &mut found)).await;
+    }
+    Ok(found)
 }
 
 /// Groups all offsets by topic. A partition whose first offset is still pending in a transaction is reported as

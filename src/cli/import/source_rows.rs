@@ -233,7 +233,13 @@ impl Group {
                 let window = WindowRow { end: position.offset, at_wall_ms, ..WindowRow::default() };
                 (RowKey::Window(id.clone(), part), RowValue::Window(window))
             } else {
-                let offset = StoredOffset { order: 0, position: position.clone(), at_wall_ms, expires_wall_ms: None };
+                let offset = StoredOffset {
+                    last_move: Default::default(),
+                    order: 0,
+                    position: position.clone(),
+                    at_wall_ms,
+                    expires_wall_ms: None,
+                };
                 (RowKey::Offset(id.clone(), part), RowValue::Offset(offset))
             };
             rows.put(key, Some(value));

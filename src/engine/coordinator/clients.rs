@@ -73,7 +73,7 @@ impl TxnClient {
         self.client_id == other.client_id && self.host() == other.host()
     }
 
-    fn host(&self) -> &str {
+    pub(super) fn host(&self) -> &str {
         self.address.rsplit_once(':').map_or(self.address.as_str(), |(host, _)| host)
     }
 }

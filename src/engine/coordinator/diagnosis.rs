@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
+use super::causes::Evidence;
 use super::groups::AssignmentMode;
 use super::offsets::GroupProgress;
 use super::{CoordinatorState, OffsetKey};
@@ -15,12 +16,12 @@ use crate::{Now, PartitionId, SortedMap, SortedSet};
 
 /// Every healthy transaction holds readers back for a moment. From this age on, it is named as a cause.
 pub const LONG_HELD_MS: i64 = 1_000;
-/// A group is slow if its next readable record is older than this.
-const SLOW_MS: i64 = 60_000;
-/// The most transactions that are named for one group.
-const MAX_NAMED: usize = 10;
+/// A group is late if its next readable record is older than this.
+pub(super) const SLOW_MS: i64 = 60_000;
+/// The most transactions, and the most members, that are named for one group.
+pub(super) const MAX_NAMED: usize = 10;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Diagnosis {
     Dropping,
@@ -32,14 +33,39 @@ pub enum Diagnosis {
     Rebalancing,
     /// An open transaction carries the group's offsets, or hides all records that it has left to read.
     Held,
+    /// It is late, and its members make progress wherever it is late.
     Slow,
     Idle,
     Well,
+    Aborting,
+    Away,
+    /// A rebalance waits for a member.
+    Waiting,
+    Unassigned,
+    /// Records were deleted before the group had committed them.
+    Missed,
+    /// It is late, and nothing says why.
+    Unknown,
+}
+
+/// A finding about a group. One whose diagnosis is [`Diagnosis::Well`] is only a remark.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Cause {
+    pub diagnosis: Diagnosis,
+    pub message: String,
+    /// The static member that is away.
+    pub instance_id: Option<String>,
+}
+
+impl Cause {
+    pub(super) fn new(diagnosis: Diagnosis, message: String) -> Self {
+        Self { diagnosis, message, instance_id: None }
+    }
 }
 
 impl Diagnosis {
     /// [`GroupStatus`] sends the position in this list, so a new one goes at the end, here and in the enum.
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 15] = [
         Self::Dropping,
         Self::NotReady,
         Self::Redrive,
@@ -49,6 +75,12 @@ impl Diagnosis {
         Self::Slow,
         Self::Idle,
         Self::Well,
+        Self::Aborting,
+        Self::Away,
+        Self::Waiting,
+        Self::Unassigned,
+        Self::Missed,
+        Self::Unknown,
     ];
 }
 
@@ -64,10 +96,13 @@ pub struct Lag {
     /// Whether a transaction has hidden records from the group for long enough to say so.
     #[serde(skip)]
     pub is_held: bool,
+    /// The offsets between the committed one and the log start, unless they are known to have held no record.
+    #[serde(skip)]
+    pub deleted_offsets: i64,
 }
 
 impl Lag {
-    fn readable(&self) -> Option<u64> {
+    pub(super) fn readable(&self) -> Option<u64> {
         self.left_records.or(self.lag_stable)
     }
 }
@@ -91,6 +126,13 @@ impl GroupProgress {
         self.offsets.retain(|part, _| sees(part));
         self.pending.retain(|part, _| sees(part));
         self.reads.topics.retain(|topic| sees_topic(topic.as_str()));
+        let signs = &mut self.signs;
+        signs.moving.retain(sees);
+        for run in
+            signs.aborts.values_mut().chain(signs.aborts_of_committer.values_mut()).chain(&mut signs.aborts_of_client)
+        {
+            run.id.take_if(|id| !permissions.allows(Operation::Describe, ResourceType::TransactionalId, id.as_str()));
+        }
         for txn in self.pending.values_mut() {
             let id = txn.transactional_id.as_deref().unwrap_or_default();
             if !permissions.allows(Operation::Describe, ResourceType::TransactionalId, id) {
@@ -114,7 +156,7 @@ impl GroupProgress {
     }
 
     /// Returns the old transactions that carry its offsets, the oldest first.
-    pub fn held_by(&self) -> Vec<PendingTxn> {
+    fn held_by(&self) -> Vec<PendingTxn> {
         let mut old: Vec<&PendingTxn> =
             self.pending.values().map(Arc::as_ref).filter(|txn| txn.age_ms >= LONG_HELD_MS).collect();
         old.sort_unstable();
@@ -122,28 +164,51 @@ impl GroupProgress {
         old.into_iter().rev().take(MAX_NAMED).cloned().collect()
     }
 
-    pub fn diagnose(&self, lags: &Lags) -> Diagnosis {
+    /// Whether consumers that assign their partitions themselves seem to be at work.
+    pub(super) fn commits_without_members(&self) -> bool {
+        self.reads.assigned == AssignmentMode::ByMember && !self.reads.has_members && !self.signs.moving.is_empty()
+    }
+
+    pub fn diagnose(&self, lags: &Lags, catalog: &Catalog) -> GroupStatus {
+        let is_redrive = !self.reads.has_members && self.id.as_str().ends_with(REDRIVE_SUFFIX);
+        let mut causes = if is_redrive { Vec::new() } else { Evidence { group: self, lags, catalog }.causes() };
+        let held_by = self.held_by();
         let any = |applies: fn(&Lag) -> bool| lags.values().any(applies);
-        if self.streams.as_ref().is_some_and(|own| own.not_ready().is_some()) {
+        let first_of =
+            |kinds: &[Diagnosis]| kinds.iter().copied().find(|kind| causes.iter().any(|it| it.diagnosis == *kind));
+        let is_running = self.reads.has_members || self.commits_without_members();
+        let diagnosis = if self.streams.as_ref().is_some_and(|own| own.not_ready().is_some()) {
             Diagnosis::NotReady
-        } else if !self.reads.has_members && self.id.as_str().ends_with(REDRIVE_SUFFIX) {
+        } else if is_redrive {
             Diagnosis::Redrive
-        } else if !self.held_by().is_empty() {
+        } else if !held_by.is_empty() {
             // Consumers that cannot start often give up or restart, so this cause comes before those symptoms.
             Diagnosis::Held
-        } else if !self.reads.has_members && any(|lag| lag.readable() > Some(0)) {
+        } else if let Some(found) = first_of(&[Diagnosis::Aborting, Diagnosis::Away, Diagnosis::Waiting]) {
+            found
+        } else if !is_running && any(|lag| lag.readable() > Some(0)) {
             Diagnosis::Stopped
         } else if self.keeps_rebalancing {
             Diagnosis::Rebalancing
         } else if any(|lag| lag.is_held && lag.readable() == Some(0) && lag.lag_high_watermark > lag.lag_stable) {
             Diagnosis::Held
+        } else if let Some(found) = first_of(&[Diagnosis::Unassigned, Diagnosis::Missed, Diagnosis::Unknown]) {
+            found
         } else if any(|lag| lag.next_age_ms > Some(SLOW_MS)) {
             Diagnosis::Slow
-        } else if self.reads.has_members {
+        } else if is_running {
             Diagnosis::Well
         } else {
             Diagnosis::Idle
+        };
+        if diagnosis != Diagnosis::Unknown {
+            causes.retain(|cause| cause.diagnosis != Diagnosis::Unknown);
         }
+        let mut finished = Vec::new();
+        for (part, _) in lags.iter().filter(|(_, lag)| lag.lag_stable == Some(0)) {
+            finished.extend(catalog.part(*part).map(|(topic, index)| (topic.name.to_string(), index)));
+        }
+        GroupStatus { diagnosis, held_by, causes, finished }
     }
 }
 
@@ -160,12 +225,22 @@ impl CoordinatorState {
 pub struct GroupStatus {
     pub diagnosis: Diagnosis,
     pub held_by: Vec<PendingTxn>,
+    pub causes: Vec<Cause>,
+    /// The topic and the index of each partition in which the group has no record left to read.
+    #[serde(skip)]
+    pub finished: Vec<(String, i32)>,
 }
 
 impl GroupStatus {
     /// The tagged field with which they ask OffsetFetch for it, and in which they get it.
     pub const TAG: i32 = 0x6F6E;
+    /// The field of the response with `causes` and `finished`, as a JSON array. Earlier releases neither send nor read it.
+    pub const DETAILS_TAG: i32 = 0x6F6F;
     const VERSION: u8 = 1;
+
+    pub fn encode_details(&self) -> Vec<u8> {
+        serde_json::json!([self.causes, self.finished]).to_string().into_bytes()
+    }
 
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Writer::versioned(Self::VERSION);
@@ -176,7 +251,7 @@ impl GroupStatus {
         out.finish()
     }
 
-    pub fn decode(bytes: &[u8]) -> Option<Self> {
+    pub fn decode(bytes: &[u8], details: Option<&[u8]>) -> Option<Self> {
         let mut from = Reader::versioned(bytes, Self::VERSION)?;
         let diagnosis = *Diagnosis::ALL.get(usize::from(from.u8()?))?;
         let mut held_by = Vec::new();
@@ -187,6 +262,10 @@ impl GroupStatus {
                 time_left_ms: Some(from.i64()?).filter(|ms| *ms >= 0),
             });
         }
-        Some(Self { diagnosis, held_by })
+        let (causes, finished) = match details {
+            Some(details) => serde_json::from_slice(details).ok()?,
+            None => (Vec::new(), Vec::new()),
+        };
+        Some(Self { diagnosis, held_by, causes, finished })
     }
 }

@@ -5,6 +5,7 @@
 
 pub mod access;
 pub mod admin_markers;
+mod causes;
 pub mod clients;
 mod consumer_groups;
 pub mod dead_letters;
@@ -28,6 +29,7 @@ pub mod share_fetches;
 pub mod share_groups;
 mod share_ranges;
 mod share_wakeups;
+pub mod signs;
 mod streams_groups;
 mod subscriptions;
 mod timers;
@@ -83,7 +85,7 @@ pub(crate) const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | Quotas, and subscriptions to client metrics | [`quotas`], `subscriptions` |
 /// | WriteTxnMarkers | [`admin_markers`] |
 /// | Wiping the broker between tests | [`reset`] |
-/// | Views for operators | [`describe`], [`diagnosis`] |
+/// | Views for operators | [`describe`], [`diagnosis`], [`signs`], `causes` |
 /// | Which client uses an id | [`clients`] |
 /// | The memory that the state takes | [`memory`] |
 /// | Expiry of ids and offsets | `expiry` |
@@ -99,6 +101,7 @@ pub struct CoordinatorState {
     owners: Layered<i64, TransactionalId>,
     clients: Layered<TransactionalId, LastClient>,
     last_aborts: notes::Notes<TransactionalId, clients::LastAbort>,
+    abort_runs: signs::AbortRuns,
     pub pending_markers: Layered<u64, PendingMarkers>,
     /// The decision id (the key of `pending_markers`) of each transactional id that waits for its markers.
     completing: Layered<TransactionalId, u64>,
@@ -240,6 +243,12 @@ impl CoordinatorState {
         self.txns.commit_with(&mut |id, before, txn| {
             self.usage.change_txn(&id, before.as_ref(), txn);
             self.timers.change_txn(&id, before.as_ref(), txn);
+            if !self.overtakings.open.is_empty()
+                && let Some(was) = before.as_ref().and_then(Txn::ongoing)
+                && txn.and_then(Txn::ongoing).is_none_or(|open| open.number != was.number)
+            {
+                self.overtakings.open.remove(&was.number);
+            }
         });
         self.pending_markers.commit_with(&mut |decision_id, _, pending| {
             self.timers.markers.set(decision_id, pending.and_then(PendingMarkers::deadline_mono_ms));

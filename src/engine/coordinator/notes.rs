@@ -25,6 +25,15 @@ impl<K: Ord, V> Notes<K, V> {
         self.entries.get(key).map(|(value, _)| value)
     }
 
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+        self.entries.iter().map(|(key, (value, _))| (key, value))
+    }
+
+    /// Iterates over the entries from this key on.
+    pub(super) fn iter_from(&self, first: K) -> impl Iterator<Item = (&K, &V)> {
+        self.entries.range(first..).map(|(key, (value, _))| (key, value))
+    }
+
     /// `name_bytes` is the length of all texts in the key and the value.
     pub(super) fn put(&mut self, key: K, value: V, name_bytes: usize) {
         let bytes = ENTRY_BYTES.saturating_add(name_bytes);

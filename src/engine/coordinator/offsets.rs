@@ -13,12 +13,13 @@ use super::groups::GroupTopics;
 use super::overtaking::Overtaking;
 use super::rows::{RowKey, RowValue};
 use super::share_groups::ShareProgress;
+use super::signs::Signs;
 use crate::group::share::Window;
 use crate::group::share::letters::{REDRIVE_SUFFIX, takes_letters};
 use crate::group::streams::StreamsGroup;
 use crate::group::{AnyGroup, CommitKind, GroupConfig, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
 use crate::txn::ConsumerOffset;
-use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, SortedMap, SortedSet};
+use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, SortedMap, SortedSet, TransactionalId};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct OffsetKey {
@@ -35,6 +36,28 @@ pub struct StoredOffset {
     pub at_wall_ms: i64,
     /// The expiry time, if the client set a retention (O-617).
     pub expires_wall_ms: Option<i64>,
+    pub last_move: LastMove,
+}
+
+/// How an offset got its value, as far as this run has seen it. It is not stored, and only explanations depend on it.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct LastMove {
+    /// When the offset last went forward, or 0.
+    pub(super) wall_ms: i64,
+    pub(super) by: Mover,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(super) enum Mover {
+    #[default]
+    Unknown,
+    /// A member's plain commit. `from` is negative for the partition's first commit, and for one that repeats an offset
+    /// from before this run.
+    Member {
+        from: Offset,
+        generation: i32,
+    },
+    Transaction(TransactionalId),
 }
 
 /// Hides a stored offset while the decisions that wrote it wait for their markers.
@@ -86,6 +109,7 @@ pub struct GroupProgress {
     /// The open transactions that have staged newer offsets, the oldest for each partition.
     pub pending: SortedMap<PartitionId, Arc<PendingTxn>>,
     pub overtaking: Option<Overtaking>,
+    pub signs: Signs,
 }
 
 /// An operator's request to replace one committed offset.
@@ -136,11 +160,12 @@ impl CoordinatorState {
         let expires = retention_ms.map(|retention| now.wall_ms.saturating_add(retention));
         for (part, position) in offsets {
             let key = OffsetKey { group: id.clone(), part: *part };
+            let mut mover = Mover::Unknown;
             if claim.has_generation() {
                 self.overtake_unfinished(&key, position.offset);
-                self.note_plain_commit(&key, position.offset, claim.generation);
+                mover = self.mover_of_plain_commit(&key, position.offset, claim.generation);
             }
-            self.commit_offset(key, position.clone(), expires, now);
+            self.commit_offset(key, position.clone(), expires, mover, now);
         }
         Ok(())
     }
@@ -165,30 +190,43 @@ impl CoordinatorState {
         }
         for reset in resets {
             let position = ConsumerOffset { offset: reset.offset, leader_epoch: -1, metadata: String::new() };
-            self.commit_offset(OffsetKey { group: id.clone(), part: reset.part }, position, None, now);
+            self.commit_offset(OffsetKey { group: id.clone(), part: reset.part }, position, None, Mover::Unknown, now);
         }
         Ok(())
     }
 
     /// Commits an offset outside a transaction. The caller has checked the member. The last write wins, and an offset
     /// may move backward (O-618).
-    pub(crate) fn commit_offset(
+    fn commit_offset(
         &mut self,
         key: OffsetKey,
         position: ConsumerOffset,
         expires_wall_ms: Option<i64>,
+        mover: Mover,
         now: Now,
     ) {
-        let committed = StoredOffset { order: self.next_order(), position, at_wall_ms: now.wall_ms, expires_wall_ms };
+        let order = self.next_order();
+        let committed =
+            StoredOffset { order, position, at_wall_ms: now.wall_ms, expires_wall_ms, last_move: LastMove::default() };
         if let Some(mask) = self.masks.get(&key).cloned() {
             self.masks.put(key.clone(), OffsetMask { visible: Some(committed.clone()), ..mask });
         }
-        self.store_offset(key, committed);
+        let wall_ms = moved_wall_ms(self.offsets.get(&key), &committed);
+        self.store_offset(key, committed, LastMove { wall_ms, by: mover });
     }
 
-    pub(super) fn store_offset(&mut self, key: OffsetKey, committed: StoredOffset) {
+    pub(super) fn store_offset(&mut self, key: OffsetKey, committed: StoredOffset, last_move: LastMove) {
         self.rows.put(RowKey::Offset(key.group.clone(), key.part), Some(RowValue::Offset(committed.clone())));
-        self.offsets.put(key, committed);
+        self.offsets.put(key, StoredOffset { last_move, ..committed });
+    }
+}
+
+/// Returns when the offset last went forward. A first commit may only say where the consumer began, so it does not count.
+pub(super) fn moved_wall_ms(before: Option<&StoredOffset>, next: &StoredOffset) -> i64 {
+    match before {
+        Some(before) if before.position.offset < next.position.offset => next.at_wall_ms,
+        Some(before) if before.position.offset == next.position.offset => before.last_move.wall_ms,
+        Some(_) | None => 0,
     }
 }
 
@@ -277,6 +315,7 @@ impl CoordinatorState {
                 }
             }
         }
+        let aborting_ids = self.aborting_ids(now);
         let progress = |id: &GroupId| {
             let group = self.groups.get(id)?;
             let offsets = self.stored_offsets(id).filter_map(|(part, stored)| {
@@ -285,9 +324,11 @@ impl CoordinatorState {
                     VisibleOffset { offset: self.committed(id, part)?, at_wall_ms: stored.at_wall_ms, share: None },
                 ))
             });
+            let description = group.describe(self.catalog(), self.policy);
             Some(GroupProgress {
                 id: id.clone(),
-                description: group.describe(self.catalog(), self.policy),
+                signs: self.signs_of(id, group, &description, &aborting_ids, now),
+                description,
                 group_type: group.group_type(),
                 generation: group.generation(),
                 keeps_rebalancing: group.keeps_rebalancing(now),

@@ -2,9 +2,10 @@
 //! are not committed yet, so an abort or a crash loses that input.
 
 use super::notes::Notes;
+use super::offsets::Mover;
 use super::{CoordinatorState, OffsetKey};
 use crate::txn::{ConsumerOffset, Ongoing, Txn};
-use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, SortedMap, TransactionalId};
+use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, SortedMap, SortedSet, TransactionalId};
 
 /// A group counts as mended after this long without an overtaking.
 const REMEMBERED_MS: i64 = 86_400_000;
@@ -22,22 +23,11 @@ pub struct Overtaking {
     pub now: Now,
 }
 
-/// A member's plain commit that has changed an offset.
-#[derive(Debug, Clone, Copy)]
-struct PlainMove {
-    /// `None` for the partition's first commit, and for one that repeats an offset from before this run.
-    from: Option<Offset>,
-    generation: i32,
-    /// The move counts only while the stored offset has this order, so a later or a discarded write needs no cleanup.
-    order: u64,
-}
-
 #[derive(Debug, Default)]
 pub(super) struct Overtakings {
-    moves: Notes<OffsetKey, PlainMove>,
     pub(super) of_groups: Notes<GroupId, Overtaking>,
-    /// The number of each id's last transaction that was overtaken.
-    of_ids: Notes<TransactionalId, u64>,
+    /// The numbers of the open transactions that were overtaken. An entry ends with its transaction.
+    pub(super) open: SortedSet<u64>,
 }
 
 impl CoordinatorState {
@@ -104,7 +94,7 @@ impl CoordinatorState {
                 return None;
             }
             // Spring makes a partition's first commit when it is assigned.
-            let Some(PlainMove { from: Some(from), generation, .. }) = self.plain_move(&key) else { continue };
+            let Some(&Mover::Member { from: from @ 0.., generation }) = self.mover_of(&key) else { continue };
             // A later member may go back on purpose to input that an earlier application has committed.
             let is_same_member = if claim.has_generation() {
                 claim.generation == generation
@@ -125,14 +115,17 @@ impl CoordinatorState {
         let is_first = self.last_overtaking(group, *now).is_none();
         let name_bytes = group.as_str().len().saturating_mul(2).saturating_add(id.as_str().len());
         self.overtakings.of_groups.put(group.clone(), overtaking.clone(), name_bytes);
-        self.overtakings.of_ids.put(id.clone(), *number, id.as_str().len());
+        if self.txns.get(id).and_then(Txn::ongoing).is_some_and(|open| open.number == *number) {
+            self.overtakings.open.insert(*number);
+        }
         is_first
     }
 
     /// Whether the group has skipped this transaction's input. Unlike the warning, this counts a partition's first commit.
-    pub(super) fn is_overtaken(&self, id: &TransactionalId, open: &Ongoing) -> bool {
-        let has_plain_move = open.staged.iter().any(|(key, _)| self.plain_move(key).is_some());
-        self.moves_nothing(open) && has_plain_move || self.overtakings.of_ids.get(id) == Some(&open.number)
+    pub(super) fn is_overtaken(&self, open: &Ongoing) -> bool {
+        let has_plain_move =
+            open.staged.iter().any(|(key, _)| matches!(self.mover_of(key), Some(Mover::Member { .. })));
+        self.moves_nothing(open) && has_plain_move || self.overtakings.open.contains(&open.number)
     }
 
     /// Whether a commit from before this run may have overtaken the transaction. The stored offsets do not say which
@@ -160,24 +153,21 @@ impl CoordinatorState {
         last.filter(|last| now.mono_ms.saturating_sub(last.now.mono_ms) < REMEMBERED_MS)
     }
 
-    /// Must directly precede the write of a member's plain commit, which takes the next order.
-    pub(super) fn note_plain_commit(&mut self, key: &OffsetKey, offset: Offset, generation: i32) {
-        let stored = self.offsets.get(key);
-        let mut from = stored.map(|stored| stored.position.offset);
-        if from == Some(offset) {
-            // Java's automatic commits repeat an unchanged offset.
-            from = match self.plain_move(key) {
-                Some(earlier) => earlier.from,
-                None if stored.is_some_and(|stored| stored.order < self.first_order_of_run) => None,
-                None => return,
-            };
+    /// Returns who counts as having moved the offset once a member has committed it.
+    pub(super) fn mover_of_plain_commit(&self, key: &OffsetKey, offset: Offset, generation: i32) -> Mover {
+        let Some(stored) = self.offsets.get(key) else { return Mover::Member { from: -1, generation } };
+        if stored.position.offset != offset {
+            return Mover::Member { from: stored.position.offset, generation };
         }
-        let moved = PlainMove { from, generation, order: self.next_order };
-        self.overtakings.moves.put(key.clone(), moved, key.group.as_str().len());
+        // Java's automatic commits repeat an unchanged offset.
+        match &stored.last_move.by {
+            Mover::Member { from, .. } => Mover::Member { from: *from, generation },
+            _ if stored.order < self.first_order_of_run => Mover::Member { from: -1, generation },
+            earlier @ (Mover::Unknown | Mover::Transaction(_)) => earlier.clone(),
+        }
     }
 
-    fn plain_move(&self, key: &OffsetKey) -> Option<PlainMove> {
-        let moved = *self.overtakings.moves.get(key)?;
-        (self.offsets.get(key)?.order == moved.order).then_some(moved)
+    fn mover_of(&self, key: &OffsetKey) -> Option<&Mover> {
+        Some(&self.offsets.get(key)?.last_move.by)
     }
 }

@@ -13,7 +13,7 @@ use smallvec::SmallVec;
 
 use super::expiry::Sweep;
 use super::memory::{StateKind, id_bytes, open_bytes, staged_bytes};
-use super::offsets::{OffsetKey, OffsetMask, StoredOffset};
+use super::offsets::{LastMove, Mover, OffsetKey, OffsetMask, StoredOffset, moved_wall_ms};
 use super::rows::{IdCounters, RowKey, RowValue};
 use super::{CoordinatorState, LimitKind, PRODUCER_ID_BLOCK};
 use crate::group::{Group, commit_to_unknown};
@@ -344,7 +344,9 @@ impl CoordinatorState {
         let mut offsets = Vec::new();
         for (key, staged) in ended.was.staged.iter() {
             match outcome {
-                Outcome::Commit => offsets.push((key.clone(), self.decide_offset(key.clone(), staged.clone(), now))),
+                Outcome::Commit => {
+                    offsets.push((key.clone(), self.decide_offset(id, key.clone(), staged.clone(), now)))
+                }
                 Outcome::Abort => self.drop_pending(key),
             }
         }
@@ -382,12 +384,13 @@ impl CoordinatorState {
 
     /// Stores a staged offset at the commit decision, unless a later write has replaced it (T-823). Consumers see the
     /// old value until [`Self::publish_offset`].
-    fn decide_offset(&mut self, key: OffsetKey, staged: StagedOffset, now: Now) -> StoredOffset {
+    fn decide_offset(&mut self, id: &TransactionalId, key: OffsetKey, staged: StagedOffset, now: Now) -> StoredOffset {
         let committed = StoredOffset {
             order: staged.order,
             position: staged.position,
             at_wall_ms: now.wall_ms,
             expires_wall_ms: None,
+            last_move: LastMove::default(),
         };
         let before = self.offsets.get(&key).cloned();
         let mask = match self.masks.get(&key).cloned() {
@@ -395,8 +398,9 @@ impl CoordinatorState {
             None => OffsetMask { visible: before.clone(), holders: 1, deleted_at: None },
         };
         self.masks.put(key.clone(), mask);
-        if before.is_none_or(|before| before.order < committed.order) {
-            self.store_offset(key, committed.clone());
+        if before.as_ref().is_none_or(|before| before.order < committed.order) {
+            let wall_ms = moved_wall_ms(before.as_ref(), &committed);
+            self.store_offset(key, committed.clone(), LastMove { wall_ms, by: Mover::Transaction(id.clone()) });
         }
         committed
     }

@@ -134,7 +134,7 @@ impl CoordinatorState {
         let number = self.next_order();
         let mut offsets = Vec::new();
         // The group has skipped the input of an overtaken transaction, so no later commit shows a repetition.
-        let has_offsets = !open.groups.is_empty() && !self.is_overtaken(id, open);
+        let has_offsets = !open.groups.is_empty() && !self.is_overtaken(open);
         // In doubt, it stays listed too, but a replay must be forced.
         if has_offsets && !self.may_be_overtaken(open) {
             offsets.reserve_exact(open.staged.len());

@@ -4,7 +4,9 @@ use super::consumer::{ConsumerGroup, ConsumerPolicy};
 use super::offsets::claims_nothing;
 use super::share::{SHARE, ShareGroup};
 use super::streams::{STREAMS, StreamsGroup};
-use super::{CONSUMER, CommitKind, Group, GroupDescription, GroupListing, GroupRow, OffsetAge, Subscription};
+use super::{
+    AwaitedMember, CONSUMER, CommitKind, Group, GroupDescription, GroupListing, GroupRow, OffsetAge, Subscription,
+};
 use crate::catalog::Catalog;
 use crate::{MemberClaim, Now, PartitionId, Refusal, TopicName};
 
@@ -132,6 +134,16 @@ impl AnyGroup {
             Self::Consumer(group) => group.keeps_rebalancing(now),
             Self::Streams(group) => group.keeps_rebalancing(now),
             Self::Share(_) => false,
+        }
+    }
+
+    /// Returns the members that it has waited for longer than is usual. A share group waits for none.
+    pub(crate) fn awaited(&self, now: Now) -> Vec<AwaitedMember> {
+        match self {
+            Self::Classic(group) => group.awaited(now),
+            Self::Consumer(group) => group.awaited(now),
+            Self::Streams(group) => group.awaited(now),
+            Self::Share(_) => Vec::new(),
         }
     }
 

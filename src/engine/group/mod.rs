@@ -21,6 +21,7 @@
 //! requests go to [`join_unknown`] and [`commit_to_unknown`].
 
 mod any;
+mod awaited;
 pub mod consumer;
 mod deadlines;
 mod describe;
@@ -45,6 +46,7 @@ use crate::shared_map::SharedMap;
 use crate::{InstanceId, MemberId, Now, Refusal, ReplyTo};
 
 pub use any::{AnyGroup, GroupType};
+pub use awaited::{Awaited, AwaitedMember, MemberWait};
 pub use describe::{GroupDescription, GroupListing, MemberDescription, STATE_NAMES};
 pub use join::join_unknown;
 pub use liveness::{Departure, DepartureReason};
@@ -74,7 +76,7 @@ pub(crate) const CONSUMER: &str = "consumer";
 /// 4. `offsets.rs`: the member commits offsets, which later expire or are deleted.
 /// 5. `liveness.rs`: heartbeats keep the member until it leaves or times out.
 ///
-/// `describe.rs` has the views for admin APIs. This file has loading, shutdown and shared lookups.
+/// `describe.rs` and `awaited.rs` have the views for operators. This file has loading, shutdown and shared lookups.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Group {
     generation: i32,

@@ -7,14 +7,16 @@ use oncelog_engine::coordinator::OffsetKey;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout};
 
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::groups::{AssignmentMode, GroupTopics};
 use oncelog_engine::coordinator::offsets::VisibleOffset;
 use oncelog_engine::{GroupId, PartitionId, SortedMap, SortedSet, TopicName};
 use oncelog_metrics::{GroupGauges, GroupLag};
-use oncelog_runtime::broker::group_lags::{behind, lag_of};
+use oncelog_runtime::broker::group_lags::{READ_BUDGET, behind, lag_of};
 use oncelog_runtime::broker::log_ends::LogEnds;
+use oncelog_runtime::waiting::futures::blocking;
 
 use super::Ops;
 
@@ -83,7 +85,8 @@ impl Ops {
         let shared = topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|topic| &topic.parts);
         let committed = groups.values().flat_map(|group| &group.offsets).map(|(part, _)| part);
         let parts: SortedSet<PartitionId> = shared.chain(committed).copied().collect();
-        let ends = self.ends_of(parts.into_iter().collect()).await;
+        let mut ends = self.ends_of(parts.into_iter().collect()).await;
+        self.add_tails(unfinished(&catalog, &ends, &groups), &mut ends).await;
         if let Err(error) = self.broker.metrics().set_group_lag(lags(&catalog, &ends, &groups)) {
             tracing::warn!(%error, "cannot export group lag");
         }
@@ -134,12 +137,44 @@ impl Ops {
         ends.extend(found);
         let unknown = unknown(&ends);
         if !unknown.is_empty() {
-            self.open_soon(unknown.iter().copied());
-            let mut queued = self.ends_cache.queued.subscribe();
-            drop(tokio::time::timeout(OPEN_TIMEOUT, queued.wait_for(SortedSet::is_empty)).await);
+            self.open(&unknown).await;
             ends.extend(self.known_ends(&unknown));
         }
         ends
+    }
+
+    /// Finds the markers and aborted records at the end of these partitions, as far as a scrape has time for that.
+    async fn add_tails(&self, parts: Vec<PartitionId>, ends: &mut SortedMap<PartitionId, LogEnds>) {
+        if parts.is_empty() {
+            return;
+        }
+        let mut closed = parts.clone();
+        closed.retain(|part| ends.get(part).is_some_and(|ends| ends.tail.is_none()));
+        if !closed.is_empty() {
+            self.open(&closed).await;
+        }
+        let broker = Arc::clone(&self.broker);
+        let deadline = Instant::now() + READ_BUDGET;
+        let searched = parts.clone();
+        let search = blocking(move || {
+            for part in searched {
+                broker.search_tail(part, deadline);
+            }
+        });
+        // A read that waits for the bucket must not hold up the scrape.
+        drop(timeout(READ_BUDGET, search).await);
+        for (part, now) in self.known_ends(&parts) {
+            if let Some(ends) = ends.get_mut(&part) {
+                ends.tail = now.tail;
+            }
+        }
+    }
+
+    /// Has partitions opened, and waits a moment for that.
+    async fn open(&self, parts: &[PartitionId]) {
+        self.open_soon(parts.iter().copied());
+        let mut queued = self.ends_cache.queued.subscribe();
+        drop(timeout(OPEN_TIMEOUT, queued.wait_for(SortedSet::is_empty)).await);
     }
 
     /// Queues partitions to be opened in the background.
@@ -160,6 +195,35 @@ impl Ops {
         };
         parts.iter().filter_map(known).collect()
     }
+}
+
+/// Returns the partitions in which some group seems to have a lag.
+fn unfinished(
+    catalog: &Catalog,
+    ends: &SortedMap<PartitionId, LogEnds>,
+    groups: &SortedMap<GroupId, GroupOffsets>,
+) -> Vec<PartitionId> {
+    let mut subscribers: SortedMap<&TopicName, usize> = SortedMap::new();
+    let mut with_commit: SortedMap<PartitionId, usize> = SortedMap::new();
+    let mut found = SortedSet::new();
+    for group in groups.values().filter(|group| group.assigned != AssignmentMode::Shared) {
+        for topic in &group.topics {
+            *subscribers.entry(topic).or_default() += 1;
+        }
+        for (part, seen) in &group.offsets {
+            *with_commit.entry(*part).or_default() += usize::from(group.assigned == AssignmentMode::ByGroup);
+            if ends.get(part).is_some_and(|ends| lag_of(ends, seen).to_stable > 0) {
+                found.insert(*part);
+            }
+        }
+    }
+    for (part, ends) in ends.iter() {
+        let subscribed = catalog.part(*part).and_then(|(topic, _)| subscribers.get(&topic.name));
+        if subscribed > with_commit.get(part) && behind(ends, ends.log_start).to_stable > 0 {
+            found.insert(*part);
+        }
+    }
+    found.into_iter().collect()
 }
 
 /// Computes each group's lag. An offset below the log start lags by the whole log. So does a partition without a
@@ -250,6 +314,7 @@ mod tests {
             last_stable,
             high_watermark,
             unused: Default::default(),
+            tail: None,
         };
         let known = SortedMap::from([(PartitionId(1), ends(10, 90, 100)), (PartitionId(2), ends(0, 50, 50))]);
         let all = (80 + 50, 90 + 50);

@@ -1,4 +1,4 @@
-//! Resets, configures and deletes groups, and sends dead letters back.
+//! Resets, configures and deletes groups, removes their members, and sends dead letters back.
 
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use oncelog_client::redrive::{self, Redrive, RedriveError};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::ResourceKind;
 use oncelog_engine::coordinator::offsets::OffsetReset;
+use oncelog_engine::group::LeavingMember;
 use oncelog_engine::{Offset, Refusal, SortedMap};
 use oncelog_runtime::audit::Author;
 use oncelog_runtime::owners::partition::readable::whole_bounds;
@@ -42,6 +43,11 @@ pub(super) const CHANGES: &[ChangeRoute] = &[
         let allowed = caller.needs(Operation::Delete, ResourceType::Group, id);
         change(Audit::of_refusal("delete group", id), allowed, console.delete_group(sent.author, id))
     }),
+    on("POST", "/v1/groups/{id}/remove-member", |console, caller, [id, ..], sent| {
+        let StaticMember { instance_id } = sent.json()?;
+        let audit = Audit::new("remove member", id).details(&instance_id);
+        change(audit, caller.needs(Operation::Read, ResourceType::Group, id), console.remove_member(id, instance_id))
+    }),
     on("PATCH", "/v1/groups/{id}/settings", |console, caller, [id, ..], sent| {
         let settings: Settings = sent.json()?;
         let audit = Audit::of_refusal("change group settings", id).details(&written(&settings));
@@ -64,6 +70,12 @@ struct SendBack {
     dry_run: bool,
     #[serde(default)]
     skip_lost: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct StaticMember {
+    instance_id: String,
 }
 
 #[derive(Deserialize)]
@@ -103,6 +115,18 @@ impl Console {
     async fn delete_group(&self, by: &Author, id: &str) -> ApiResult {
         self.broker.delete_groups(by, vec![id.into()]).await?.pop().transpose()?;
         self.done()
+    }
+
+    async fn remove_member(&self, id: &str, instance_id: String) -> ApiResult {
+        let instance = Some(instance_id.as_str().into());
+        let leaving = LeavingMember { member: "".into(), instance, reason: Some("removed in the console".to_owned()) };
+        match self.broker.leave(id.into(), vec![leaving]).await?.pop().and_then(|left| left.refusal) {
+            None => self.done(),
+            Some(Refusal::UnknownMemberId) => {
+                Err(ApiError::unknown(format!("Group {id} has no static member {instance_id}.")))
+            }
+            Some(refusal) => Err(refusal.into()),
+        }
     }
 
     async fn redrive(&self, group: &str, SendBack { dry_run, skip_lost }: SendBack, caller: &Caller) -> ApiResult {

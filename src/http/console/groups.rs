@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::{Catalog, ConfigSource, ConfigValue};
-use oncelog_engine::coordinator::diagnosis::{Diagnosis, Lag, Lags, PendingTxn};
+use oncelog_engine::coordinator::diagnosis::{Cause, Diagnosis, Lag, Lags, PendingTxn};
 use oncelog_engine::coordinator::groups::AssignmentMode;
 use oncelog_engine::coordinator::offsets::GroupProgress;
 use oncelog_engine::group::GroupType;
@@ -60,6 +60,7 @@ struct GroupDetail<'a> {
     group: GroupJson<Vec<Value>>,
     offsets: Vec<OffsetJson<'a>>,
     held_by: Vec<PendingTxn>,
+    causes: Vec<Cause>,
     overtaken: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
     share: Option<QueueJson>,
@@ -115,13 +116,10 @@ impl Console {
             let caller = caller.clone();
             let summaries = self.blocking(move |console| {
                 let summarize = |group: &GroupProgress| {
-                    summary(
-                        group,
-                        &console.lags(group, &ends, deadline, &caller),
-                        &catalog,
-                        group.description.members.len(),
-                        dropping.contains(&group.id),
-                    )
+                    let lags = console.lags(group, &ends, deadline, &caller);
+                    let dropping = dropping.contains(&group.id).then_some(Diagnosis::Dropping);
+                    let diagnosis = dropping.unwrap_or_else(|| group.diagnose(&lags, &catalog).diagnosis);
+                    summary(group, &lags, &catalog, group.description.members.len(), diagnosis)
                 };
                 groups.iter().map(summarize).collect::<Vec<_>>()
             });
@@ -175,10 +173,13 @@ impl Console {
         offsets.sort_by_key(|row| (row.topic, row.partition));
         let is_dropping = details.as_ref().is_some_and(|details| self.is_dropping(details, &catalog, caller));
         let lag_of = |part| lags.get(&part).and_then(|lag| lag.lag_stable);
+        let status = group.diagnose(&lags, &catalog);
+        let diagnosis = if is_dropping { Diagnosis::Dropping } else { status.diagnosis };
         self.reply(GroupDetail {
-            group: summary(&group, &lags, &catalog, members, is_dropping),
+            group: summary(&group, &lags, &catalog, members, diagnosis),
             offsets,
-            held_by: group.held_by(),
+            held_by: status.held_by,
+            causes: status.causes,
             overtaken: overtaking_of(&group, &catalog, caller),
             share: details.as_ref().map(|details| self.describe_queue(id, details, &catalog, caller)),
             streams: group.streams.as_ref().map(|own| streams_groups::describe(own, &lag_of, &catalog, caller)),
@@ -265,7 +266,7 @@ fn summary<Members>(
     lags: &Lags,
     catalog: &Catalog,
     members: Members,
-    is_dropping: bool,
+    diagnosis: Diagnosis,
 ) -> GroupJson<Members> {
     let sum = |of: fn(&Lag) -> Option<u64>| lags.values().map(of).sum();
     GroupJson {
@@ -275,7 +276,7 @@ fn summary<Members>(
         protocol: group.description.protocol_type.clone(),
         assignor: group.description.protocol.clone(),
         generation: group.generation,
-        diagnosis: if is_dropping { Diagnosis::Dropping } else { group.diagnose(lags) },
+        diagnosis,
         members,
         topics: lags.keys().filter_map(|part| Some(catalog.part(*part)?.0.name.to_string())).collect(),
         lag: Lag {

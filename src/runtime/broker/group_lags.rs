@@ -47,7 +47,7 @@ impl Broker {
         ends.extend(self.closed_ends(unopened).await);
         let diagnose = move || {
             let lags = self.group_lags(&group, &ends, Instant::now() + READ_BUDGET, &permissions, &|_| {});
-            GroupStatus { diagnosis: group.diagnose(&lags), held_by: group.held_by() }
+            group.diagnose(&lags, &catalog)
         };
         blocking(diagnose).await.ok()
     }
@@ -73,17 +73,27 @@ impl Broker {
                 .is_some_and(|(topic, _)| permissions.allows(Operation::Read, ResourceType::Topic, topic.name.as_str()))
         };
         let lag = |part: PartitionId| {
-            let Some(ends) = ends.get(&part) else { return Lag::default() };
+            let Some(mut ends) = ends.get(&part).cloned() else { return Lag::default() };
             let seen = group.offsets.get(&part);
             let slot = self.router().partitions.slot(part);
-            let from = seen.map_or(0, |commit| commit.offset).max(ends.log_start);
-            let offsets = seen.map_or_else(|| behind(ends, from), |seen| lag_of(ends, seen));
+            let committed = seen.map_or(ends.log_start, |commit| commit.offset);
+            let from = committed.max(ends.log_start);
+            if from < ends.last_stable {
+                match self.search_tail(part, deadline) {
+                    Some(tail) => ends.tail = Some(tail),
+                    None if ends.tail.is_none() => on_unopened(part),
+                    None => {}
+                }
+            }
+            let offsets = seen.map_or_else(|| behind(&ends, from), |seen| lag_of(&ends, seen));
+            let deleted = committed..ends.log_start;
             // A group that has committed beyond the last stable offset reads uncommitted, and waits for no transaction.
             let is_beyond = seen.is_some_and(|commit| commit.offset > ends.last_stable);
             let lag = Lag {
                 lag_stable: Some(offsets.to_stable),
                 lag_high_watermark: Some(offsets.to_high_watermark),
                 is_held: !is_beyond && slot.is_some_and(|slot| slot.shared.published().is_held_long(wall_ms)),
+                deleted_offsets: if ends.has_no_record(deleted.clone()) { 0 } else { ends.unused.used_in(deleted) },
                 ..Lag::default()
             };
             if offsets.to_stable == 0 {
@@ -106,6 +116,17 @@ impl Broker {
             }
         };
         group.parts_read(&catalog).into_iter().map(|part| (part, lag(part))).collect()
+    }
+
+    /// Returns the offsets at the end of a partition that hold no committed record, or `None` if it is not open. This
+    /// function blocks on disk reads.
+    pub fn search_tail(&self, part: PartitionId, deadline: Instant) -> Option<Range<Offset>> {
+        let log = self.reader().readable_now(part)?.ok()?;
+        if let Err(refusal) = self.reader().search_tail(&log, deadline) {
+            // The read has reported any damage, and the offsets that it could not check count as lag.
+            tracing::debug!(%refusal, part = part.0, "cannot search the end of a partition for its last record");
+        }
+        Some(log.tail().offsets)
     }
 
     /// Adds the record count and age from the unread batches' headers. Returns `None` while the partition is
@@ -137,8 +158,12 @@ pub fn lag_of(ends: &LogEnds, seen: &VisibleOffset) -> GroupLag {
     GroupLag { to_stable, to_high_watermark }
 }
 
+/// Markers and aborted records count only while a committed record is left to read.
 pub fn behind(ends: &LogEnds, offset: Offset) -> GroupLag {
-    let from = offset.max(ends.log_start);
+    let mut from = offset.max(ends.log_start);
+    if ends.has_no_record(from..ends.last_stable) {
+        from = from.max(ends.last_stable);
+    }
     let to = |end: Offset| ends.unused.used_in(from..end).unsigned_abs();
     GroupLag { to_stable: to(ends.last_stable), to_high_watermark: to(ends.high_watermark) }
 }

@@ -1,5 +1,6 @@
 //! Finds the offsets of partitions that have not been used since startup, without opening them.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use oncelog_engine::log::restore_gaps::{RestoreGaps, UnusedOffsets};
@@ -17,6 +18,8 @@ pub struct LogEnds {
     pub last_stable: Offset,
     pub high_watermark: Offset,
     pub unused: UnusedOffsets,
+    /// Offsets that are known to hold no committed record. It is `None` if the partition must be opened to find some.
+    pub tail: Option<Range<Offset>>,
 }
 
 impl LogEnds {
@@ -28,12 +31,19 @@ impl LogEnds {
             last_stable,
             high_watermark,
             unused: shared.unused(),
+            tail: Some(shared.tail.lock().offsets.clone()),
         })
     }
 
-    fn closed(log_start: Offset, end: Offset, gaps: &RestoreGaps) -> Self {
+    fn closed(log_start: Offset, end: Offset, gaps: &RestoreGaps, may_have_markers: bool) -> Self {
         let end = gaps.visible_end(end, log_start);
-        Self { log_start, last_stable: end, high_watermark: end, unused: gaps.unused() }
+        let tail = (!may_have_markers).then_some(end..end);
+        Self { log_start, last_stable: end, high_watermark: end, unused: gaps.unused(), tail }
+    }
+
+    /// Whether these offsets are known to hold nothing but markers and aborted records.
+    pub fn has_no_record(&self, offsets: Range<Offset>) -> bool {
+        self.tail.as_ref().is_some_and(|tail| tail.start <= offsets.start && offsets.end <= tail.end)
     }
 
     /// The number of offsets that the log has used.
@@ -65,12 +75,12 @@ fn closed_end(router: &Router, part: PartitionId) -> Option<LogEnds> {
         let row = router.partitions.damaged_row(&slot)?;
         let end = row.point.map_or(0, |point| point.synced_offset).max(view.high_watermark);
         let gaps = slot.shared.reader().map(|reader| reader.restore_gaps()).unwrap_or_default();
-        return Some(LogEnds::closed(row.log_start, end, &gaps));
+        return Some(LogEnds::closed(row.log_start, end, &gaps, false));
     }
     let source = router.partitions.unopened(&slot).filter(|_| view.oldest_open.is_none())?;
     let end = end_of(&*source.disk, &source.dir, source.row.point);
     match end.and_then(|end| Ok((end, restore_gaps_of(&*source.disk, &source.dir)?))) {
-        Ok((end, gaps)) => end.map(|end| LogEnds::closed(source.row.log_start, end, &gaps)),
+        Ok((end, gaps)) => end.map(|end| LogEnds::closed(source.row.log_start, end, &gaps, source.row.transactional)),
         Err(error) => {
             // Any damage is reported when the partition is opened.
             tracing::debug!(%error, part = part.0, "cannot find the end offset of a partition");

@@ -12,6 +12,7 @@ pub mod group_lags;
 mod history;
 mod leadership;
 pub mod log_ends;
+mod marker_steps;
 mod produce;
 mod quotas;
 mod readiness;
@@ -56,7 +57,7 @@ pub use produce::{AppendRefusal, Batch};
 /// This file has construction, transactions and groups. The other methods are grouped by job:
 ///
 /// - Produce: `produce.rs`. Fetch and ListOffsets use its [`FetchReader`].
-/// - Groups of the consumer protocol: `consumer_groups.rs`.
+/// - Groups of the consumer protocol: `consumer_groups.rs`. OffsetFetch also uses `marker_steps.rs`.
 /// - Share groups and the configs of groups: `share_groups.rs`.
 /// - Admin requests for topics, groups and transactions: `administration.rs`.
 /// - ACLs and credentials: `access.rs`. Quotas: `quotas.rs`.
@@ -74,6 +75,7 @@ pub struct Broker {
     client_reports: Mutex<Reports>,
     connected: Arc<ConnectedClients>,
     aborts: Aborts,
+    marker_steps: marker_steps::MarkerSteps,
     settings: SettingsCache,
 }
 
@@ -105,6 +107,7 @@ impl Broker {
             client_reports: Mutex::default(),
             connected: Arc::default(),
             aborts: Aborts::default(),
+            marker_steps: marker_steps::MarkerSteps::default(),
             settings: SettingsCache::default(),
         }
     }

@@ -8,6 +8,7 @@ mod inspect;
 pub mod line_limit;
 pub mod log_reads;
 mod open;
+mod tail;
 pub mod throttling;
 pub mod walk;
 

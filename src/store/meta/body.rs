@@ -218,7 +218,13 @@ pub(super) fn committed(body: &[u8]) -> Option<StoredOffset> {
     let at_wall_ms = from.i64()?;
     let expires = from.i64()?;
     let expires_wall_ms = (expires >= 0).then_some(expires);
-    Some(StoredOffset { order, at_wall_ms, expires_wall_ms, position: position(&mut from)? })
+    Some(StoredOffset {
+        last_move: Default::default(),
+        order,
+        at_wall_ms,
+        expires_wall_ms,
+        position: position(&mut from)?,
+    })
 }
 
 pub(super) fn put_pending_markers(out: &mut Writer, markers: &PendingMarkers) {

@@ -106,6 +106,7 @@ fn every_row() -> SortedMap<RowKey, RowValue> {
     let group = Group::from_row(GroupRow::decode(&group_row()).unwrap(), &settings(), Now::default());
     let committed = |order, offset, expires_wall_ms| {
         RowValue::Offset(StoredOffset {
+            last_move: Default::default(),
             order,
             position: position(offset, "m\0ü"),
             at_wall_ms: i64::MIN,
@@ -326,7 +327,13 @@ fn commits_survive_a_kill_and_a_checkpoint() {
     let (mut meta, _, wal) = open(root.path()).unwrap();
     for n in 0..50 {
         let key = RowKey::Offset("g".into(), PartitionId(n));
-        let committed = StoredOffset { order: 1, position: position(n, ""), at_wall_ms: 0, expires_wall_ms: None };
+        let committed = StoredOffset {
+            last_move: Default::default(),
+            order: 1,
+            position: position(n, ""),
+            at_wall_ms: 0,
+            expires_wall_ms: None,
+        };
         meta.commit(&put([(key, RowValue::Offset(committed))])).unwrap();
         if n == 20 {
             checkpoint(&meta.db, &*meta.disk, "RESTART").unwrap();
@@ -360,7 +367,13 @@ fn the_front_of_the_log_holds_what_was_committed_by_then() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, _, _) = open(root.path()).unwrap();
     let row = |n: i64| {
-        let committed = StoredOffset { order: 1, position: position(n, ""), at_wall_ms: 0, expires_wall_ms: None };
+        let committed = StoredOffset {
+            last_move: Default::default(),
+            order: 1,
+            position: position(n, ""),
+            at_wall_ms: 0,
+            expires_wall_ms: None,
+        };
         put([(RowKey::Offset("g".into(), PartitionId(n)), RowValue::Offset(committed))])
     };
     // After a checkpoint the log is overwritten from the front, and stale frames follow the valid ones.
@@ -396,7 +409,13 @@ fn a_torn_write_ahead_log_loses_its_end_and_nothing_else() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, _, _) = open(root.path()).unwrap();
     let row = |n| {
-        let committed = StoredOffset { order: 1, position: position(n, ""), at_wall_ms: 0, expires_wall_ms: None };
+        let committed = StoredOffset {
+            last_move: Default::default(),
+            order: 1,
+            position: position(n, ""),
+            at_wall_ms: 0,
+            expires_wall_ms: None,
+        };
         (RowKey::Offset("g".into(), PartitionId(n)), RowValue::Offset(committed))
     };
     checkpoint(&meta.db, &*meta.disk, "TRUNCATE").unwrap();
@@ -418,7 +437,8 @@ fn a_commit_on_a_full_disk_changes_nothing_and_can_be_retried() {
     let (mut meta, _, _) = open(root.path()).unwrap();
     let row = |n, bytes: usize| {
         let position = position(n, &"x".repeat(bytes));
-        let committed = StoredOffset { order: 1, position, at_wall_ms: 0, expires_wall_ms: None };
+        let committed =
+            StoredOffset { last_move: Default::default(), order: 1, position, at_wall_ms: 0, expires_wall_ms: None };
         (RowKey::Offset("g".into(), PartitionId(n)), RowValue::Offset(committed))
     };
     meta.commit(&put([row(1, 10)])).unwrap();
@@ -445,7 +465,13 @@ fn a_reused_write_ahead_log_does_not_grow() {
     let root = tempfile::tempdir().unwrap();
     let (mut meta, _, _) = open(root.path()).unwrap();
     let row = |n| {
-        let committed = StoredOffset { order: 1, position: position(n, ""), at_wall_ms: 0, expires_wall_ms: None };
+        let committed = StoredOffset {
+            last_move: Default::default(),
+            order: 1,
+            position: position(n, ""),
+            at_wall_ms: 0,
+            expires_wall_ms: None,
+        };
         put([(RowKey::Offset("g".into(), PartitionId(1)), RowValue::Offset(committed))])
     };
     for n in 0..20 {

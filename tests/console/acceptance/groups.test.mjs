@@ -13,14 +13,14 @@ scene('a group that has read everything has no record left; one that waits names
   await (await clients.join('mailer', 'invoices')).next();
   await tab.open('groups?filter=mailer');
   await tab.says('thead', 'Members Lag Lag to end');
-  await tab.lists('tbody td', ['mailer', 'classic', 'keeps up', '1', '1 (0 records)', '1', 'invoices']);
+  await tab.lists('tbody td', ['mailer', 'classic', 'keeps up', '1', '0', '0', 'invoices']);
   await producer.send('invoices', ['two', 'three']);
   await tab.says('tbody', 'waits for a transaction');
   await tab.page.getByRole('link', { name: 'mailer' }).click();
   await tab.says('.notice', 'invoices-0: this group has read every available record. 2 offsets wait for invoicer, open for');
   await producer.commit();
   await tab.says('.notice', 'The group keeps up. It has read every available record.');
-  await tab.says('tbody tr', /^invoices-0 4 1 \(0 records\) 1 mailer-1/);
+  await tab.says('tbody tr', /^invoices-0 4 0 0 mailer-1/);
 });
 
 scene('every page has the lag of `oncelog group show`', async (tab) => {
@@ -48,6 +48,19 @@ scene('a group names the transaction that carries its offsets, and a commit that
   await inspect(tab, 'pending offsets', { picture: true });
   await producer.abort();
   await tab.says('main', 'No consumer is running.');
+});
+
+scene('a static member that is away is named, and can be removed', async (tab) => {
+  await clients.send('refunds', ['one']);
+  await clients.call('come_and_go', 'accounting', 'refunds', 'pod-0');
+  await tab.open('groups?filter=accounting');
+  await tab.says('tbody', 'a member is away');
+  await tab.open('groups/accounting');
+  await tab.says('.notice', /A member is away. The static member "pod-0" .* has stopped/);
+  await inspect(tab, 'a member that is away', { picture: true });
+  await tab.page.getByRole('button', { name: 'Remove member…' }).click();
+  await tab.page.getByRole('dialog').getByRole('button', { name: 'Remove member' }).click();
+  await tab.says('main', 'The group has no members.');
 });
 
 scene('a group that reads beyond the last stable offset waits for nobody', async (tab) => {

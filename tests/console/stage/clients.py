@@ -156,6 +156,13 @@ class Clients:
 
         threading.Thread(target=consume, daemon=True).start()
 
+    def come_and_go(self, group, topic, instance_id):
+        consumer = self.consumer(group, {"group.protocol": "consumer", "group.instance.id": instance_id})
+        consumer.subscribe([topic])
+        while not consumer.assignment():
+            consumer.poll(0.1)
+        consumer.close()
+
     def work(self, group, topic, name, verdicts):
         worker = ShareConsumer(
             {**self.common, "group.id": group, "client.id": name, "share.acknowledgement.mode": "explicit"}

@@ -120,7 +120,13 @@ pub(crate) fn every_row() -> Vec<(RowKey, RowValue)> {
     let position = ConsumerOffset { offset: 3, leader_epoch: 1, metadata: "m".to_owned() };
     let claim = MemberClaim { generation: -1, member: "".into(), instance: None };
     let group = group::commit_to_unknown(&claim, false, NOW).unwrap().row().encode();
-    let committed = StoredOffset { order: 1, position: position.clone(), at_wall_ms: 1, expires_wall_ms: Some(2) };
+    let committed = StoredOffset {
+        last_move: Default::default(),
+        order: 1,
+        position: position.clone(),
+        at_wall_ms: 1,
+        expires_wall_ms: Some(2),
+    };
     let state = TxnState::Ongoing(Ongoing {
         number: 2,
         parts: Arc::new([part].into()),

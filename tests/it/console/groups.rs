@@ -26,22 +26,22 @@ fn each_diagnosis_has_its_cause() {
     assert_eq!(client.sync("g", &member, b"\0\0\x7f\xff\xff\xff"), 0);
     assert_eq!(seen(), json!(["well", 2, 3, 3]));
     clock.advance(2_000);
-    assert_eq!(seen(), json!(["slow", 2, 3, 3]));
+    assert_eq!(seen(), json!(["unknown", 2, 3, 3]));
     assert_eq!(client.offset_commit("g", &member, "t", 0, 2), 0);
-    assert_eq!(seen(), json!(["well", 0, 1, 1]), "a marker is no lag");
+    assert_eq!(seen(), json!(["well", 0, 0, 0]), "a marker is no lag");
     let owner = open(&mut client, "second", 5);
-    assert_eq!(seen(), json!(["well", 0, 1, 6]), "a young transaction is no cause");
+    assert_eq!(seen(), json!(["well", 0, 0, 5]), "a young transaction is no cause");
     let held = || fields(&broker.get("broker")["counts"], "held_partitions long_held_partitions");
     assert_eq!(held(), json!([1, 0]));
     clock.advance(1_000);
-    assert_eq!((seen(), held()), (json!(["held", 0, 1, 6]), json!([1, 1])));
+    assert_eq!((seen(), held()), (json!(["held", 0, 0, 5]), json!([1, 1])));
     assert_eq!(broker.get("groups/g")["offsets"][0]["holder"]["transactional_id"], "second");
     client.end_txn_surely("second", owner, false);
     client.leave("g", &member);
-    assert_eq!(seen(), json!(["idle", 0, 7, 7]), "nor are aborted records");
+    assert_eq!(seen(), json!(["idle", 0, 0, 0]), "nor are aborted records");
     client.produce("t", 0, None, &Batch::plain(1_000));
     assert_eq!(seen(), json!(["stopped", null, 1_007, 1_007]));
-    for diagnosis in ["slow", "rebalancing"] {
+    for diagnosis in ["unknown", "rebalancing"] {
         let member = client.join("g", "consumer", &reads("t"));
         assert_eq!(seen()[0], diagnosis);
         client.leave("g", &member);

@@ -79,7 +79,13 @@ fn rows_become_state() {
 fn loading_counts_pending_offsets() {
     let key = OffsetKey { group: GroupId::from("g"), part: P };
     let mut rows = loaded();
-    let committed = StoredOffset { order: 60, position: at(2), at_wall_ms: 0, expires_wall_ms: None };
+    let committed = StoredOffset {
+        last_move: Default::default(),
+        order: 60,
+        position: at(2),
+        at_wall_ms: 0,
+        expires_wall_ms: None,
+    };
     rows.pending_markers[0].1.offsets.push((key.clone(), committed.clone()));
     rows.offsets.push((key.clone(), committed));
     let mut coordinator = CoordinatorState::load(rows, &settings(), now(0));

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{Draft, EpochGroup, EpochMember, EpochStep, Kind, StepContext};
-use crate::group::{Deadlines, Departure, DepartureReason};
+use super::{AWAY, Draft, EpochGroup, EpochMember, EpochStep, Kind, StepContext};
+use crate::group::{Awaited, AwaitedMember, Deadlines, Departure, DepartureReason, MemberWait};
 use crate::shared_map::SharedMap;
 use crate::{MemberId, Now};
 
@@ -84,6 +84,24 @@ impl<K: Kind> EpochGroup<K> {
     /// Returns the earliest deadline of the group's timers, in monotonic milliseconds.
     pub fn deadline(&self) -> Option<i64> {
         self.presences.deadlines.first()
+    }
+
+    pub(in crate::group) fn awaited(&self, now: Now) -> Vec<AwaitedMember> {
+        let mut all = Vec::new();
+        for member in self.members.values() {
+            let Some(presence) = self.presences.get(&member.id) else { continue };
+            let sign = if member.epoch == AWAY { Awaited::Return } else { Awaited::Heartbeat };
+            let silence = MemberWait::if_long(sign, presence.session_until_ms, member.session_timeout_ms.into(), now);
+            let owed = match presence.owed {
+                Some(Owed::Join { until_ms }) => Some((Awaited::Join, until_ms)),
+                Some(Owed::Sync { until_ms }) => Some((Awaited::Sync, until_ms)),
+                None => presence.revoke_until_ms.map(|until_ms| (Awaited::Revocation, until_ms)),
+            };
+            let timeout_ms = member.rebalance_timeout_ms.into();
+            let delay = owed.and_then(|(awaited, until_ms)| MemberWait::if_long(awaited, until_ms, timeout_ms, now));
+            all.extend(silence.or(delay).map(|wait| wait.of(&member.to_classic(0, Bytes::new()))));
+        }
+        all
     }
 
     /// Removes the members that have missed a deadline, or returns `None`.

@@ -7,6 +7,7 @@ use oncelog_engine::coordinator::overtaking::Overtaking;
 use oncelog_engine::coordinator::reset::ResetSummary;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::probe::Observation;
+use oncelog_engine::txn::Ongoing;
 use oncelog_engine::txn::end::{EndCause, Resolution};
 use oncelog_engine::{GroupId, Now, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
 use oncelog_metrics::{FencingReason, PreviousClient};
@@ -84,6 +85,8 @@ pub(super) enum AfterCommit {
         /// The id's producer right after the decision. A later step of the turn may replace it.
         next: Producer,
     },
+    /// Counts an abort for the diagnosis of groups.
+    Aborted(TransactionalId, Box<Ongoing>),
     /// Makes a request wait until the id's decision is complete.
     Wait {
         id: TransactionalId,
@@ -172,11 +175,13 @@ impl Coordinator {
         match action {
             AfterCommit::StartEnding(attempt) => self.seal_after_commit(attempt, now, turn),
             AfterCommit::Decided { id, decision, resolution, next } => {
-                if decision.outcome == Outcome::Abort {
-                    self.on_aborted(&id, decision);
+                match decision.outcome {
+                    Outcome::Abort => self.on_aborted(&id, decision),
+                    Outcome::Commit => self.state.end_abort_run(&id),
                 }
                 self.on_decided(&id, decision, resolution, next, turn)
             }
+            AfterCommit::Aborted(id, open) => self.state.count_abort(&id, &open, now),
             AfterCommit::Wait { id, waiting } => self.waiting.entry(id).or_default().push(waiting),
             AfterCommit::Void(id) => self.void_seal_attempt(&id, turn),
             AfterCommit::Retired(part, decision_id) => self.on_retired(part, decision_id, turn),

@@ -372,6 +372,7 @@ impl Coordinator {
         let timed_out = txn.filter(|_| ending.has_timed_out()).cloned();
         let records = |part| ending.seals.get(&part).map_or(TxnRecords::Unknown, |seal| seal.records);
         let entry = self.state.entry_of(id, outcome, cause.into(), &records, now);
+        let aborted = txn.and_then(Txn::ongoing).filter(|_| outcome == Outcome::Abort).cloned();
         if let Some(open) = txn.and_then(Txn::ongoing).filter(|_| outcome == Outcome::Commit && partitions > 0) {
             self.observe_commit(open, effects);
         }
@@ -379,6 +380,7 @@ impl Coordinator {
             effects.after_commit.push(AfterCommit::Void(id.clone()));
             return;
         };
+        effects.after_commit.extend(aborted.map(|open| AfterCommit::Aborted(id.clone(), Box::new(open))));
         if let Some(txn) = timed_out {
             self.state.keep_unfinished(id, &txn, Stage::TimedOut, &records, now);
         }

@@ -1,5 +1,6 @@
 //! The readers' view of a partition. It is replaced atomically and read once per fetch (T-503).
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 
@@ -106,6 +107,14 @@ impl Published {
     }
 }
 
+/// Stable offsets that hold no committed record, as a reader last found them at the end of the log.
+#[derive(Debug, Clone, Default)]
+pub struct Tail {
+    pub offsets: Range<Offset>,
+    /// Whether the search has reached a committed record or the log start.
+    pub is_whole: bool,
+}
+
 /// The state that a partition's owner shares with group commit and with readers.
 pub struct SharedPartition {
     /// The leader epoch of everything that this process appends.
@@ -116,6 +125,7 @@ pub struct SharedPartition {
     pub(super) subscribers: Arc<Subscribers>,
     reader: Mutex<Option<LogReader>>,
     pub(crate) flushes: Mutex<Flushes>,
+    pub(crate) tail: Mutex<Tail>,
     producers: AtomicUsize,
     appended_bytes: AtomicU64,
     acknowledged_end: AtomicI64,
@@ -131,6 +141,7 @@ impl SharedPartition {
             subscribers: Arc::default(),
             reader: Mutex::new(None),
             flushes: Mutex::default(),
+            tail: Mutex::default(),
             producers: AtomicUsize::new(0),
             appended_bytes: AtomicU64::new(0),
             acknowledged_end: AtomicI64::new(0),

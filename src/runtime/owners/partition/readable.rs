@@ -10,7 +10,7 @@ use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_store::StoreError;
 use oncelog_store::log::LogReader;
 
-use crate::owners::partition::published::{Availability, Published, SharedPartition};
+use crate::owners::partition::published::{Availability, Published, SharedPartition, Tail};
 use crate::owners::partition::subscriptions::Subscribers;
 
 /// A view of a partition, and the files that belong to it.
@@ -84,6 +84,14 @@ impl Readable {
 
     pub fn unused(&self) -> UnusedOffsets {
         self.shared.unused()
+    }
+
+    pub(crate) fn tail(&self) -> Tail {
+        self.shared.tail.lock().clone()
+    }
+
+    pub(crate) fn set_tail(&self, tail: Tail) {
+        *self.shared.tail.lock() = tail;
     }
 
     /// The view of this moment, which can be later than [`published`](Self::published).

@@ -28,15 +28,26 @@ pub(super) fn directory() -> tempfile::TempDir {
 }
 
 fn offset(part: i64, offset: i64) -> (RowKey, RowValue) {
-    let committed = StoredOffset { order: 1, position: position(offset, ""), at_wall_ms: 0, expires_wall_ms: None };
+    let committed = StoredOffset {
+        last_move: Default::default(),
+        order: 1,
+        position: position(offset, ""),
+        at_wall_ms: 0,
+        expires_wall_ms: None,
+    };
     (RowKey::Offset("g".into(), PartitionId(part)), RowValue::Offset(committed))
 }
 
 /// Starts a store with every kind of row, and with enough of them for trees of two levels and for overflow pages.
 fn filled(root: &Path, journal_bytes: u64) -> (Meta, Journal) {
     let (mut meta, OpenedJournal { mut journal, .. }) = start(root, journal_bytes).unwrap();
-    let long =
-        StoredOffset { order: 1, position: position(1, &"m".repeat(1500)), at_wall_ms: 0, expires_wall_ms: None };
+    let long = StoredOffset {
+        last_move: Default::default(),
+        order: 1,
+        position: position(1, &"m".repeat(1500)),
+        at_wall_ms: 0,
+        expires_wall_ms: None,
+    };
     let decided = |id| (RowKey::PendingMarkers(id), RowValue::PendingMarkers(markers(&[(1, 2)], Outcome::Commit)));
     let many = (0..40).map(|part| offset(part, 1000)).chain((100..120).map(decided));
     commit_through(&mut journal, &mut meta, &put(every_row()));

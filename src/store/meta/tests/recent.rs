@@ -25,7 +25,13 @@ fn rows(changes: &[RowChange], order: u64, metadata_bytes: usize) -> Rows {
             1 => (RowKey::Client(name.into()), RowValue::Client(client(Some(&order.to_string()), None))),
             2 => (RowKey::Pending(name.into(), "g".into(), part), RowValue::Pending(StagedOffset { order, position })),
             3 => {
-                let offset = StoredOffset { order, position, at_wall_ms: 0, expires_wall_ms: None };
+                let offset = StoredOffset {
+                    last_move: Default::default(),
+                    order,
+                    position,
+                    at_wall_ms: 0,
+                    expires_wall_ms: None,
+                };
                 (RowKey::Offset(name.into(), part), RowValue::Offset(offset))
             }
             4 => {
@@ -115,7 +121,8 @@ fn an_erasure_leaves_no_copy_of_a_deleted_row() {
         let mut meta = start(root.path(), journal_bytes).unwrap().0;
         let key = RowKey::Offset("g".into(), PartitionId(0));
         let position = position(0, &MARK.repeat(marks));
-        let offset = StoredOffset { order: 1, position, at_wall_ms: 0, expires_wall_ms: None };
+        let offset =
+            StoredOffset { last_move: Default::default(), order: 1, position, at_wall_ms: 0, expires_wall_ms: None };
         meta.commit(&put([(key.clone(), RowValue::Offset(offset))])).unwrap();
         meta.reuse_wal().unwrap();
         let mut deletion = rows(&[(3, 1, 1, true)], 2, 3);

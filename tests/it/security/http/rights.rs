@@ -59,6 +59,7 @@ const CONSOLE: &[Route] = &[
     ("POST /v1/groups/mine/reset", RESET, "Read group mine, Read topic mine", 200),
     ("PATCH /v1/groups/mine/settings", "", "AlterConfigs group mine", 200),
     ("POST /v1/groups/mine/redrive", r#"{"dry_run": true}"#, "DescribeConfigs group mine", 409),
+    ("POST /v1/groups/mine/remove-member", r#"{"instance_id": "none"}"#, "Read group mine", 404),
     ("DELETE /v1/groups/none", "", "Delete group none", 404),
     ("PATCH /v1/quotas", r#"{"entity": {"user": "x"}, "rates": {}}"#, "AlterConfigs cluster", 200),
     ("POST /v1/topics/mine/purge", "", "Delete topic mine", 200),

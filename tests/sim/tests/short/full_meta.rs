@@ -21,7 +21,8 @@ fn offsets(parts: impl Iterator<Item = i64>, offset: i64) -> Rows {
     let mut rows = Rows::default();
     for part in parts {
         let position = ConsumerOffset { offset, leader_epoch: -1, metadata: String::new() };
-        let stored = StoredOffset { order: 1, position, at_wall_ms: 0, expires_wall_ms: None };
+        let stored =
+            StoredOffset { last_move: Default::default(), order: 1, position, at_wall_ms: 0, expires_wall_ms: None };
         rows.put(RowKey::Offset("g".into(), PartitionId(part)), Some(RowValue::Offset(stored)));
     }
     rows

@@ -1,0 +1,199 @@
+//! Finds the causes of a group's standstill that name a member, a partition or a transactional id, and puts each into
+//! sentences that say what the broker has seen and what it only suspects.
+
+use super::diagnosis::{Cause, Diagnosis, Lag, Lags, MAX_NAMED, SLOW_MS};
+use super::groups::AssignmentMode;
+use super::offsets::GroupProgress;
+use super::signs::AbortRun;
+use crate::catalog::Catalog;
+use crate::group::{Awaited, AwaitedMember, MemberWait};
+use crate::{PartitionId, SortedMap, SortedSet};
+
+/// A sentence names at most this many partitions.
+const MAX_PLACES: usize = 4;
+/// So few deleted offsets may all have been markers. Each producer leaves one after its last record.
+const FEW_OFFSETS: i64 = 16;
+
+/// A group with what is known of its partitions.
+pub(super) struct Evidence<'a> {
+    pub(super) group: &'a GroupProgress,
+    pub(super) lags: &'a Lags,
+    pub(super) catalog: &'a Catalog,
+}
+
+impl Evidence<'_> {
+    pub(super) fn causes(&self) -> Vec<Cause> {
+        let mut causes: Vec<Cause> = self.aborts().into_iter().collect();
+        causes.extend(self.group.signs.awaited.iter().take(MAX_NAMED).map(awaited_member));
+        let unassigned = self.unassigned_parts();
+        if !unassigned.is_empty() {
+            let message = format!(
+                "No member is assigned {}. If a static member has changed its subscription, its restart causes no \
+                 rebalance: remove that member, and it joins anew.",
+                self.places(unassigned.iter().copied(), |_| String::new())
+            );
+            causes.push(Cause::new(Diagnosis::Unassigned, message));
+        }
+        if causes.is_empty() {
+            causes.extend(self.standstill());
+        }
+        causes.extend(self.deletions());
+        causes
+    }
+
+    fn aborts(&self) -> Option<Cause> {
+        let signs = &self.group.signs;
+        let unread: Vec<PartitionId> = self.parts_where(|lag| lag.readable() > Some(0)).collect();
+        let longest = |runs: &SortedMap<PartitionId, AbortRun>| {
+            let run = unread.iter().filter_map(|part| runs.get(part)).max_by_key(|run| run.count)?;
+            Some((run.clone(), unread.iter().copied().filter(|part| runs.contains_key(part)).collect()))
+        };
+        let still: Vec<PartitionId> = unread.iter().copied().filter(|part| !signs.moving.contains(part)).collect();
+        let ((run, parts), sign) = if let Some(found) = longest(&signs.aborts) {
+            (found, "They carried the group's offsets")
+        } else if let Some(found) = longest(&signs.aborts_of_committer) {
+            (found, "That id was the last to commit the group's offsets")
+        } else {
+            let run = signs.aborts_of_client.clone().filter(|_| !still.is_empty())?;
+            (
+                (run, still),
+                "That producer seems to work for the group, because it has the client id and the host of a member",
+            )
+        };
+        let id = match &run.id {
+            Some(id) => format!("the transactional id {:?}", id.as_str()),
+            None => "a transactional id that you may not see".to_owned(),
+        };
+        let message = format!(
+            "{} transactions have aborted in a row, the last with {id}. {sign}. The group stands at {}. The application \
+             may fail on the same record each time, so look at its log.",
+            run.count,
+            self.positions(parts.into_iter())
+        );
+        Some(Cause::new(Diagnosis::Aborting, message))
+    }
+
+    /// Returns the partitions that no member of a stable group holds, although it subscribes to them or has records left there.
+    fn unassigned_parts(&self) -> Vec<PartitionId> {
+        let GroupProgress { description, reads, .. } = self.group;
+        if description.state != "Stable" || reads.assigned != AssignmentMode::ByGroup {
+            return Vec::new();
+        }
+        let mut held = SortedSet::new();
+        for member in description.members.iter().filter(|member| !member.assignment.is_empty()) {
+            let Some(assigned) = member.assigned() else { return Vec::new() };
+            for (topic, indexes) in assigned {
+                held.extend(indexes.into_iter().filter_map(|index| self.catalog.part_id(topic, index)));
+            }
+        }
+        let mut unassigned = Vec::new();
+        for (part, lag) in self.lags.iter().filter(|(part, _)| !held.contains(part)) {
+            let is_subscribed = self.catalog.part(*part).is_some_and(|(topic, _)| reads.topics.contains(&topic.name));
+            if is_subscribed || lag.readable() > Some(0) {
+                unassigned.push(*part);
+            }
+        }
+        unassigned
+    }
+
+    /// Admits that nothing explains why old records are unread.
+    fn standstill(&self) -> Option<Cause> {
+        let group = self.group;
+        let old: Vec<PartitionId> = self.parts_where(|lag| lag.next_age_ms > Some(SLOW_MS)).collect();
+        let still: Vec<PartitionId> = old.iter().copied().filter(|part| !group.signs.moving.contains(part)).collect();
+        let message = if group.reads.has_members && !still.is_empty() {
+            format!(
+                "The cause is unknown. The group stands at {}, with records that are more than a minute old, and the broker \
+                 has seen no progress there for a minute. A consumer may be stuck on a record, have just begun, or commit seldom.",
+                self.positions(still.into_iter())
+            )
+        } else if group.commits_without_members() && !old.is_empty() {
+            format!(
+                "The cause is unknown. The group stands at {}, with records that are more than a minute old. It has no \
+                 members, but its offsets move, so its consumers may assign their partitions themselves.",
+                self.positions(old.into_iter())
+            )
+        } else {
+            return None;
+        };
+        Some(Cause::new(Diagnosis::Unknown, message))
+    }
+
+    fn deletions(&self) -> Vec<Cause> {
+        let deleted = |part| self.lags.get(&part).map_or(0, |lag| lag.deleted_offsets);
+        let may_be_markers =
+            |part: &PartitionId| self.group.signs.with_markers.contains(part) && deleted(*part) <= FEW_OFFSETS;
+        let (doubtful, certain): (Vec<_>, Vec<_>) =
+            self.parts_where(|lag| lag.deleted_offsets > 0).partition(may_be_markers);
+        let mut causes = Vec::new();
+        for (parts, diagnosis, meaning) in [
+            (certain, Diagnosis::Missed, "Its consumers go on where auto.offset.reset says."),
+            (
+                doubtful,
+                Diagnosis::Well,
+                "The broker cannot tell whether these were records or only transaction markers.",
+            ),
+        ] {
+            if !parts.is_empty() {
+                let places = self.places(parts.into_iter(), |part| format!("{} of ", deleted(part)));
+                let message = format!(
+                    "Retention or DeleteRecords has deleted offsets before the group had committed them: {places}. {meaning}"
+                );
+                causes.push(Cause::new(diagnosis, message));
+            }
+        }
+        causes
+    }
+
+    fn parts_where(&self, applies: fn(&Lag) -> bool) -> impl Iterator<Item = PartitionId> {
+        self.lags.iter().filter(move |(_, lag)| applies(lag)).map(|(part, _)| *part)
+    }
+
+    fn positions(&self, parts: impl Iterator<Item = PartitionId>) -> String {
+        self.places(parts, |part| match self.group.offsets.get(&part) {
+            Some(seen) => format!("offset {} of ", seen.offset),
+            None => "the start of ".to_owned(),
+        })
+    }
+
+    fn places(&self, parts: impl Iterator<Item = PartitionId>, prefix: impl Fn(PartitionId) -> String) -> String {
+        let mut found = parts.filter_map(|part| Some((part, self.catalog.part(part)?)));
+        let mut named = Vec::new();
+        for (part, (topic, index)) in found.by_ref().take(MAX_PLACES) {
+            named.push(format!("{}{}-{index}", prefix(part), topic.name));
+        }
+        match found.count() {
+            0 => named.join(", "),
+            more => format!("{} and {more} more", named.join(", ")),
+        }
+    }
+}
+
+fn awaited_member(AwaitedMember { instance, client_id, client_host, wait }: &AwaitedMember) -> Cause {
+    let client = format!("client {client_id:?} at {}", client_host.trim_start_matches('/'));
+    let who = match instance {
+        Some(instance) => format!("static member {:?} ({client})", instance.as_str()),
+        None => format!("member with {client}"),
+    };
+    let MemberWait { awaited, waited_ms, left_ms } = *wait;
+    let [waited, left] = [waited_ms, left_ms].map(|ms| ms / 1_000);
+    let away = |sign: String| {
+        let message =
+            format!("The {who} {sign}. It keeps its partitions for another {left} s, unless it is back before.");
+        Cause { instance_id: instance.as_ref().map(ToString::to_string), ..Cause::new(Diagnosis::Away, message) }
+    };
+    let waiting = |step: &str| {
+        let message = format!(
+            "The rebalance has waited {waited} s for the {who} to {step}, and waits another {left} s. That consumer may be \
+             stuck between two polls or in a rebalance listener."
+        );
+        Cause::new(Diagnosis::Waiting, message)
+    };
+    match awaited {
+        Awaited::Return => away("has stopped, and is away".to_owned()),
+        Awaited::Heartbeat => away(format!("has sent no heartbeat for {waited} s, and seems to be away")),
+        Awaited::Join => waiting("join again"),
+        Awaited::Sync => waiting("ask for its assignment"),
+        Awaited::Revocation => waiting("give up partitions"),
+    }
+}

@@ -1,0 +1,140 @@
+//! Collects the evidence for a group's diagnosis that its offsets and members do not show: progress, and runs of aborts.
+//! None of it is stored, so after a restart a cause is unknown until it has shown itself again.
+
+use super::clients::TxnClient;
+use super::notes::Notes;
+use super::offsets::Mover;
+use super::{CoordinatorState, OffsetKey};
+use crate::group::{AnyGroup, AwaitedMember, GroupDescription};
+use crate::txn::Ongoing;
+use crate::{GroupId, Now, Offset, PartitionId, SortedMap, SortedSet, TransactionalId};
+
+/// An offset that has moved within this time shows progress.
+pub(super) const PROGRESS_MS: i64 = 60_000;
+/// A rebalance or a restart explains fewer aborts than this.
+const MIN_ABORTS: u32 = 3;
+/// A run of aborts is over after this time without one. Kubernetes restarts a crashing program every five minutes.
+const RUN_ENDS_MS: i64 = 360_000;
+/// Only this many partitions of an aborted transaction are noted, so that it does not fill the table.
+const MAX_NOTED_PARTS: usize = 16;
+/// Unrelated applications share these client ids, because they are the defaults of their libraries.
+const DEFAULT_CLIENT_IDS: [&str; 5] = ["", "rdkafka", "sarama", "kgo", "kafkajs"];
+
+#[derive(Debug, Clone, Default)]
+pub struct Signs {
+    pub(super) awaited: Vec<AwaitedMember>,
+    /// The partitions whose offsets have gone forward lately.
+    pub(super) moving: SortedSet<PartitionId>,
+    /// The aborts that carried the offset of a partition.
+    pub(super) aborts: SortedMap<PartitionId, AbortRun>,
+    /// The aborts of the producer that was the last to commit the offset of a partition.
+    pub(super) aborts_of_committer: SortedMap<PartitionId, AbortRun>,
+    /// The aborts of a producer that has the client id and the host of a member.
+    pub(super) aborts_of_client: Option<AbortRun>,
+    /// The partitions with a committed offset that have been in a transaction.
+    pub(super) with_markers: SortedSet<PartitionId>,
+}
+
+/// Aborts with no commit between them.
+#[derive(Debug, Clone)]
+pub(super) struct AbortRun {
+    /// The id of the last one. It is `None` for a caller who may not describe the id.
+    pub(super) id: Option<TransactionalId>,
+    pub(super) count: u32,
+    last_mono_ms: i64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct AbortRuns {
+    /// The aborts that would have moved an offset, and the value at which that offset has stayed.
+    of_offsets: Notes<OffsetKey, (AbortRun, Offset)>,
+    of_ids: Notes<TransactionalId, AbortRun>,
+}
+
+impl AbortRun {
+    fn after(earlier: Option<&Self>, id: &TransactionalId, now: Now) -> Self {
+        let before = earlier.filter(|run| run.goes_on(now)).map_or(0, |run| run.count);
+        Self { id: Some(id.clone()), count: before.saturating_add(1), last_mono_ms: now.mono_ms }
+    }
+
+    fn goes_on(&self, now: Now) -> bool {
+        now.mono_ms.saturating_sub(self.last_mono_ms) < RUN_ENDS_MS
+    }
+
+    fn is_loop(&self, now: Now) -> bool {
+        self.count >= MIN_ABORTS && self.goes_on(now)
+    }
+}
+
+impl CoordinatorState {
+    /// Counts an abort that is stored. `aborted` is the transaction as it was open.
+    pub fn count_abort(&mut self, id: &TransactionalId, aborted: &Ongoing, now: Now) {
+        let run = AbortRun::after(self.abort_runs.of_ids.get(id), id, now);
+        self.abort_runs.of_ids.put(id.clone(), run, id.as_str().len());
+        let moved = aborted.staged.iter().filter(|(key, staged)| staged.position.offset > self.reached_offset(key));
+        for key in moved.take(MAX_NOTED_PARTS).map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            let offset = self.reached_offset(&key);
+            let earlier = self.abort_runs.of_offsets.get(&key).filter(|(_, at)| *at == offset);
+            let run = AbortRun::after(earlier.map(|(run, _)| run), id, now);
+            let name_bytes = key.group.as_str().len().saturating_add(id.as_str().len());
+            self.abort_runs.of_offsets.put(key, (run, offset), name_bytes);
+        }
+    }
+
+    /// Ends the id's run of aborts, because a commit of it is stored.
+    pub fn end_abort_run(&mut self, id: &TransactionalId) {
+        self.abort_runs.of_ids.remove(id);
+    }
+
+    /// Returns the ids whose transactions keep aborting.
+    pub(super) fn aborting_ids(&self, now: Now) -> SortedMap<&TransactionalId, &AbortRun> {
+        self.abort_runs.of_ids.iter().filter(|(_, run)| run.is_loop(now)).collect()
+    }
+
+    pub(super) fn signs_of(
+        &self,
+        id: &GroupId,
+        group: &AnyGroup,
+        description: &GroupDescription,
+        aborting_ids: &SortedMap<&TransactionalId, &AbortRun>,
+        now: Now,
+    ) -> Signs {
+        let mut signs = Signs { awaited: group.awaited(now), ..Signs::default() };
+        let is_recent = |wall_ms: i64| wall_ms > 0 && now.wall_ms.saturating_sub(wall_ms) < PROGRESS_MS;
+        for (part, stored) in self.stored_offsets(id) {
+            if is_recent(stored.last_move.wall_ms) {
+                signs.moving.insert(part);
+            }
+            if self.part(part).is_some_and(|row| row.transactional) {
+                signs.with_markers.insert(part);
+            }
+            if let Mover::Transaction(mover) = &stored.last_move.by
+                && let Some(run) = aborting_ids.get(&mover)
+            {
+                signs.aborts_of_committer.insert(part, AbortRun::clone(run));
+            }
+        }
+        for (part, window) in self.windows_of(id) {
+            if is_recent(window.stored_wall_ms()) {
+                signs.moving.insert(part);
+            }
+        }
+        let first = OffsetKey { group: id.clone(), part: PartitionId(i64::MIN) };
+        for (key, (run, at)) in self.abort_runs.of_offsets.iter_from(first).take_while(|(key, _)| key.group == *id) {
+            if run.is_loop(now) && *at == self.reached_offset(key) {
+                signs.aborts.insert(key.part, run.clone());
+            }
+        }
+        if !aborting_ids.is_empty() {
+            let members: SortedSet<(&str, &str)> =
+                description.members.iter().map(|it| (&*it.client_id, it.client_host.trim_start_matches('/'))).collect();
+            let is_member = |client: &TxnClient| {
+                let name = client.client_id.as_deref().unwrap_or_default();
+                !DEFAULT_CLIENT_IDS.contains(&name) && members.contains(&(name, client.host().trim_matches(['[', ']'])))
+            };
+            let found = aborting_ids.iter().find(|(id, _)| self.client_of(id).is_some_and(|it| is_member(&it.client)));
+            signs.aborts_of_client = found.map(|(_, run)| AbortRun::clone(run));
+        }
+        signs
+    }
+}
