@@ -218,6 +218,7 @@ fn the_probe_refuses_a_version_without_generations_with_a_code_that_it_knows() {
         assert_eq!(client.add_offsets("app", owner, &group), 0);
         let request = txn_offset_commit_request("app", owner, &group, &Member::default(), ("in", 0, 10));
         assert_eq!(client.call(version, &request).topics[0].partitions[0].error_code, GROUP_AUTHORIZATION_FAILED);
+        assert_eq!(admin_json(&broker, "transactions/app")["state"] == "Ongoing", version > 0);
     }
 }
 

@@ -6,8 +6,9 @@ use kafka_protocol::messages::txn_offset_commit_response::{
 };
 use kafka_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 
+use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::ConsumerOffset;
-use oncelog_engine::{GroupId, PartitionId, Refusal};
+use oncelog_engine::{GroupId, Outcome, PartitionId, Refusal};
 use oncelog_runtime::messages::StageOffsets;
 use oncelog_wire::guard::earlier::name_to_id;
 use oncelog_wire::staged_offsets::write_staged_offsets;
@@ -28,11 +29,19 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         named(&request.topics).map(|one| (Named::of_offsets(call, one.topic).name(&catalog), one.index)),
     );
     let mut entries = CommitEntries::check(ctx, call, named(&request.topics));
-    let verdict = match entries.take_accepted() {
+    let mut verdict = match entries.take_accepted() {
         None => Ok(()),
         Some(_) if request.group_id.is_empty() => Err(Refusal::InvalidGroupId),
         Some(offsets) => ctx.broker.stage_offsets(stage(&request, offsets, call)).await,
     };
+    // Only the probe refuses version 0 like this. aiokafka then aborts without an EndTxn, and its next transaction would
+    // commit the aborted records (T-626).
+    if call.version == 0 && verdict == Err(Refusal::IllegalGeneration) {
+        let id = call.transactional_id(&request.transactional_id);
+        let producer = convert::producer(request.producer_id, request.producer_epoch);
+        let aborted = Box::pin(ctx.broker.end_txn(id, producer, Outcome::Abort, TxnProtocol::Classic, None)).await;
+        verdict = aborted.and(verdict);
+    }
     let mut codes = Codes::new(ctx, call).in_group(&request.group_id).in_transaction(Some(&request.transactional_id));
     respond(call, request.topics, &mut entries.verdicts(verdict).map(|verdict| codes.of(verdict)))
 }
