@@ -220,6 +220,32 @@ fn partitions_that_nobody_holds_are_named() {
 }
 
 #[test]
+fn a_former_topic_a_reset_and_the_aborts_for_another_group_are_no_causes() {
+    let mut scene = Scene::new();
+    scene.commit(&Member::default(), &[(0, 1), (1, 1)]);
+    let member = scene.client.join("g", "consumer", &reads("out"));
+    assert_eq!(scene.client.sync("g", &member, &assignment("out", &[0])), 0);
+    scene.check("well", &["t-0, t-1, to which no member subscribes any more"]);
+    scene.client.leave("g", &member);
+
+    told(&scene.broker, "group reset g --topic t --to-offset 2");
+    let member = scene.join(&[0, 1]);
+    scene.check("unknown", &[]);
+    scene.commit(&member, &[(0, 2), (1, 2)]);
+    scene.check("unknown", &[]);
+
+    scene.commit(&member, &[(1, 10)]);
+    transact(&mut scene.client, "worker", &member, Some(4), true);
+    for _ in 0..3 {
+        let owner = scene.client.owner("worker");
+        assert_eq!(scene.client.add_offsets("worker", owner, "other"), 0);
+        assert_eq!(scene.client.txn_offset_commit("worker", owner, "other", &Member::default(), ("t", 0, 5)), 0);
+        scene.client.end_txn_surely("worker", owner, false);
+    }
+    scene.check("slow", &[]);
+}
+
+#[test]
 fn deleted_input_is_reported_unless_it_was_only_a_marker() {
     let mut scene = Scene::new();
     let member = scene.join(&[0, 1]);

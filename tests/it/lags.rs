@@ -142,7 +142,7 @@ fn offset_fetch_passes_markers_and_nothing_else() {
 #[test]
 fn the_answer_goes_back_only_with_the_committed_offset() {
     let (broker, mut client) = start("cc", true);
-    let mut commit = |offset| assert_eq!(broker.connect().offset_commit("g", &Member::default(), "t", 0, offset), 0);
+    let commit = |offset| assert_eq!(broker.connect().offset_commit("g", &Member::default(), "t", 0, offset), 0);
     commit(3);
     for (more, expected) in [("", 4), ("m", 5), ("r", 5), ("cm", 5)] {
         write(&mut client, more);

@@ -25,13 +25,14 @@ impl Evidence<'_> {
     pub(super) fn causes(&self) -> Vec<Cause> {
         let mut causes: Vec<Cause> = self.aborts().into_iter().collect();
         causes.extend(self.group.signs.awaited.iter().take(MAX_NAMED).map(awaited_member));
-        let unassigned = self.unassigned_parts();
+        let unassigned = self.unassigned_parts(true);
         if !unassigned.is_empty() {
-            let message = format!(
-                "No member is assigned {}. If a static member has changed its subscription, its restart causes no \
-                 rebalance: remove that member, and it joins anew.",
-                self.places(unassigned.iter().copied(), |_| String::new())
-            );
+            let mut message =
+                format!("No member is assigned {}.", self.places(unassigned.into_iter(), |_| String::new()));
+            if self.group.description.members.iter().any(|member| member.instance.is_some()) {
+                message += " If a static member has changed its subscription, its restart causes no rebalance: remove \
+                            that member, and it joins anew.";
+            }
             causes.push(Cause::new(Diagnosis::Unassigned, message));
         }
         if causes.is_empty() {
@@ -73,8 +74,23 @@ impl Evidence<'_> {
         Some(Cause::new(Diagnosis::Aborting, message))
     }
 
-    /// Returns the partitions that no member of a stable group holds, although it subscribes to them or has records left there.
-    fn unassigned_parts(&self) -> Vec<PartitionId> {
+    /// Returns the partitions that the group has read before and no longer subscribes to, and a remark if records are left there.
+    pub(super) fn former_parts(&self) -> (Vec<PartitionId>, Option<Cause>) {
+        let former = self.unassigned_parts(false);
+        let unread: Vec<PartitionId> =
+            self.parts_where(|lag| lag.readable() > Some(0)).filter(|part| former.contains(part)).collect();
+        let remark = (!unread.is_empty()).then(|| {
+            let places = self.places(unread.into_iter(), |_| String::new());
+            Cause::new(
+                Diagnosis::Well,
+                format!("The group has a lag in {places}, to which no member subscribes any more."),
+            )
+        });
+        (former, remark)
+    }
+
+    /// Returns the partitions that no member of a stable group holds, among those to which it subscribes or among the others.
+    fn unassigned_parts(&self, subscribed: bool) -> Vec<PartitionId> {
         let GroupProgress { description, reads, .. } = self.group;
         if description.state != "Stable" || reads.assigned != AssignmentMode::ByGroup {
             return Vec::new();
@@ -87,9 +103,9 @@ impl Evidence<'_> {
             }
         }
         let mut unassigned = Vec::new();
-        for (part, lag) in self.lags.iter().filter(|(part, _)| !held.contains(part)) {
+        for part in self.lags.keys().filter(|part| !held.contains(part)) {
             let is_subscribed = self.catalog.part(*part).is_some_and(|(topic, _)| reads.topics.contains(&topic.name));
-            if is_subscribed || lag.readable() > Some(0) {
+            if is_subscribed == subscribed {
                 unassigned.push(*part);
             }
         }
@@ -125,9 +141,14 @@ impl Evidence<'_> {
             |part: &PartitionId| self.group.signs.with_markers.contains(part) && deleted(*part) <= FEW_OFFSETS;
         let (doubtful, certain): (Vec<_>, Vec<_>) =
             self.parts_where(|lag| lag.deleted_offsets > 0).partition(may_be_markers);
+        let consequence = if certain.iter().any(|part| self.group.signs.with_markers.contains(part)) {
+            "Some or all may have been markers or aborted records. Its consumers go on where auto.offset.reset says."
+        } else {
+            "Its consumers go on where auto.offset.reset says."
+        };
         let mut causes = Vec::new();
         for (parts, diagnosis, meaning) in [
-            (certain, Diagnosis::Missed, "Its consumers go on where auto.offset.reset says."),
+            (certain, Diagnosis::Missed, consequence),
             (
                 doubtful,
                 Diagnosis::Well,

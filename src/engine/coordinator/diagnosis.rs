@@ -169,7 +169,13 @@ impl GroupProgress {
         self.reads.assigned == AssignmentMode::ByMember && !self.reads.has_members && !self.signs.moving.is_empty()
     }
 
-    pub fn diagnose(&self, lags: &Lags, catalog: &Catalog) -> GroupStatus {
+    pub fn diagnose(&self, all_lags: &Lags, catalog: &Catalog) -> GroupStatus {
+        let (former, remark) = Evidence { group: self, lags: all_lags, catalog }.former_parts();
+        let mut lags = all_lags.clone();
+        for part in &former {
+            lags.remove(part);
+        }
+        let lags = &lags;
         let is_redrive = !self.reads.has_members && self.id.as_str().ends_with(REDRIVE_SUFFIX);
         let mut causes = if is_redrive { Vec::new() } else { Evidence { group: self, lags, catalog }.causes() };
         let held_by = self.held_by();
@@ -204,8 +210,9 @@ impl GroupProgress {
         if diagnosis != Diagnosis::Unknown {
             causes.retain(|cause| cause.diagnosis != Diagnosis::Unknown);
         }
+        causes.extend(remark);
         let mut finished = Vec::new();
-        for (part, _) in lags.iter().filter(|(_, lag)| lag.lag_stable == Some(0)) {
+        for (part, _) in all_lags.iter().filter(|(_, lag)| lag.lag_stable == Some(0)) {
             finished.extend(catalog.part(*part).map(|(topic, index)| (topic.name.to_string(), index)));
         }
         GroupStatus { diagnosis, held_by, causes, finished }

@@ -211,7 +211,11 @@ impl CoordinatorState {
         if let Some(mask) = self.masks.get(&key).cloned() {
             self.masks.put(key.clone(), OffsetMask { visible: Some(committed.clone()), ..mask });
         }
-        let wall_ms = moved_wall_ms(self.offsets.get(&key), &committed);
+        let before = self.offsets.get(&key);
+        let repeats_reset = mover != Mover::Unknown
+            && before
+                .is_some_and(|it| it.last_move.by == Mover::Unknown && it.position.offset == committed.position.offset);
+        let wall_ms = if repeats_reset { 0 } else { moved_wall_ms(before, &committed) };
         self.store_offset(key, committed, LastMove { wall_ms, by: mover });
     }
 

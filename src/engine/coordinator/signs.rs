@@ -69,8 +69,11 @@ impl AbortRun {
 impl CoordinatorState {
     /// Counts an abort that is stored. `aborted` is the transaction as it was open.
     pub fn count_abort(&mut self, id: &TransactionalId, aborted: &Ongoing, now: Now) {
-        let run = AbortRun::after(self.abort_runs.of_ids.get(id), id, now);
-        self.abort_runs.of_ids.put(id.clone(), run, id.as_str().len());
+        // An abort with offsets says itself which group it concerns.
+        if aborted.staged.is_empty() {
+            let run = AbortRun::after(self.abort_runs.of_ids.get(id), id, now);
+            self.abort_runs.of_ids.put(id.clone(), run, id.as_str().len());
+        }
         let moved = aborted.staged.iter().filter(|(key, staged)| staged.position.offset > self.reached_offset(key));
         for key in moved.take(MAX_NOTED_PARTS).map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             let offset = self.reached_offset(&key);
@@ -102,7 +105,9 @@ impl CoordinatorState {
         let mut signs = Signs { awaited: group.awaited(now), ..Signs::default() };
         let is_recent = |wall_ms: i64| wall_ms > 0 && now.wall_ms.saturating_sub(wall_ms) < PROGRESS_MS;
         for (part, stored) in self.stored_offsets(id) {
-            if is_recent(stored.last_move.wall_ms) {
+            // An operator's reset is no progress of the members.
+            let is_by_outsider = stored.last_move.by == Mover::Unknown && !description.members.is_empty();
+            if is_recent(stored.last_move.wall_ms) && !is_by_outsider {
                 signs.moving.insert(part);
             }
             if self.part(part).is_some_and(|row| row.transactional) {
