@@ -73,8 +73,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
                 }
                 Ok(topic) => describe_topic(&topic, &placement),
                 Err(refusal) => {
-                    // A client that only asks whether a topic exists does not allow its creation.
-                    let code = match requested.name().filter(|_| request.allow_auto_topic_creation) {
+                    let code = match requested.name().filter(|_| !call.is_own_command()) {
                         Some(name) => codes.at(name, None, refusal, None),
                         None => codes.of(Some(refusal)),
                     };

@@ -56,6 +56,11 @@ const NOTICES: &[(Refusal, &str)] = &[
     (Refusal::InvalidProducerEpoch, "the producer is fenced, or its transaction has timed out"),
     (Refusal::UnknownMemberId, "the client is not a member, or no longer one"),
     (Refusal::IllegalGeneration, "the member has missed a rebalance"),
+    (Refusal::StaleMemberEpoch, "the member has committed with an earlier epoch"),
+    (
+        Refusal::InvalidRecordState,
+        "the member no longer holds the acknowledged records, so they may be delivered again",
+    ),
     (Refusal::FencedMemberEpoch, "the member's epoch is outdated, so it loses its partitions"),
 ];
 
@@ -79,7 +84,7 @@ impl Subject<'_> {
         // The probe's refusals have another cause, and their own line.
         let may_be_probe =
             call.api == Api::TxnOffsetCommit && refusal == Refusal::IllegalGeneration && reader.is_probing();
-        if !is_named || may_be_probe {
+        if !is_named && find(WARNINGS).is_none() || may_be_probe {
             return;
         }
         let cut = |text: &str| -> String { text.chars().take(TEXT_CHARS).collect() };

@@ -168,8 +168,11 @@ fn topics(ctx: &Ctx, call: &Call, results: Results) -> Vec<(TopicId, Vec<SharedR
     let mut codes = Codes::new(ctx, call);
     let mut topics = Vec::<(TopicId, Vec<SharedRecords>)>::new();
     for ((id, index), PartitionResult { fetch_refusal, ack_refusal, taken }) in results {
-        let error_code = codes.of(fetch_refusal);
-        let ack_code = codes.of(ack_refusal);
+        let [error_code, ack_code] = [fetch_refusal, ack_refusal].map(|refusal| {
+            let Some(refusal) = refusal else { return codes.of(None) };
+            let name = ctx.broker.catalog().topic_by_id(id).map(|topic| topic.name.to_string());
+            codes.at(&name.unwrap_or_default(), Some(index), refusal, None)
+        });
         let partition = SharedRecords { index, error_code, ack_code, records: taken.records, acquired: taken.acquired };
         match topics.last_mut().filter(|(last, _)| *last == id) {
             Some((_, partitions)) => partitions.push(partition),
