@@ -81,6 +81,7 @@ struct RefusedOffsets {
 
 /// The probe's test of one group.
 #[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Trial {
     stage: Stage,
     /// The producer that was refused first, or else one that has sent offsets.
@@ -95,8 +96,10 @@ pub struct Trial {
     pub overtaken: Option<SentOffset>,
     /// A transaction's offset that a member has committed again, as automatic commits do.
     pub echoed: Option<SentOffset>,
-    /// See [`Observation::WroteAgain`].
+    /// Whether [`Observation::WroteAgain`] has followed a new start. Without a new start it is only output without input.
     pub wrote_again: bool,
+    /// Whether a member or a producer has started since the offsets last moved.
+    has_new_start: bool,
 }
 
 impl Trial {
@@ -166,6 +169,7 @@ impl Trial {
     }
 
     fn note_new_start(&mut self) {
+        self.has_new_start = true;
         if self.stage == Stage::WentOn {
             self.refused.values_mut().for_each(|refused| refused.is_skipped |= refused.is_owed);
         }
@@ -182,6 +186,7 @@ impl Trial {
                 refused.is_skipped = false;
             }
             if sent.offset > sent.committed {
+                self.has_new_start = false;
                 self.staged.insert(sent.part, sent);
             }
         }
@@ -280,7 +285,7 @@ impl Probe {
         match observation {
             Observation::Refused(id, offsets) => trial.note_refused(id, admit(trial, offsets), &self.starts),
             Observation::Staged(id, offsets) => trial.note_staged(&id, admit(trial, offsets)),
-            Observation::WroteAgain => trial.wrote_again = true,
+            Observation::WroteAgain => trial.wrote_again |= trial.has_new_start,
             Observation::Joined => trial.note_new_start(),
             Observation::Committed(offsets) => trial.note_committed(offsets),
             Observation::Overtaken(sent) => {
@@ -312,6 +317,7 @@ impl Probe {
 
     pub fn note_new_producer(&mut self, id: &TransactionalId) {
         for trial in self.open.values_mut() {
+            trial.has_new_start = true;
             if let Some((_, is_new)) = trial.producer.as_mut().filter(|(refused, _)| refused == id) {
                 *is_new = true;
                 trial.note_new_start();

@@ -184,11 +184,24 @@ fn the_probe_judges_what_follows_its_refusal() {
         ("a rewind from the end", &[Lookup(-1), Input, Refused(FORTY), Fetch(0, 30)], "retried"),
         (
             "a result twice",
-            &[Refused(LAST), Sent(LAST), Commit, Write, Sent(LAST), Commit],
+            &[Refused(LAST), Sent(LAST), Commit, Rejoin, Write, Sent(LAST), Commit],
             "retried missing_plus_one!",
         ),
-        ("its abort", &[Refused(LAST), Sent(LAST), Commit, Write, Sent(LAST), Abort], "retried missing_plus_one"),
-        ("only offsets twice", &[Refused(LAST), Sent(LAST), Commit, Sent(LAST), Commit], "retried missing_plus_one"),
+        (
+            "a timer's result",
+            &[Refused(LAST), Sent(LAST), Commit, Write, Sent(LAST), Commit],
+            "retried missing_plus_one",
+        ),
+        (
+            "its abort",
+            &[Refused(LAST), Sent(LAST), Commit, Rejoin, Write, Sent(LAST), Abort],
+            "retried missing_plus_one",
+        ),
+        (
+            "only offsets twice",
+            &[Refused(LAST), Sent(LAST), Commit, Rejoin, Sent(LAST), Commit],
+            "retried missing_plus_one",
+        ),
         ("a result without input", &[Refused(TEN), Sent(TEN), Commit, Write, Sent(TEN), Commit], "retried"),
         ("an exempt group", &[Fault("probe?exempt_group=x&exempt_group=g"), Sent(TEN), Plain(10)], ""),
     ];

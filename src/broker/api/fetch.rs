@@ -75,7 +75,8 @@ pub(super) async fn handle(ctx: &FetchCtx<'_>, call: &Call) -> HandlerResult {
     }
     let mut watch = session.session_mut().map(|cached| std::mem::take(&mut cached.watch)).unwrap_or_default();
     let wanted = session.session().map_or(Wanted::Listed(&named), Wanted::InSession);
-    ctx.reader.probe_fetch(wanted.all().map(|one| (&one.topic, one.index, one.position.offset)));
+    let probed = wanted.all().filter(|_| !call.is_own_command());
+    ctx.reader.probe_fetch(probed.map(|one| (&one.topic, one.index, one.position.offset)));
     let found = match isolation {
         Ok(isolation) => {
             fetch(ctx, call, wanted, &mut watch, &nodes, isolation, &limits.at_most(quota.max_bytes())).await

@@ -26,8 +26,9 @@ use cleanup::Cleanup;
 /// `oncelog.toml`.
 const VARIABLES: [&str; 5] =
     ["ONCELOG_CLIENT_BOOTSTRAP", "ONCELOG_ADMIN__BIND", "ONCELOG_CONSOLE__BIND", "ONCELOG_DATA_DIR", UNDER_RUN];
-const NO_CLIENT: &str = "no client connected to the temporary broker. Have the tests read its address from \
-    ONCELOG_CLIENT_BOOTSTRAP, name their own variable with --env, or give --port 9092 if that port is in their source.";
+const NO_CLIENT: &str = "no client connected to the temporary broker, except perhaps oncelog's own commands. Have the \
+    tests read its address from ONCELOG_CLIENT_BOOTSTRAP, name their own variable with --env, or give --port 9092 if \
+    that port is in their source.";
 const PASSED_ON: [c_int; 6] = [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
 // These exit codes are those of a shell.
 const NOT_EXECUTABLE: i32 = 126;
@@ -141,7 +142,10 @@ impl Run {
     pub(crate) async fn conclude(&self, running: &Running, status: ExitStatus) -> ExitStatus {
         mishaps::report(running).await;
         let mut has_failed = false;
-        if !running.broker.has_had_clients() && (self.require_clients || status.success() && !self.command.is_empty()) {
+        // A test may seed its topics with oncelog's commands, while its application connects elsewhere.
+        let is_unused = !running.broker.has_had_application()
+            && (self.require_clients || self.chaos || !running.broker.has_had_clients());
+        if is_unused && (self.require_clients || status.success() && !self.command.is_empty()) {
             warn(NO_CLIENT);
             has_failed = self.require_clients;
         }

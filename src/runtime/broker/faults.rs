@@ -18,6 +18,15 @@ impl Broker {
         self.reader.faults.as_ref()
     }
 
+    /// Notes a client that is not one of oncelog's commands.
+    pub fn note_application(&self) {
+        self.connected.has_had_application.store(true, Ordering::Relaxed);
+    }
+
+    pub fn has_had_application(&self) -> bool {
+        self.connected.has_had_application.load(Ordering::Relaxed)
+    }
+
     pub fn has_had_clients(&self) -> bool {
         self.connected.has_had_any.load(Ordering::Relaxed)
     }

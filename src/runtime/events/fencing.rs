@@ -48,6 +48,7 @@ impl Fencing {
 pub struct ConnectedClients {
     addresses: Mutex<SortedSet<SocketAddr>>,
     pub(crate) has_had_any: AtomicBool,
+    pub(crate) has_had_application: AtomicBool,
     pub(crate) expected: ExpectedProducers,
 }
 

@@ -41,13 +41,14 @@ fn exit_code(child: &mut Child) -> Option<i32> {
 
 #[test]
 fn the_exit_code_is_that_of_the_command() {
-    let rows: [(&[&str], i32, &str); 16] = [
+    let rows: [(&[&str], i32, &str); 17] = [
         (&["--chaos", "--", "true"], 0, "untested: no group"),
         (&["--chaos", "--set", "faults.enabled=false", "--", "true"], 1, "--chaos needs faults.enabled"),
         (&["--", PROGRAM, "cluster", "status"], 2, "could only reach a real cluster"),
         (&["--", "true"], 0, "no client connected"),
         (&["--require-clients", "--", "true"], 1, "no client connected"),
-        (&["--require-clients", "sh", "-c", r#""$PROGRAM" topic create t --replication-factor 3 >&2"#], 0, "created"),
+        (&["--require-clients", "sh", "-c", r#""$PROGRAM" topic create t >&2"#], 1, "no client connected"),
+        (&["sh", "-c", r#""$PROGRAM" topic create t --replication-factor 3 >&2"#], 0, "created"),
         (&["--env", "A=b", "--", "true"], 2, "only the variable's name"),
         (&["--env", "ONCELOG_DATA_DIR", "--", "true"], 2, "sets this variable anyway"),
         (&["--exempt-group", "g", "--", "true"], 2, "--chaos"),

@@ -85,8 +85,8 @@ impl Coordinator {
             self.events.metrics().fault(FaultKind::Probe);
             tracing::warn!(
                 target: "oncelog::audit", group = group.as_str(),
-                "the probe has refused a transaction's offsets as after a rebalance; the application must abort, and \
-                 process that input again"
+                "the probe has refused a transaction's offsets as after a rebalance, with ILLEGAL_GENERATION, or with \
+                 GROUP_AUTHORIZATION_FAILED before version 3; the application must abort, and process that input again"
             );
         }
     }
