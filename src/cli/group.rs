@@ -440,6 +440,7 @@ struct MemberRow {
     member: String,
     client: String,
     host: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
     instance_id: Option<String>,
     partitions: Vec<String>,
 }

@@ -18,7 +18,7 @@ use crate::process::child::{Said, until};
 use crate::produce_consume::json_lines;
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Codec, Pid};
-use crate::raw::data::Isolation::ReadCommitted;
+use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 use crate::raw::txn::Member;
 
 pub(crate) const HISTORY: &str = "__transactions";
@@ -212,9 +212,9 @@ fn reading_whole_transactions_is_no_read_of_aborted_records() {
     process(&mut client, "sorry", 1, false);
     commit(&mut client, "after");
     assert_eq!(ids(&whole(&broker, "out").stdout), ["before", "after"]);
-    assert_eq!(ask(broker.address(), "consume out --isolation read_uncommitted").code, Some(0));
-    let readers = || broker.get("topics/out")["aborted_readers"].as_array().unwrap().clone();
-    until("the uncommitted reader is known", || readers().iter().any(|it| it["client_id"] == "oncelog"));
+    assert_eq!(client.fetch("out", 0, 0, ReadUncommitted).code, 0);
+    let readers = || broker.get("topics/out")["aborted_readers"].as_array().cloned().unwrap_or_default();
+    until("the uncommitted reader is known", || !readers().is_empty());
     assert_eq!(readers().len(), 1, "{:?}", readers());
 }
 

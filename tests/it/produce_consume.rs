@@ -271,7 +271,7 @@ fn a_consumer_that_was_suspended_beyond_its_timeout_goes_on() {
     signal(&consumer, Signal::CONT);
     assert_eq!(finish(start(&broker, "produce t", "after")).0, 0);
     assert_eq!(lines.next().unwrap().unwrap(), "after");
-    signal(&consumer, Signal::INT);
+    consumer.kill().unwrap();
     consumer.wait().unwrap();
 }
 
