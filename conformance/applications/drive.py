@@ -32,7 +32,8 @@ def save_programs_of_manual() -> None:
         for text, name in blocks:
             Path(name).write_text(text.replace("127.0.0.1:9092", BOOTSTRAP))
     [body] = re.findall(r"^```python\n(try:.*?)^```$", (ROOT / "docs/guide/exactly-once.md").read_text(), re.M | re.S)
-    loop = re.sub(r'(?m)^( +)producer.produce\("receipts".*\n', lambda it: indent(body, it[1]), Path("loop.py").read_text())
+    plain = Path("loop.py").read_text()
+    loop = re.sub(r'(?m)^( +)producer.produce\("receipts".*\n', lambda it: indent(body, it[1]), plain)
     Path("poison.py").write_text("def process(value):\n    return str(int(value))\n" + loop)
     Path("balances.py").write_text((ROOT / "examples/balances.py").read_text().replace("127.0.0.1:9092", BOOTSTRAP))
 

@@ -59,7 +59,7 @@ export type Sent = { topic: string, partition: number, offset: number, transacti
 
 export type Lag = { lag_stable: number | null, lag_high_watermark: number | null, left_records: number | null };
 export type Diagnosis = 'well' | 'idle' | 'held' | 'slow' | 'stopped' | 'rebalancing' | 'dropping' | 'not_ready' | 'redrive' | 'aborting' | 'away' | 'waiting' | 'unassigned' | 'missed' | 'unknown';
-export type Cause = { diagnosis: Diagnosis, message: string, instance_id: string | null };
+export type GroupCause = { diagnosis: Diagnosis, message: string, instance_id: string | null };
 export type Group = Lag & { group_id: string, group_type: string, diagnosis: Diagnosis, members: number, topics: string[] };
 export type Member = { member_id: string, client_id: string, address: string, partitions: [topic: string, partitions: number[]][], shared_topics: string[] };
 export type Committed = Place & Lag & {
@@ -80,7 +80,7 @@ export type Task = { task: string, partition: number, topics: string[], is_state
 export type Streams = { not_ready: NotReady | null, tasks: Task[] };
 export type PendingTxn = { transactional_id: string | null, age_ms: number, time_left_ms: number | null };
 export type Overtaken = Place & { committed_offset: number, transactional_id: string | null, at_unix_ms: number };
-export type GroupDetail = Guarded & { group_id: string, group_type: string, share?: Queue, streams?: Streams, state: string, generation: number, diagnosis: Diagnosis, members: Member[], offsets: Committed[], held_by: PendingTxn[], causes: Cause[], overtaken: Overtaken | null };
+export type GroupDetail = Guarded & { group_id: string, group_type: string, share?: Queue, streams?: Streams, state: string, generation: number, diagnosis: Diagnosis, members: Member[], offsets: Committed[], held_by: PendingTxn[], causes: GroupCause[], overtaken: Overtaken | null };
 export type Moved = Place & { offset: number, before: number | null };
 export type Reader = { group_id: string, partition: number, committed_offset: number | null };
 

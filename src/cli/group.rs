@@ -61,7 +61,7 @@ pub(crate) enum GroupCommand {
     },
     /// Send a share group's dead-letter records back to their original partitions, in one transaction
     Redrive(Redrive),
-    /// Remove a static member that is away, so that the group need not wait for it; one that still runs joins anew
+    /// Remove a static member that is away, so that the group need not wait for it; one that still runs joins again
     RemoveMember {
         /// The group id
         #[arg(value_name = "GROUP")]

@@ -212,7 +212,7 @@ fn reading_whole_transactions_is_no_read_of_aborted_records() {
     process(&mut client, "sorry", 1, false);
     commit(&mut client, "after");
     assert_eq!(ids(&whole(&broker, "out").stdout), ["before", "after"]);
-    assert_eq!(client.fetch("out", 0, 0, ReadUncommitted).code, 0);
+    assert!(!broker.connect().named(Some("careless")).read_all("out", 0, ReadUncommitted).is_empty());
     let readers = || broker.get("topics/out")["aborted_readers"].as_array().cloned().unwrap_or_default();
     until("the uncommitted reader is known", || !readers().is_empty());
     assert_eq!(readers().len(), 1, "{:?}", readers());

@@ -8,7 +8,7 @@ import { Confirm } from '../ui/dialog.js';
 import { GroupLink, Owner, WaitedFor } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
-import { ago, count, counted, countOrUnknown, GROUP_STATES, GROUP_TYPES, isLong, lasting, left, place, shortClient } from '../words.js';
+import { ago, counted, countOrUnknown, GROUP_STATES, GROUP_TYPES, isLong, lasting, left, place, shortClient } from '../words.js';
 import { Missing } from './missing.js';
 import { Queue, QUEUED } from './queue.js';
 import { Reset } from './reset.js';
@@ -41,7 +41,7 @@ function NotReady({ why: { reason, detail } }) {
 const transactionOf = (of) => (of.transactional_id === null ? 'a transaction that you may not see' : html`the transaction of <${Owner} of=${of} />`);
 
 /** @param {{ last: T.Overtaken }} props */
-const Overtaken = ({ last }) => html`<${Notice} kind="bad"><div><p><strong>This group can lose input.</strong> A member committed offset ${count(last.committed_offset)} of ${place(last)} before ${transactionOf(last)} had committed the results. That was ${ago(now() - last.at_unix_ms)}. If such a transaction aborts, nobody reads its input again.</p>
+const Overtaken = ({ last }) => html`<${Notice} kind="bad"><div><p><strong>This group can lose input.</strong> A member committed offset ${last.committed_offset} of ${place(last)} before ${transactionOf(last)} had committed the results. That was ${ago(now() - last.at_unix_ms)}. If such a transaction aborts, nobody reads its input again.</p>
   <p>Set <code>enable.auto.commit=false</code>, and commit offsets only in the transaction.</p></div></${Notice}>`;
 
 /** @param {T.PendingTxn} txn */
@@ -91,7 +91,7 @@ const LAG_TO_END = { head: 'Lag to end', number: true, cell: (each) => html`<spa
 /** @type {T.Column<T.Committed>[]} */
 const OFFSETS = [
   { head: 'Partition', wide: true, cell: partition },
-  { head: 'Next offset', number: true, cell: (each) => (each.committed_offset === null ? html`<span class="dim">none yet</span>` : html`${count(each.committed_offset)}${each.pending_txn && html` <small title="A new offset is pending in the transaction of ${visible(each.pending_txn)}">pending</small>`}`), hint: 'The committed offset, at which the group resumes reading' },
+  { head: 'Next offset', number: true, cell: (each) => (each.committed_offset === null ? html`<span class="dim">none yet</span>` : html`${each.committed_offset}${each.pending_txn && html` <small title="A new offset is pending in the transaction of ${visible(each.pending_txn)}">pending</small>`}`), hint: 'The committed offset, at which the group resumes reading' },
   { head: 'Lag', number: true, cell: lagCell, hint: 'Unread offsets up to the last stable offset' }, LAG_TO_END,
   { head: 'Read by', rank: 2, cell: (each) => (each.owner === null ? html`<span class="dim">nobody</span>` : html`<${Raw} text=${shortClient(each.owner)} cut=${60} />`) },
   { head: 'Committed', number: true, rank: 3, cell: (each) => (each.committed_unix_ms ? ago(now() - each.committed_unix_ms) : '') },
@@ -99,7 +99,7 @@ const OFFSETS = [
 
 /** @type {T.Column<T.Committed>[]} */
 const STARTS = [
-  { head: 'Partition', wide: true, cell: partition }, { head: 'Start offset', number: true, cell: (each) => count(each.committed_offset), hint: 'The offset of the first record that the group has not finished' }, ...QUEUED,
+  { head: 'Partition', wide: true, cell: partition }, { head: 'Start offset', number: true, cell: (each) => each.committed_offset, hint: 'The offset of the first record that the group has not finished' }, ...QUEUED,
   { head: 'Lag', number: true, cell: lagCell, hint: 'Offsets that the group can get and has not finished' }, LAG_TO_END,
 ];
 

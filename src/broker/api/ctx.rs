@@ -58,6 +58,13 @@ pub(super) struct FetchCtx<'a> {
 }
 
 impl Ctx {
+    /// Tells `oncelog run` that the program under test has come.
+    pub(super) fn note_application(&self, call: &Call) {
+        if !call.is_own_command() {
+            self.broker.note_application();
+        }
+    }
+
     pub(super) fn for_fetch(&self) -> FetchCtx<'_> {
         FetchCtx { reader: self.broker.reader(), config: &self.config }
     }

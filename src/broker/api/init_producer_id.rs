@@ -28,6 +28,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         call.trace(TraceFact::Producer(producer));
     }
     let assigned = outcome.unwrap_or(Producer { id: -1, epoch: -1 });
+    ctx.note_application(call);
     let code = Codes::new(ctx, call).in_transaction(id.as_ref().map(TransactionalId::as_str)).of(outcome.err());
     let response = InitProducerIdResponse::default()
         .with_error_code(code)

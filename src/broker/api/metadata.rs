@@ -54,9 +54,7 @@ impl RequestedTopic {
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: MetadataRequest = call.decode()?;
-    if !call.is_own_command() {
-        ctx.broker.note_application();
-    }
+    ctx.note_application(call);
     let mut codes = Codes::new(ctx, call);
     let (mut response, placement) = cluster(ctx, call);
     let rights = call.rights(ctx);

@@ -24,14 +24,14 @@ pub(super) struct Evidence<'a> {
 impl Evidence<'_> {
     pub(super) fn causes(&self) -> Vec<Cause> {
         let mut causes: Vec<Cause> = self.aborts().into_iter().collect();
-        causes.extend(self.group.signs.awaited.iter().take(MAX_NAMED).map(awaited_member));
+        causes.extend(self.group.signs.waits.iter().take(MAX_NAMED).map(awaited_member));
         let unassigned = self.unassigned_parts(true);
         if !unassigned.is_empty() {
             let mut message =
                 format!("No member is assigned {}.", self.places(unassigned.into_iter(), |_| String::new()));
             if self.group.description.members.iter().any(|member| member.instance.is_some()) {
                 message += " If a static member has changed its subscription, its restart causes no rebalance: remove \
-                            that member, and it joins anew.";
+                            that member, and it joins again.";
             }
             causes.push(Cause::new(Diagnosis::Unassigned, message));
         }

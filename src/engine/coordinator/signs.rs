@@ -22,7 +22,7 @@ const DEFAULT_CLIENT_IDS: [&str; 5] = ["", "rdkafka", "sarama", "kgo", "kafkajs"
 
 #[derive(Debug, Clone, Default)]
 pub struct Signs {
-    pub(super) awaited: Vec<AwaitedMember>,
+    pub(super) waits: Vec<AwaitedMember>,
     /// The partitions whose offsets have gone forward lately.
     pub(super) moving: SortedSet<PartitionId>,
     /// The aborts that carried the offset of a partition.
@@ -102,7 +102,7 @@ impl CoordinatorState {
         aborting_ids: &SortedMap<&TransactionalId, &AbortRun>,
         now: Now,
     ) -> Signs {
-        let mut signs = Signs { awaited: group.awaited(now), ..Signs::default() };
+        let mut signs = Signs { waits: group.waits(now), ..Signs::default() };
         let is_recent = |wall_ms: i64| wall_ms > 0 && now.wall_ms.saturating_sub(wall_ms) < PROGRESS_MS;
         for (part, stored) in self.stored_offsets(id) {
             // An operator's reset is no progress of the members.

@@ -138,11 +138,11 @@ impl AnyGroup {
     }
 
     /// Returns the members that it has waited for longer than is usual. A share group waits for none.
-    pub(crate) fn awaited(&self, now: Now) -> Vec<AwaitedMember> {
+    pub(crate) fn waits(&self, now: Now) -> Vec<AwaitedMember> {
         match self {
-            Self::Classic(group) => group.awaited(now),
-            Self::Consumer(group) => group.awaited(now),
-            Self::Streams(group) => group.awaited(now),
+            Self::Classic(group) => group.waits(now),
+            Self::Consumer(group) => group.waits(now),
+            Self::Streams(group) => group.waits(now),
             Self::Share(_) => Vec::new(),
         }
     }

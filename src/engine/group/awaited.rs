@@ -55,7 +55,7 @@ impl MemberWait {
 }
 
 impl Group {
-    pub(super) fn awaited(&self, now: Now) -> Vec<AwaitedMember> {
+    pub(super) fn waits(&self, now: Now) -> Vec<AwaitedMember> {
         let timeout_ms = self.roster.rebalance_timeout_ms();
         let mut all = Vec::new();
         for member in self.roster.iter() {

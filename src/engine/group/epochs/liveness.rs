@@ -86,7 +86,7 @@ impl<K: Kind> EpochGroup<K> {
         self.presences.deadlines.first()
     }
 
-    pub(in crate::group) fn awaited(&self, now: Now) -> Vec<AwaitedMember> {
+    pub(in crate::group) fn waits(&self, now: Now) -> Vec<AwaitedMember> {
         let mut all = Vec::new();
         for member in self.members.values() {
             let Some(presence) = self.presences.get(&member.id) else { continue };
