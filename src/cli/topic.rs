@@ -1,19 +1,21 @@
 //! `oncelog topic`: topics and their settings, on any Kafka broker.
 
 use super::names::{self, TopicName};
-use clap::{Arg, Args, Subcommand};
+use clap::{Arg, ArgGroup, Args, Subcommand};
 use serde::Serialize;
 
 use oncelog_client::{
     ClientError, Cluster, Configured, Isolation, OffsetSpec, Partition, PartitionName, Setting, SettingOrigin,
 };
 
-use super::broker::{BrokerArgs, explain};
+use super::broker::{BrokerArgs, explain, select_partitions};
 use super::configure::Changes;
 use super::table::{done, escape, json, or_dash, with_header};
 use super::{size, values};
 
+const OFFSET_OUT_OF_RANGE: i16 = 1;
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
+const POLICY_VIOLATION: i16 = 44;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Topic {
@@ -71,12 +73,63 @@ pub(crate) enum TopicCommand {
         #[arg(value_parser = clap::value_parser!(i32).range(1..))]
         total: i32,
     },
+    /// Delete the records before an offset, without confirmation
+    DeleteRecords(DeleteRecords),
     /// Delete a topic and all its records, without confirmation
     #[command(aliases = ["remove", "rm"])]
     Delete {
         #[command(flatten)]
         name: TopicName,
     },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[command(group = ArgGroup::new("extent").required(true))]
+pub(crate) struct DeleteRecords {
+    #[command(flatten)]
+    name: TopicName,
+    /// The first offset that stays; in a topic with several partitions, this needs --partition
+    #[arg(long, value_name = "OFFSET", group = "extent", value_parser = clap::value_parser!(i64).range(0..))]
+    before: Option<i64>,
+    /// Delete all records
+    #[arg(long, group = "extent")]
+    all: bool,
+    /// Delete only in these partitions
+    #[arg(long = "partition", short, value_name = "N,…", value_delimiter = ',')]
+    #[arg(value_parser = clap::value_parser!(i32).range(0..))]
+    partitions: Vec<i32>,
+}
+
+#[derive(Serialize)]
+struct NewStart {
+    partition: i32,
+    start: i64,
+}
+
+impl DeleteRecords {
+    async fn run(&self, cluster: &mut Cluster, as_json: bool) -> Result<String, String> {
+        let topic = cluster.topic(&self.name).await.map_err(|failure| explain("topic", &self.name, &failure))?;
+        let parts = select_partitions(&topic, &self.partitions)?;
+        if self.before.is_some() && self.partitions.is_empty() && parts.len() > 1 {
+            return Err("an offset belongs to one partition, and the topic has several: pass --partition N".to_owned());
+        }
+        let mut starts = Vec::new();
+        let mut text = String::new();
+        for part in parts {
+            let deleted = cluster.delete_records(&part, self.before).await;
+            let start = deleted.map_err(|failure| {
+                let why = match failure.code() {
+                    Some(OFFSET_OUT_OF_RANGE) => format!("the offset is beyond the end of the log: {failure}"),
+                    Some(POLICY_VIOLATION) => format!("the topic's cleanup.policy must include delete: {failure}"),
+                    Some(_) | None => explain("topic", &self.name, &failure),
+                };
+                format!("{text}the records of {}-{} are not deleted: {why}", part.topic, part.index)
+            })?;
+            text += &format!("{}-{} now starts at offset {start}\n", part.topic, part.index);
+            starts.push(NewStart { partition: part.index, start });
+        }
+        if as_json { json(&starts) } else { Ok(text) }
+    }
 }
 
 /// In Kafka's tools, `alter` changes settings too.
@@ -113,6 +166,7 @@ impl Topic {
             }
             TopicCommand::Show { name } => self.show(cluster, name).await,
             TopicCommand::Set { name, changes } => changes.apply(cluster, Configured::Topic, name, self.json).await,
+            TopicCommand::DeleteRecords(args) => args.run(cluster, self.json).await,
             TopicCommand::Delete { name } => {
                 cluster.delete_topic(name).await.map_err(|failure| explain("topic", name, &failure))?;
                 let deleted = TopicAction { topic: name, action: "deleted" };

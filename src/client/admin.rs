@@ -1,18 +1,19 @@
-//! Requests that create and delete topics, delete groups, and change settings and quotas.
+//! Requests that create and delete topics, delete records and groups, and change settings and quotas.
 
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{
     AlterClientQuotasRequest, CreatePartitionsRequest, CreateTopicsRequest, DeleteGroupsRequest, DeleteGroupsResponse,
-    DeleteTopicsRequest, IncrementalAlterConfigsRequest,
+    DeleteRecordsRequest, DeleteRecordsResponse, DeleteTopicsRequest, IncrementalAlterConfigsRequest,
 };
 
 use oncelog_engine::quota::QuotaChange;
 
 use super::cluster::{Recipient, text};
-use super::{ClientError, Cluster, Configured};
+use super::{ClientError, Cluster, Configured, PartitionName};
 
 const TOPIC_ALREADY_EXISTS: i16 = 36;
 const NOT_CONTROLLER: i16 = 41;
@@ -95,6 +96,20 @@ impl Cluster {
             .first()
             .ok_or_else(|| ClientError::protocol("DeleteTopics", "the response omits the topic"))?;
         ClientError::check_code("DeleteTopics", result.error_code, result.error_message.as_ref())
+    }
+
+    /// Deletes the records before an offset, or all for `None`. Returns the new log start offset.
+    pub async fn delete_records(&mut self, part: &PartitionName, before: Option<i64>) -> Result<i64, ClientError> {
+        let partition =
+            DeleteRecordsPartition::default().with_partition_index(part.index).with_offset(before.unwrap_or(-1));
+        let topic = DeleteRecordsTopic::default().with_name(text(&part.topic).into()).with_partitions(vec![partition]);
+        let request = DeleteRecordsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIMEOUT_MS);
+        let first = |response: &DeleteRecordsResponse| response.topics.first()?.partitions.first().cloned();
+        let code = |response: &DeleteRecordsResponse| first(response).map_or(0, |result| result.error_code);
+        let response = self.call_with_retry(&Recipient::Leader(part.clone()), 0..=2, &request, code).await?;
+        let result = first(&response)
+            .ok_or_else(|| ClientError::protocol("DeleteRecords", "the response omits the partition"))?;
+        Ok(result.low_watermark)
     }
 
     /// Changes the settings of a topic or group atomically. `None` resets a setting to its default.
