@@ -32,6 +32,7 @@ pub(crate) mod run;
 mod servers;
 mod settings;
 mod size;
+mod skipped;
 mod streaming;
 mod table;
 mod topic;

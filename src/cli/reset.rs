@@ -13,7 +13,7 @@ use oncelog_engine::{SortedMap, SortedSet};
 use super::broker::{GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, explain, offset_in_each, select_partitions};
 use super::group::explain_with_absences;
 use super::table::{escape, json, or_dash, with_header};
-use super::values;
+use super::{skipped, values};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 // Kafka's tool needs these two for what is the default here.
@@ -59,6 +59,9 @@ pub(crate) struct ResetPosition {
     /// Reset to the first record no older than DURATION, such as 2h, "1d 12h" or PT2H
     #[arg(long, value_name = "DURATION", value_parser = duration_ms)]
     pub by_duration: Option<i64>,
+    /// Move by N offsets, backward if N is negative, within the log; transaction markers have offsets too
+    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    pub shift_by: Option<i64>,
 }
 
 #[derive(Serialize)]
@@ -90,7 +93,7 @@ impl Reset {
             cluster.all_committed(&self.name).await.map_err(wrong)?
         };
         let parts = self.chosen(cluster, &committed).await?;
-        let targets = self.target.offsets(cluster, &parts).await?;
+        let targets = self.target.offsets(cluster, &parts, &committed).await?;
         let row = |(part, to): (&PartitionName, &i64)| {
             let from = committed.get(part).copied();
             Row { topic: part.topic.to_string(), partition: part.index, from, to: *to }
@@ -107,12 +110,19 @@ impl Reset {
         let cells = |row: &Row| {
             vec![format!("{}-{}", escape(&row.topic), row.partition), or_dash(row.from), row.to.to_string()]
         };
+        let starts =
+            cluster.readable_offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::Start).await.unwrap_or_default();
+        let passed = targets
+            .iter()
+            .filter_map(|(part, to)| Some((part, *committed.get(part)?.max(starts.get(part).unwrap_or(&0))..*to)));
+        let passed: Vec<_> = passed.filter(|(_, range)| !range.is_empty()).collect();
+        let skipped = skipped::describe(cluster, &passed).await;
         let end = match (self.dry_run, is_active) {
             (false, _) => "the offsets are reset",
             (true, false) => "nothing is changed: this is a dry run",
             (true, true) => "nothing is changed: this is a dry run, and the group is active: stop its members first",
         };
-        Ok(format!("{}{end}\n", with_header(&["PARTITION", "FROM", "TO"], rows.iter().map(cells))))
+        Ok(format!("{}{skipped}{end}\n", with_header(&["PARTITION", "FROM", "TO"], rows.iter().map(cells))))
     }
 
     /// Returns the selected partitions. Fails if `--topic` names one that does not exist.
@@ -143,12 +153,22 @@ impl ResetPosition {
         &self,
         cluster: &mut Cluster,
         parts: &[PartitionName],
+        committed: &SortedMap<PartitionName, i64>,
     ) -> Result<SortedMap<PartitionName, i64>, String> {
         let all = Isolation::ReadUncommitted;
         let starts = cluster.offsets(parts, all, OffsetSpec::Start).await.map_err(|failure| failure.to_string())?;
         let ends = cluster.offsets(parts, all, OffsetSpec::End).await.map_err(|failure| failure.to_string())?;
         if self.to_earliest {
             return Ok(starts);
+        }
+        if let Some(by) = self.shift_by {
+            let shifted = |(part, end): (PartitionName, i64)| {
+                let none = || format!("the group has no offset to shift in {}-{}", escape(&part.topic), part.index);
+                let start = starts.get(&part).copied().unwrap_or(0);
+                let to = committed.get(&part).ok_or_else(none)?.saturating_add(by).min(end).max(start);
+                Ok((part, to))
+            };
+            return ends.into_iter().map(shifted).collect();
         }
         if let Some(offset) = self.to_offset {
             let ends = cluster.next_offsets(ends).await.map_err(|failure| failure.to_string())?;

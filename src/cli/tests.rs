@@ -352,8 +352,14 @@ fn invalid_arguments_give_a_one_line_error() {
 
 #[test]
 fn reset_positions_are_parsed() {
-    let nowhere =
-        ResetPosition { to_earliest: false, to_latest: false, to_offset: None, to_datetime: None, by_duration: None };
+    let nowhere = ResetPosition {
+        to_earliest: false,
+        to_latest: false,
+        to_offset: None,
+        to_datetime: None,
+        by_duration: None,
+        shift_by: None,
+    };
     let hour = 3_600_000;
     for (words, target) in [
         (&["--to-earliest"][..], ResetPosition { to_earliest: true, ..nowhere.clone() }),

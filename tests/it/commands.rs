@@ -27,7 +27,8 @@ pub(crate) fn ask(at: impl ToString, line: &str) -> Said {
 /// Runs a command that must succeed, and returns its output.
 pub(crate) fn told(broker: &TestBroker, line: &str) -> String {
     let said = ask(broker.address(), line);
-    assert_eq!((said.code, said.stderr.as_str()), (Some(0), ""), "{line}: {said:?}");
+    let note = said.stderr.lines().find(|line| !line.starts_with("searching: "));
+    assert_eq!((said.code, note), (Some(0), None), "{line}: {said:?}");
     said.stdout
 }
 
@@ -199,10 +200,8 @@ fn groups_go_on_from_elsewhere() {
     behind(&mut client);
     assert_eq!(client.delete_records(2, "t", 0, 1), (0, 1));
     let dry = told(&broker, "group reset g --to-latest --dry-run");
-    assert_eq!(
-        dry,
-        "PARTITION  FROM  TO\nt-0        2     8\nt-1        0     2\nnothing is changed: this is a dry run\n"
-    );
+    assert!(dry.starts_with("PARTITION  FROM  TO\nt-0        2     8\nt-1        0     2\n\nthe group skips"), "{dry}");
+    assert!(dry.ends_with("nothing is changed: this is a dry run\n"), "{dry}");
     // The batches of these tests have timestamps in 2023.
     for (target, offsets) in [
         ("--to-latest", [8, 2]),

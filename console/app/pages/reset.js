@@ -1,7 +1,8 @@
 // Resets a group's offsets after showing a preview.
-import { change, now, useAttempt } from '../api.js';
+import { change, now, useAsk, useAttempt } from '../api.js';
 import { html, useEffect, useState } from '../html.js';
 import { Choice, Refused } from '../ui/bits.js';
+import { Short } from '../ui/bytes.js';
 import { Dialog } from '../ui/dialog.js';
 import { Table } from '../ui/table.js';
 import { count, counted, localTime, place } from '../words.js';
@@ -18,12 +19,15 @@ function target({ topic, partition, committed_offset: committed, log_start: star
   return { topic, partition, offset: Math.min(end, Math.max(start, wanted)) };
 }
 
+/** The preview has the first records of the first partitions. */
+const PREVIEWED = { partitions: 3, records: 5 };
+
 const step = (/** @type {T.Moved} */ each) => each.offset - (each.before ?? each.offset);
 
 /** @type {T.Column<T.Moved>[]} */
 const COLUMNS = [
-  { head: 'Partition', wide: true, cell: place }, { head: 'Current', number: true, cell: (each) => (each.before === null ? 'none' : count(each.before)) },
-  { head: 'New', number: true, cell: (each) => html`<strong>${count(each.offset)}</strong>` },
+  { head: 'Partition', wide: true, cell: place }, { head: 'Current', number: true, cell: (each) => (each.before === null ? 'none' : each.before) },
+  { head: 'New', number: true, cell: (each) => html`<strong>${each.offset}</strong>` },
   { head: 'Change', number: true, cell: (each) => (step(each) === 0 ? html`<span class="dim">0</span>` : `${step(each) > 0 ? '+' : '−'}${count(Math.abs(step(each)))}`) },
 ];
 
@@ -39,19 +43,39 @@ function useDryRun(path, items, needs) {
   return state;
 }
 
+/** @type {T.Column<T.Entry>[]} */
+const RECORDS = [
+  { head: 'Offset', number: true, cell: (item) => item.offset }, { head: 'Key', cell: (item) => html`<span class="place mono"><${Short} bytes=${item.key} none="no key" /></span>` },
+  { head: 'Value', wide: true, cell: (item) => html`<span class="name mono"><${Short} bytes=${item.value} none="tombstone" /></span>` },
+];
+
+/** The committed records that the group would pass in one partition. @param {{ moved: T.Moved }} props */
+function Skipped({ moved }) {
+  const { answer, problem } = useAsk(`/v1/topics/${encodeURIComponent(moved.topic)}/records`, { partition: moved.partition, from: `offset:${moved.before}`, until: moved.offset, view: 'committed', limit: PREVIEWED.records, cut: 256 });
+  const passesNone = answer?.items.length === 0 && !answer.next;
+  const next = useAsk(passesNone ? `/v1/topics/${encodeURIComponent(moved.topic)}/records` : null, { partition: moved.partition, from: `offset:${moved.offset}`, view: 'committed', limit: 1, cut: 1 }).answer?.items[0];
+  if (!answer) return problem && html`<p class="dim">The skipped records of ${place(moved)} cannot be shown. ${problem.message}</p>`;
+  const unseen = moved.offset - Math.max(moved.before ?? 0, answer.partitions[0]?.log_start ?? 0) - answer.scan.offsets + answer.scan.too_large;
+  return html`<div class="written skipped"><h3>Skipped in ${place(moved)}</h3>${answer.items.length > 0 && html`<${Table} caption="Skipped records of ${place(moved)}" columns=${RECORDS} items=${answer.items} keyOf="offset" />`}
+    ${unseen > 0 ? html`<p class="dim">Up to ${counted(unseen, 'further record')}.</p>` : answer.items.length === 0 && html`<p class="dim">No committed record, but only markers or aborted ones.${next && html` <strong>To skip the next record, at offset ${next.offset}, shift by ${next.offset + 1 - (moved.before ?? 0)}.</strong>`}</p>`}</div>`;
+}
+
 /** @param {{ group: T.GroupDetail, onClose: () => void }} props */
 export function Reset({ group, onClose }) {
   const topics = [...new Set(group.offsets.map((each) => each.topic))];
-  const [topic, setTopic] = useState('');
+  const [topic, setTopic] = useState(topics.length === 1 ? topics[0] : '');
+  const [partition, setPartition] = useState('');
   const [to, setTo] = useState('earliest');
   const [value, setValue] = useState('');
   const [done, setDone] = useState(/** @type {number | null} */ (null));
   const [failures, fail] = useState(0);
   const path = `/v1/groups/${encodeURIComponent(group.group_id)}/reset`;
-  const chosen = group.offsets.filter((each) => !topic || each.topic === topic);
+  const ofTopic = group.offsets.filter((each) => !topic || each.topic === topic);
+  const chosen = ofTopic.filter((each) => partition === '' || each.partition === Number(partition));
   const unknown = chosen.filter((each) => each.high_watermark === null).length;
   const complete = value !== '' || to === 'earliest' || to === 'latest';
-  const { plan, refused } = useDryRun(path, complete ? chosen.flatMap((each) => target(each, to, value)) : [], [topic, to, value, failures]);
+  const { plan, refused } = useDryRun(path, complete ? chosen.flatMap((each) => target(each, to, value)) : [], [topic, partition, to, value, failures]);
+  const forward = plan.filter((each) => step(each) > 0);
   const again = plan.reduce((sum, each) => sum + Math.max(0, -step(each)), 0);
   const skipped = plan.reduce((sum, each) => sum + Math.max(0, step(each)), 0);
   const { problem, busy, attempt } = useAttempt();
@@ -62,11 +86,14 @@ export function Reset({ group, onClose }) {
     if (await attempt(() => change('POST', path, { dry_run: false, items }))) setDone(items.length); else fail(failures + 1);
   };
   return html`<${Dialog} title="Reset offsets of ${group.group_id}" className="wide" onClose=${onClose}>${done !== null ? html`<p role="status">${counted(done, 'offset')} reset. The group resumes from the new offsets when its members start.</p>` : html`<form onSubmit=${reset}>
-    <div class="bar"><label class="pair"><span>Topic</span><select value=${topic} onChange=${(/** @type {T.Typed} */ event) => setTopic(event.target.value)}><option value="">all</option>${topics.map((each) => html`<option>${each}</option>`)}</select></label>
+    <div class="bar"><label class="pair"><span>Topic</span><select value=${topic} onChange=${(/** @type {T.Typed} */ event) => { setTopic(event.target.value); setPartition(''); }}><option value="">all</option>${topics.map((each) => html`<option>${each}</option>`)}</select></label>
+      ${topic && html`<label class="pair"><span>Partition</span><select value=${partition} onChange=${(/** @type {T.Typed} */ event) => setPartition(event.target.value)}><option value="">all</option>${ofTopic.map((each) => html`<option>${each.partition}</option>`)}</select></label>`}
       <${Choice} label="To" name="to" value=${to} options=${TO} onChange=${choose} />
       ${to === 'time' ? html`<input type="datetime-local" step="1" aria-label="Time" value=${value} onInput=${(/** @type {T.Typed} */ event) => setValue(event.target.value)} />` : ['offset', 'shift'].includes(to) && html`<input class="short" type="number" aria-label=${to === 'shift' ? 'Shift by' : 'Offset'} value=${value} onInput=${(/** @type {T.Typed} */ event) => setValue(event.target.value)} />`}</div>
     ${plan.length > 0 && html`<${Table} caption="What would change" columns=${COLUMNS} items=${plan} keyOf=${place} />`}
     <p>${again > 0 && html`<strong>${counted(again, 'offset')} will be read again.</strong> `}${skipped > 0 && html`<strong>${counted(skipped, 'offset')} will never be read.</strong> `}${unknown > 0 && `${counted(unknown, 'partition is', 'partitions are')} left out, because the broker cannot read there. `}Nothing has changed yet.</p>
+    ${forward.slice(0, PREVIEWED.partitions).map((each) => html`<${Skipped} key=${place(each)} moved=${each} />`)}
+    ${forward.length > PREVIEWED.partitions && html`<p class="dim">Records of ${counted(forward.length - PREVIEWED.partitions, 'more partition')} are skipped too. Choose one partition to see them.</p>`}
     <${Refused} problem=${refused ?? problem} />
     <footer><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${busy || plan.length === 0}>Reset ${plan.length > 0 ? counted(plan.length, 'offset') : 'offsets'}</button></footer></form>`}</${Dialog}>`;
 }

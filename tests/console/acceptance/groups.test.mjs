@@ -50,6 +50,22 @@ scene('a group names the transaction that carries its offsets, and a commit that
   await tab.says('main', 'No consumer is running.');
 });
 
+scene('one partition is shifted, and the preview has the record that is skipped', async (tab) => {
+  await clients.create('poisoned', 2);
+  await clients.send('poisoned', [0, 1].flatMap((partition) => ['poison', 'good'].map((value) => ({ partition, value: `${value} ${partition}` }))));
+  execFileSync(given('ONCELOG'), ['group', 'reset', 'stuck', '--topic', 'poisoned', '--to-earliest', '-b', broker.bootstrap]);
+  await tab.open('groups/stuck');
+  await tab.click('Reset offsets…');
+  await tab.page.getByLabel('Partition').selectOption('1');
+  await tab.choose('Shift by');
+  await tab.page.getByRole('spinbutton').fill('1');
+  await tab.lists('.skipped tbody td', ['0', 'no key', 'poison 1']);
+  await inspect(tab, 'skipping a record', { picture: true });
+  await tab.click('Reset 1 offset');
+  await tab.says('dialog', '1 offset reset');
+  assert.deepEqual((await broker.get('groups/stuck')).offsets.map((/** @type {{ committed_offset: number }} */ each) => each.committed_offset), [0, 1]);
+});
+
 scene('a static member that is away is named, and can be removed', async (tab) => {
   await clients.send('refunds', ['one']);
   await clients.call('come_and_go', 'accounting', 'refunds', 'pod-0');
