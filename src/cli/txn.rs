@@ -11,6 +11,7 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Subcommand};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use oncelog_config::{Flags, HostPort};
+use oncelog_engine::coordinator::describe::KafkaTxnState;
 use oncelog_http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_http::v1::{AbortCause, Action, ActionReport, BlockedPartition, Client, Page, TopicPartition, Transaction};
 
@@ -112,10 +113,25 @@ const STATE: &str = "state";
 
 /// Adds `--state`. clap's derive cannot accumulate a flag that is repeated before and after the subcommand.
 pub(super) fn grammar(command: clap::Command) -> clap::Command {
-    let help = "With list: show only transactional ids in this state, such as Ongoing; may be repeated";
+    let help =
+        "With list: show only transactional ids in this state, such as open, aborted or Ongoing; may be repeated";
     let state = Arg::new(STATE).long(STATE).value_name("STATE").action(ArgAction::Append).help(help);
     let state = state.allow_hyphen_values(true).help_heading(None);
-    command.arg(state.clone()).mut_subcommands(|below| below.arg(state.clone()))
+    // The flags of `list` are accepted everywhere, and only those commands show them that use them.
+    let hide = |below: clap::Command, name: &str| below.mut_arg(name, |flag| flag.hide(true));
+    let shared: Vec<Arg> = command
+        .get_arguments()
+        .filter(|flag| ["prefix", "longer_than"].contains(&flag.get_id().as_str()))
+        .cloned()
+        .collect();
+    command.arg(state.clone()).mut_subcommands(|below| {
+        let unused: &[&str] = match below.get_name() {
+            "list" => &[],
+            "history" | "show" | "lost" => &[STATE, "longer_than"],
+            _ => &[STATE, "longer_than", "prefix"],
+        };
+        unused.iter().copied().fold(below.arg(state.clone()).args(shared.clone()), hide)
+    })
 }
 
 impl Txn {
@@ -207,7 +223,7 @@ fn list(page: &Page<Transaction>) -> String {
     rows.extend(page.items.iter().map(|txn| {
         vec![
             escape(&txn.transactional_id),
-            txn.state.clone(),
+            state_word(&txn.state),
             time(txn.age_ms),
             time(txn.time_left_ms),
             producer(txn.producer_id, txn.producer_epoch),
@@ -234,7 +250,7 @@ fn blocked(page: &Page<BlockedPartition>) -> String {
                     || if holder.hidden { "(not shown)" } else { "(unknown: hanging transaction)" }.to_owned(),
                     escape,
                 ),
-                holder.state.clone().unwrap_or_else(|| "-".to_owned()),
+                holder.state.as_deref().map_or_else(|| "-".to_owned(), state_word),
                 producer(holder.producer_id, holder.producer_epoch),
                 time(holder.time_left_ms),
                 client(holder.client.as_ref()),
@@ -275,7 +291,7 @@ fn describe(txn: &Transaction) -> String {
     let parts: Vec<String> = txn.partitions.iter().map(partition_name).collect();
     let rows = [
         ("transactional id", escape(&txn.transactional_id)),
-        ("state", txn.state.clone()),
+        ("state", state_word(&txn.state)),
         ("producer", producer(txn.producer_id, txn.producer_epoch)),
         ("client", client(txn.client.as_ref())),
         ("taken from", taken_from(txn)),
@@ -286,7 +302,13 @@ fn describe(txn: &Transaction) -> String {
         ("groups", txn.groups.iter().map(|group| escape(group)).collect::<Vec<_>>().join(" ")),
         ("last abort", last_abort(txn)),
     ];
-    table(&rows.map(|(name, value)| vec![name.to_owned(), value]))
+    let filled = rows.into_iter().filter(|(_, value)| !value.is_empty() && value != "-");
+    table(&filled.map(|(name, value)| vec![name.to_owned(), value]).collect::<Vec<_>>())
+}
+
+/// Gives the console's word, and Kafka's name for those who know it or search for it.
+fn state_word(name: &str) -> String {
+    KafkaTxnState::parse(name).map_or_else(|| name.to_owned(), |state| format!("{} ({name})", state.word()))
 }
 
 fn more<T>(page: &Page<T>) -> String {

@@ -399,8 +399,9 @@ impl Filter {
 }
 
 fn state(written: &str) -> Result<KafkaTxnState, String> {
-    let same = KafkaTxnState::ALL.into_iter().find(|known| known.name().eq_ignore_ascii_case(written));
-    same.ok_or_else(|| {
-        format!("{written} is not a state: the states are {}", KafkaTxnState::ALL.map(KafkaTxnState::name).join(", "))
+    KafkaTxnState::parse(written).ok_or_else(|| {
+        let [names, words] =
+            [KafkaTxnState::name, KafkaTxnState::word].map(|spell| KafkaTxnState::ALL.map(spell).join(", "));
+        format!("{written} is not a state: the states are {names}, or in other words {words}")
     })
 }

@@ -103,7 +103,7 @@ export function Past({ query: { outcome = '', since, until, id = '' } }) {
       <input type="search" placeholder="Id begins with" aria-label="Id begins with" value=${id} onInput=${(/** @type {T.Typed} */ event) => adjust({ id: event.target.value })} />
       <button type="button" onClick=${search.again}>Refresh</button></div>
     ${scanned?.state === 'off' && html`<${Notice}><p>The broker writes no history, because <code>transactions.history</code> is off or another topic is named <code>__transactions</code>.</p></${Notice}>`}
-    ${items.length > 0 ? html`<${Table} caption="Past transactions" columns=${PAST} items=${items} keyOf="number" />` : scanned ? !scanned.next && html`<p class="dim">No such transaction is in the history.${begins}</p>` : busy && html`<${Waiting} />`}
+    ${items.length > 0 ? html`<${Table} stack caption="Past transactions" columns=${PAST} items=${items} keyOf="number" />` : scanned ? !scanned.next && html`<p class="dim">No such transaction is in the history.${begins}</p>` : busy && html`<${Waiting} />`}
     <${Reach} search=${search} /><${Clients} filter=${filter} />`;
 }
 

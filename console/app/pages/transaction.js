@@ -20,19 +20,20 @@ const where = (/** @type {T.Place & { first_offset?: number }} */ each) => html`
 /** The title and details of each timeline event. @type {Record<T.Moment['kind'], (each: T.Moment) => [string, T.Content]>} */
 const MOMENTS = {
   begun: () => ['began', ''], partition: (each) => ['added', where(each)], group: (each) => ['offsets', html`of <${GroupLink} id=${each.group_id} />${each.offsets !== null && `, ${counted(each.offsets, 'partition')}`}`],
-  records: (each) => ['records', html`${count(each.records)} in ${where(each)}, ${each.first_offset === each.last_offset ? 'offset' : `offsets ${count(each.first_offset)} to`} ${count(each.last_offset)}`],
-  asked: (each) => [`${each.outcome} asked`, `by ${CAUSES[each.cause] ?? each.cause}`], sealed: (each) => ['sealed', html`${where(each)}: all records are stored`],
+  records: (each) => ['records', html`${count(each.records)} in ${where(each)}, ${each.first_offset === each.last_offset ? 'offset' : `offsets ${each.first_offset} to`} ${each.last_offset}`],
+  asked: (each) => [`${each.outcome} asked`, `by ${CAUSES[each.cause] ?? each.cause}`], sealed: (each) => ['stored', html`all records in ${where(each)}`],
   decided: (each) => [each.outcome === 'commit' ? 'committed' : 'aborted', html`<strong>the decision is stored</strong>, and is final`],
-  marker: (each) => [`marker ${each.done} of ${each.of}`, where(each)], marker_retry: (each) => ['marker waits', html`${where(each)}: ${each.why}. The broker will retry.`], over: () => ['complete', 'readers see the outcome'],
+  marker: (each) => ['marked', html`${where(each)} has the outcome, ${each.done} of ${counted(each.of, 'partition')}`], marker_retry: (each) => ['marker waits', html`${where(each)}: ${each.why}. The broker will retry.`], over: () => ['complete', 'readers see the outcome'],
 };
 
 /** @type {[keyof T.Phases, string][]} */
-const PHASES = [['work', 'application work'], ['seal', 'storing the records (sealing)'], ['decide', 'storing the decision and the first marker'], ['markers', 'storing the other markers']];
+const PHASES = [['work', 'application work'], ['seal', 'storing the records'], ['decide', 'storing the decision and the first marker'], ['markers', 'storing the other markers']];
 
 /** @param {{ txn: T.ProducerDetail }} props */
 function Timeline({ txn }) {
   const open = txn.state === 'Ongoing';
-  const moments = txn.moments;
+  // The broker's steps in each partition matter only while they are what readers wait for.
+  const moments = txn.state.startsWith('Complete') ? txn.moments.filter((each) => each.kind !== 'sealed' && each.kind !== 'marker') : txn.moments;
   return html`<ol class="timeline">${moments.map((each, at) => {
     const [what, more] = MOMENTS[each.kind](each);
     return html`<li class=${each.kind} key=${at}><span class="figure at">+${lasting(each.at_ms)}</span><i></i><span class="what">${what}</span><span>${more}</span></li>`;
@@ -41,21 +42,22 @@ function Timeline({ txn }) {
     <li class="later" key="end"><span class="figure at">+${lasting(txn.timeout_ms)}</span><i></i><span class="what">timeout</span><span>in ${lasting(txn.time_left_ms)} the broker will abort the transaction and fence its producer</span></li>`}</ol>`;
 }
 
-/** @param {{ phases: T.Phases }} props */
-function Phases({ phases }) {
-  const all = PHASES.reduce((sum, [name]) => sum + phases[name], 0) || 1;
+const total = (/** @type {T.Phases} */ phases) => PHASES.reduce((sum, [name]) => sum + phases[name], 0);
+
+/** @param {{ phases: T.Phases, all: number }} props `all`: the time that the full width stands for */
+function Phases({ phases, all }) {
   return html`<svg class="phases" viewBox="0 0 100 6" preserveAspectRatio="none" role="img" aria-label=${PHASES.map(([name, words]) => `${words} ${count(phases[name])} ms`).join(', ')}>${PHASES.map(([name], at) => {
     const before = PHASES.slice(0, at).reduce((sum, [each]) => sum + phases[each], 0);
     return html`<rect class=${name} x=${(before / all) * 100} y="0" width=${(phases[name] / all) * 100} height="6"><title>${PHASES[at][1]}: ${count(phases[name])} ms</title></rect>`;
   })}</svg>`;
 }
 
-/** @type {T.Column<T.Earlier>[]} */
-const HISTORY = [
+/** All bars have the scale of the longest. @param {number} longest @returns {T.Column<T.Earlier>[]} */
+const historyColumns = (longest) => [
   { head: 'Began', cell: (each) => html`<span class="figure" title=${iso(each.began_unix_ms)}>${each.record ? html`<${WholeLink} ...${each.record}>${clock(each.began_unix_ms, now())}</${WholeLink}>` : clock(each.began_unix_ms, now())}</span>` },
   { head: 'Ended', wide: true, cell: (each) => html`<span class=${each.outcome === 'abort' ? 'bad-text' : ''}>${each.outcome === 'commit' ? 'committed' : `aborted by ${CAUSES[each.cause]}`}</span>` },
   { head: 'Records', number: true, rank: 2, cell: (each) => countOrUnknown(each.records) }, { head: 'Partitions', number: true, rank: 2, cell: (each) => count(each.partitions) },
-  { head: 'Open for', number: true, cell: (each) => lasting(each.open_ms) }, { head: 'Where the time went', wide: true, rank: 2, cell: (each) => html`<${Phases} phases=${each.phases_ms} />` },
+  { head: 'Open for', number: true, cell: (each) => lasting(each.open_ms) }, { head: 'Where the time went', wide: true, rank: 2, cell: (each) => html`<${Phases} phases=${each.phases_ms} all=${longest} />` },
 ];
 
 /** @param {{ id: string }} props */
@@ -83,7 +85,7 @@ export function Transaction({ id }) {
           ['Timeout', lasting(txn.timeout_ms), 'transaction.timeout.ms'], txn.groups.length > 0 && ['Commits offsets for', txn.groups.map((each, at) => html`${at > 0 && ', '}<${GroupLink} id=${each} />`)],
         ]} /></section></div>
       <h2 class="section">Fenced producers of this id</h2><${Fencings} own items=${txn.fencings} since_unix_ms=${txn.history_since_unix_ms} />
-      <div class="section-head"><h2 class="section">Earlier transactions</h2><${Link} to=${['transactions']} query=${{ view: 'past', id }}>All in the history</${Link}></div>${txn.history.length ? html`<${Table} caption="Earlier transactions" columns=${HISTORY} items=${txn.history} keyOf=${(/** @type {T.Earlier} */ _, /** @type {number} */ at) => at} />
+      <div class="section-head"><h2 class="section">Earlier transactions</h2><${Link} to=${['transactions']} query=${{ view: 'past', id }}>All in the history</${Link}></div>${txn.history.length ? html`<${Table} caption="Earlier transactions" columns=${historyColumns(Math.max(1, ...txn.history.map((each) => total(each.phases_ms))))} items=${txn.history} keyOf=${(/** @type {T.Earlier} */ _, /** @type {number} */ at) => at} />
         <p class="scan legend">${PHASES.map(([name, words]) => html`<span><i class=${name}></i>${words}</span>`)}</p>` : html`<p class="dim">There were no earlier transactions in the last ${lasting(now() - txn.history_since_unix_ms)}, which is as far back as the broker remembers.</p>`}`}
     ${txn && asked === 'abort' && html`<${Confirm} title="Abort the transaction of ${id}?" action="Abort transaction" onClose=${() => setAsked(null)} onDo=${act('abort')}>
       <p>Its records in ${counted(txn.partitions.length, 'partition')} will never reach read_committed consumers${txn.groups.length ? `, and ${visible(txn.groups.join(', '))} will read the same input again` : ''}. Consumers that wait for this transaction continue immediately.</p>

@@ -8,7 +8,7 @@ import { Short } from '../ui/bytes.js';
 import { GroupLink, Owner, RunLink } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw } from '../ui/text.js';
-import { clock, count, counted, lasting, place, span } from '../words.js';
+import { clock, counted, lasting, place, span } from '../words.js';
 import { ABORTED_BY } from './past.js';
 
 /** @import * as T from '../types.js' */
@@ -27,7 +27,7 @@ const VERDICTS = {
 /** @type {T.Column<T.Whole['offsets'][number]>[]} */
 const OFFSETS = [
   { head: 'Group', wide: true, cell: (each) => html`<${GroupLink} id=${each.group_id} />` }, { head: 'Partition', wide: true, cell: place },
-  { head: 'Next offset', number: true, cell: (each) => count(each.offset) },
+  { head: 'Next offset', number: true, cell: (each) => each.offset },
 ];
 
 /** Either a record names the transaction, or its number in the history. @param {{ topic?: string, record?: string, number?: string }} props `record`: partition.offset */
@@ -35,13 +35,13 @@ export function Whole({ topic, record = '', number = '' }) {
   const [partition, offset] = record.split('.');
   const path = topic ? '/v1/transaction-of-record' : /** @type {const} */ (`/v1/history/${encodeURIComponent(number)}`);
   const { answer: txn, problem, since_ms, again } = useAsk(path, topic ? { topic, partition, offset } : {}, { every_ms: 5000 });
-  const back = topic ? html`<${Link} to=${['topics', topic]} query=${{ partition, from: `offset:${offset}`, record }}>offset ${count(Number(offset))} of ${topic}-${partition}</${Link}>` : html`<${Link} to=${['transactions']} query=${{ view: 'past' }}>the history</${Link}>`;
+  const back = topic ? html`<${Link} to=${['topics', topic]} query=${{ partition, from: `offset:${offset}`, record }}>offset ${offset} in partition ${partition} of topic ${topic}</${Link}>` : html`<${Link} to=${['transactions']} query=${{ view: 'past' }}>the history</${Link}>`;
   if (!txn && problem?.status === 404) return html`<${Empty} alone title="This transaction cannot be shown"><p class="wrap">${problem.message}</p><p class="wrap">Back to ${back}.</p></${Empty}>`;
   const [kind, first, rest] = VERDICTS[txn?.state ?? 'open'];
   const past = txn?.entry;
   const records = txn?.partitions.every((each) => each.records !== null) ? counted(txn.partitions.reduce((sum, each) => sum + (each.records ?? 0), 0), 'record') : 'records';
   return html`<header class="head"><nav class="crumbs" aria-label="Where you are"><${Link} to=${['transactions']} query=${{ view: topic ? undefined : 'past' }}>Transactions</${Link}></nav><h1>${past ? `Transaction ${past.number}` : 'One transaction'}</h1>
-      ${txn && html`<p class="dim facts-line wrap">of <${Owner} of=${txn} />, epoch ${txn.producer_epoch}, began ${clock(txn.began_unix_ms, now())}, with ${records} in ${counted(txn.partitions.length, 'partition')}${topic && html`, among them ${back}`}</p>`}</header>
+      ${txn && html`<p class="dim facts-line wrap">of ${txn.transactional_id !== null && 'the transactional id '}<${Owner} of=${txn} />, epoch ${txn.producer_epoch}, began ${clock(txn.began_unix_ms, now())}, with ${records} in ${counted(txn.partitions.length, 'partition')}${topic && html`, among them ${back}`}</p>`}</header>
     ${problem?.status !== 404 && html`<${Failed} ...${{ problem, since_ms, again }} />`}${!txn && !problem && html`<${Waiting} />`}
     ${txn && html`<${Notice} kind=${kind}><p><strong>${first}</strong> ${rest}${past && html` <${Ending} past=${past} />`}</p></${Notice}>
       ${!txn.is_complete && html`<${Notice}><p><strong>This list may be incomplete.</strong> The transaction began before the broker started, is larger than the history keeps, or has parts that are deleted or that you may not read.</p></${Notice}>`}
@@ -62,7 +62,7 @@ const goneIn = (past, where) => past?.gone.find((each) => place(each) === place(
 /** @param {T.Past | null | undefined} past @param {T.Place} where */
 function deleted(past, where) {
   const gone = goneIn(past, where);
-  return !gone ? '' : gone.below_offset === null ? ', deleted with their topic' : `, deleted below ${count(gone.below_offset)}`;
+  return !gone ? '' : gone.below_offset === null ? ', deleted with their topic' : `, deleted below ${gone.below_offset}`;
 }
 
 /** @param {{ past: T.Past }} props */
@@ -71,7 +71,7 @@ function Input({ past }) {
   return html`${all.map(({ group, first, end, ...where }, at) => {
     const run = { ...where, first_offset: first ?? Math.max(0, end - LAST_OFFSETS), last_offset: end - 1, records: null };
     return html`<${Partition} key=${`${group} ${place(where)}`} head="Read from" run=${run} first=${at < OPEN_AT_FIRST} gone=${goneIn(past, where)?.below_offset === null || end <= 0}>
-      ${first === null ? `up to offset ${count(end - 1)}, from a start that is not known` : `${end - first === 1 ? 'offset' : 'offsets'} ${span(run)}`}, as the group <${GroupLink} id=${group} />${deleted(past, where)}</${Partition}>`;
+      ${first === null ? `up to offset ${end - 1}, from a start that is not known` : `${end - first === 1 ? 'offset' : 'offsets'} ${span(run)}`}, as the group <${GroupLink} id=${group} />${deleted(past, where)}</${Partition}>`;
   })}${all.length > 0 && html`<p class="scan">The input is the range that the transaction’s offsets cover. The broker does not know which record caused which.</p>`}`;
 }
 

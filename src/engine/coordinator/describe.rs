@@ -39,6 +39,23 @@ impl KafkaTxnState {
             Self::CompleteAbort => "CompleteAbort",
         }
     }
+
+    /// Returns the word that people are shown.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Empty => "idle",
+            Self::Ongoing => "open",
+            Self::PrepareCommit => "committing",
+            Self::PrepareAbort => "aborting",
+            Self::CompleteCommit => "committed",
+            Self::CompleteAbort => "aborted",
+        }
+    }
+
+    /// Takes either spelling, in any case.
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|state| [state.name(), state.word()].iter().any(|it| it.eq_ignore_ascii_case(text)))
+    }
 }
 
 /// One entry of DescribeTransactions (T-802).

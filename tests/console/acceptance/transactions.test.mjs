@@ -46,7 +46,7 @@ scene('the oldest that holds readers back is at the top; Fence takes an id from 
   await tab.choose('Open now');
   await tab.counts('table:not(.stack) .name', 2);
   await tab.open('transactions/m');
-  await tab.says('.timeline', /began.*commit asked.*committed.*marker 1 of 1.*complete/);
+  await tab.says('.timeline', /began.*commit asked.*committed.*complete/);
   await tab.click('Fence producer…', 'Fence producer');
   await tab.says('td', /^admin .* An operator aborted/);
   await assert.rejects(async () => { await oldest.send('middle', ['late']); await oldest.commit(); });
