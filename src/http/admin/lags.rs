@@ -171,7 +171,7 @@ impl Ops {
     }
 
     /// Has partitions opened, and waits a moment for that.
-    async fn open(&self, parts: &[PartitionId]) {
+    pub(crate) async fn open(&self, parts: &[PartitionId]) {
         self.open_soon(parts.iter().copied());
         let mut queued = self.ends_cache.queued.subscribe();
         drop(timeout(OPEN_TIMEOUT, queued.wait_for(SortedSet::is_empty)).await);

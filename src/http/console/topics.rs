@@ -163,6 +163,12 @@ struct TopicStats {
     counting: Duration,
 }
 
+impl TopicStats {
+    fn offsets_of(&self, topic: &Topic) -> Option<i64> {
+        topic.parts.iter().map(|part| self.ends.get(part).map(LogEnds::offsets)).sum()
+    }
+}
+
 impl Console {
     async fn list_topics(self: &Arc<Self>, Listing { prefix, limit }: Listing, caller: &Caller) -> ApiResult {
         let catalog = self.broker.catalog();
@@ -172,6 +178,13 @@ impl Console {
         let total = topics.len();
         topics.truncate(limit);
         let items = self.describe_topics(topics, COUNTED_FOR_LIST, caller).await?;
+        let is_due =
+            |item: &&TopicJson| item.records.is_none() && item.offsets <= Some(COUNTED_FOR_LIST) && item.damaged == 0;
+        let mut due =
+            items.iter().filter(is_due).filter(|it| caller.may(Operation::Read, ResourceType::Topic, &it.name));
+        if let Some(topic) = due.find_map(|item| catalog.topic(&item.name)) {
+            self.count_in_background(Arc::clone(topic));
+        }
         self.blocking(move |console| console.reply(Page { total, items })).await?
     }
 
@@ -219,7 +232,11 @@ impl Console {
         let ends = self.ops.ends_of(parts).await;
         if ends.len() <= MAX_OPENED {
             let filled = ends.iter().filter(|(_, ends)| ends.log_start < ends.high_watermark).map(|(part, _)| *part);
-            self.ops.open_soon(filled.filter(|part| self.broker.reader().readable_now(*part).is_none()));
+            let closed: Vec<PartitionId> =
+                filled.filter(|part| self.broker.reader().readable_now(*part).is_none()).collect();
+            if !closed.is_empty() {
+                self.ops.open(&closed).await;
+            }
         }
         let sizes = self.sizes().await?;
         let groups = self.groups_by_topic(caller).await?;
@@ -227,7 +244,12 @@ impl Console {
         let caller = caller.clone();
         self.blocking(move |console| {
             console.forget_counts_of_deleted();
-            topics.iter().map(|topic| console.describe_topic(topic, &mut stats).redacted(&caller)).collect()
+            // The small topics come first, so that a large one does not use up their time for counting.
+            let mut order: Vec<_> = topics.iter().enumerate().collect();
+            order.sort_by_cached_key(|(_, topic)| stats.offsets_of(topic));
+            let described =
+                order.into_iter().map(|(at, topic)| (at, console.describe_topic(topic, &mut stats).redacted(&caller)));
+            described.collect::<SortedMap<_, _>>().into_values().collect()
         })
         .await
     }
@@ -288,7 +310,7 @@ impl Console {
             id: topic_id_text(topic.id),
             internal: topic.is_internal(),
             partitions: topic.parts.len(),
-            offsets: topic.parts.iter().map(|part| stats.ends.get(part).map(LogEnds::offsets)).sum(),
+            offsets: stats.offsets_of(topic),
             records: sum(|count| count.records),
             aborted_records: sum(|count| count.aborted),
             markers: sum(|count| count.markers),
