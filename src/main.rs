@@ -132,7 +132,7 @@ fn run() -> Result<ExitCode, Failure> {
         }
         Command::MarkRestored(args) => print(backup::mark_restored(&args, &data_dir(args.dir.as_deref(), &flags)?)),
         Command::Import(args) => print(args.run(&load(&flags)?.config)),
-        Command::Produce(args) => print(args.run()),
+        Command::Produce(args) => print(args.run(args.registry(flags)?)),
         Command::Consume(args) => args.run(args.registry(flags)?).map_err(Failure::System),
         Command::Topic(args) => print(args.run()),
         Command::Group(args) => print(args.run()),

@@ -1,8 +1,10 @@
 """Values from Confluent's serializers, with their schemas in Apicurio Registry."""
 
+import base64
 import importlib
 import json
 import os
+import subprocess
 import sys
 from datetime import UTC, datetime
 from decimal import Decimal
@@ -10,9 +12,9 @@ from pathlib import Path
 
 from checks import until
 from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient
-from confluent_kafka.schema_registry.avro import AvroSerializer
-from confluent_kafka.schema_registry.json_schema import JSONSerializer
-from confluent_kafka.schema_registry.protobuf import ProtobufSerializer
+from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
+from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
+from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 from frameworks.apicurio import Registry
 from frameworks.broker import Client, Record, servers
@@ -81,6 +83,26 @@ def reasons(broker, topic, url):
     return [json.loads(line)["value_schema"].get("error", "") for line in lines]
 
 
+def check_encoding(broker, client, url, topic, value, meaning):
+    """Confluent's deserializer must read from `oncelog produce` what it reads from Confluent's serializer."""
+    subject = f"{topic}-value"
+    if topic == "protobuf":
+        subject += "#Order"
+        read = ProtobufDeserializer(importlib.import_module("order_pb2").Order, schema_registry_client=client)
+    else:
+        read = AvroDeserializer(client) if topic == "avro" else JSONDeserializer(None, schema_registry_client=client)
+    copy = f"{topic}-encoded"
+    command = [os.environ["BROKER_BIN"], "produce", copy, "-b", broker.address, "--schema-registry", url]
+    lines = f"{json.dumps(meaning)}\n{json.dumps({**meaning, 'customer': {'name': 5}})}\n"
+    command += ["--value-subject", subject]
+    done = subprocess.run(command, input=lines, text=True, capture_output=True, check=False)
+    check("line 2" in done.stderr and "the field customer.name must" in done.stderr, f"{topic}: {done.stderr}")
+    stored = json.loads(oncelog(broker, "consume", copy, "--json", "--raw"))["value"]
+    encoded = stored.encode() if isinstance(stored, str) else base64.b64decode(stored["base64"])
+    context = SerializationContext(topic, MessageField.VALUE)
+    same(f"{topic} from produce", read(value, context), read(encoded, context))
+
+
 def schemas(_):
     storage = Client(servers("registry-storage"))
     storage.start()
@@ -111,6 +133,7 @@ def schemas(_):
         same(f"{name} from consume", meaning, json.loads(printed))
         for why, schema, label in zip(flawed, others, reasons(broker, topic, registry.url)[1:], strict=True):
             check(why in schema["error"] and why in label, f"{name}, {why}: {schema}, {label}")
+        check_encoding(broker, client, registry.url, topic, value, meaning)
         # Only the decoded value has this number as text.
         same(f"{name} in a search", [shown], page(f"&search=id%22:{ORDER['id']}")[:1])
     registry.kill()
@@ -118,4 +141,4 @@ def schemas(_):
     check(len(labels) == 4 and "cannot be reached" in labels[0], f"without the registry: {labels}")
     broker.kill()
     storage.kill()
-    return f"{', '.join(formats)} are shown as they were sent; truncated, deep and large values get their reasons"
+    return f"{', '.join(formats)} are decoded and encoded; truncated, deep and large values get their reasons"

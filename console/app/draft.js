@@ -1,7 +1,7 @@
 // Converts between a record and the fields of the produce form. Unedited fields of a copy keep their exact bytes. Pure.
 
 /** @import * as T from './types.js' */
-/** @typedef {Pick<T.Entry, 'key' | 'value' | 'headers'>} Copy */
+/** @typedef {Pick<T.Entry, 'key' | 'value' | 'headers' | 'partition'>} Copy */
 
 /** Text that a field would hand back unchanged: it has one line, or only line feeds between its lines. @param {T.Bytes | null | undefined} bytes */
 const typable = (bytes, lines = false) => !bytes || (bytes.text !== undefined && !(lines ? /\r/ : /[\r\n]/).test(bytes.text));
@@ -9,12 +9,29 @@ const base64 = (/** @type {T.Bytes} */ bytes) => bytes.base64 ?? btoa(Array.from
 const field = (/** @type {T.Bytes | null | undefined} */ bytes, lines = false) => (bytes && !typable(bytes, lines) ? base64(bytes) : bytes?.text ?? '');
 const line = (/** @type {T.Header} */ { name, value }) => `${name.replaceAll(/[\r\n]/g, ' ')}: ${value === null ? '(null)' : typable(value) ? value.text : `(base64) ${base64(value)}`}`;
 
+/** The JSON that bytes with a schema stand for, if all of it is here. @param {T.Bytes | null | undefined} bytes */
+const decoded = (bytes) => (bytes?.schema?.decoded?.cut ? undefined : bytes?.schema?.decoded?.text);
+const formatOf = (/** @type {T.Bytes | null | undefined} */ bytes, lines = false) => (decoded(bytes) !== undefined ? 'schema' : typable(bytes, lines) ? 'text' : 'base64');
+
 /** @param {Copy | null} copy */
 export const draftOf = (copy) => ({
-  key: field(copy?.key), keyFormat: typable(copy?.key) ? 'text' : 'base64',
-  value: field(copy?.value, true), format: copy?.value === null ? 'null' : typable(copy?.value, true) ? 'text' : 'base64',
-  partition: '', headers: (copy?.headers ?? []).map(line).join('\n'), transaction: '',
+  key: decoded(copy?.key) ?? field(copy?.key), keyFormat: formatOf(copy?.key), keySubject: '',
+  value: decoded(copy?.value) ?? field(copy?.value, true), format: copy?.value === null ? 'null' : formatOf(copy?.value, true), subject: '',
+  topic: '', partition: '', headers: (copy?.headers ?? []).map(line).join('\n'), transaction: '',
 });
+
+/**
+ * A copy stays in its partition while its topic and its key are the same, because clients differ in the partition that they give a key.
+ * @param {ReturnType<typeof draftOf>} draft @param {Copy | null} copy
+ */
+export const keptPartition = ({ topic, key, keySubject }, copy) => (copy && !topic && !keySubject && key === draftOf(copy).key ? copy.partition : null);
+
+/** JSON for a subject, or for the schema of the original. The broker keeps the original's bytes unless it is edited. @param {string} text @param {string} subject @param {T.Bytes | null | undefined} original */
+function encoded(text, subject, original) {
+  if (subject) return { text, subject };
+  if (!original?.schema || decoded(original) === undefined) throw new Error('Name the subject whose schema encodes the value.');
+  return text === decoded(original) ? { base64: base64(original) } : { base64: base64(original), schema: { id: original.schema.id, decoded: { text } } };
+}
 
 /** @param {string} what @param {string} text @param {string} format */
 function bytesOf(what, text, format) {
@@ -28,7 +45,8 @@ function bytesOf(what, text, format) {
 }
 
 /** Converts the form to an API request. Throws a message for the user if a field is invalid. @param {ReturnType<typeof draftOf>} draft @param {Copy | null} copy */
-export function recordOf({ key, keyFormat, value, format, partition, headers, transaction }, copy) {
+export function recordOf(draft, copy) {
+  const { key, keyFormat, keySubject, value, format, subject, partition, headers, transaction } = draft;
   const copied = [...copy?.headers ?? []];
   const header = (/** @type {string} */ typed) => {
     const at = copied.findIndex((each) => line(each) === typed);
@@ -37,8 +55,9 @@ export function recordOf({ key, keyFormat, value, format, partition, headers, tr
     return { name, value: text === '(null)' ? null : text.startsWith('(base64) ') ? bytesOf(`header ${name}`, text.replace('(base64) ', ''), 'base64') : { text } };
   };
   return {
-    key: key === '' && copy?.key?.size !== 0 ? null : bytesOf('key', key, keyFormat), value: bytesOf('value', value, format),
+    key: key === '' && copy?.key?.size !== 0 ? null : keyFormat === 'schema' || keySubject ? encoded(key, keySubject, copy?.key) : bytesOf('key', key, keyFormat),
+    value: format === 'schema' ? encoded(value, subject, copy?.value) : bytesOf('value', value, format),
     headers: headers.split('\n').filter((each) => each.trim()).map(header),
-    partition: partition === '' ? null : Number(partition), transaction: transaction || null,
+    partition: partition === '' ? keptPartition(draft, copy) : Number(partition), transaction: transaction || null,
   };
 }

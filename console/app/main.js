@@ -7,6 +7,7 @@ import { Cluster } from './pages/cluster.js';
 import { Group } from './pages/group.js';
 import { Groups } from './pages/groups.js';
 import { Missing } from './pages/missing.js';
+import { Search } from './pages/search.js';
 import { SignIn, SignOut } from './pages/sign-in.js';
 import { Topic } from './pages/topic.js';
 import { Topics } from './pages/topics.js';
@@ -31,6 +32,7 @@ function page({ steps: [first = 'topics', second, third], query }) {
   if (first === 'groups') return second ? html`<${Group} key=${second} id=${second} tab=${third} />` : html`<${Groups} query=${query} />`;
   if (first === 'transactions' && (query.of || query.number)) return html`<${Whole} key=${`${query.of} ${query.record} ${query.number}`} topic=${query.of} record=${query.record} number=${query.number} />`;
   if (first === 'transactions') return second ? html`<${Transaction} key=${second} id=${second} />` : html`<${Transactions} query=${query} />`;
+  if (first === 'search') return html`<${Search} query=${query} />`;
   if (first === 'cluster') return html`<${Cluster} />`;
   if (first === 'access') return html`<${Access} query=${query} />`;
   return html`<${Missing} />`;

@@ -2,6 +2,7 @@
 import { ask, listen, passing, RETRY_MS } from './api.js';
 import { useEffect, useMemo, useState } from './html.js';
 import { joined } from './paging.js';
+import { isFiltered } from './ui/filters.js';
 
 /** @import * as T from './types.js' */
 
@@ -14,7 +15,7 @@ const READING_PX = 200;
 /** A followed list changes no more often than this. */
 const FOLLOW_MS = 400;
 
-/** @typedef {{ partition: string, from: string, search?: string, view?: string, producer?: number, until?: number }} Wanted */
+/** @typedef {{ partition: string, from: string, filters?: T.Filters, view?: string, producer?: number, until?: number }} Wanted */
 
 /** Keeps at most one request in flight, so responses stay in order. */
 class Reader {
@@ -46,7 +47,7 @@ class Reader {
 
   /** @param {T.Stretch | null} before what to go on from */
   begin(before) {
-    this.sought = this.wanted.search && this.goesOn ? PAGE : 0;
+    this.sought = this.wanted.filters && isFiltered(this.wanted.filters) && this.goesOn ? PAGE : 0;
     this.read(before);
     if (before) this.changed();
   }
@@ -56,7 +57,8 @@ class Reader {
     clearTimeout(this.timer);
     this.busy = true;
     try {
-      const page = await ask(`/v1/topics/${encodeURIComponent(this.topic)}/records`, { ...this.wanted, from: before?.next ?? this.wanted.from, limit: this.sought || PAGE, cut: CUT });
+      const { filters, ...wanted } = this.wanted;
+      const page = await ask(`/v1/topics/${encodeURIComponent(this.topic)}/records`, { ...wanted, ...filters, from: before?.next ?? this.wanted.from, limit: this.sought || PAGE, cut: CUT });
       this.sought = page.next ? Math.max(0, this.sought - page.items.length) : 0;
       this.answer = before ? joined(before, page, this.wanted.from === 'newest') : { ...page, dropped: 0 };
       this.problem = null;
@@ -78,7 +80,7 @@ class Reader {
 /** @param {string} topic @param {Wanted} wanted @returns {T.Asked<T.Stretch> & { more: () => void, stop: () => void, searching: boolean }} */
 export function useLog(topic, wanted, { live = false } = {}) {
   const [, draw] = useState(0);
-  const reader = useMemo(() => new Reader(topic, wanted, () => draw((n) => n + 1)), [topic, ...Object.values(wanted)]);
+  const reader = useMemo(() => new Reader(topic, wanted, () => draw((n) => n + 1)), [topic, JSON.stringify(wanted)]);
   reader.goesOn = !live;
   useEffect(() => { reader.again(); return reader.close; }, [reader]);
   return reader;

@@ -78,6 +78,13 @@ export function clock(unix_ms, now) {
   return new Date(now).toDateString() === at.toDateString() ? time : `${day} ${time.slice(0, 8)}`;
 }
 
+/** Names the browser's time zone at a moment: "UTC", "UTC+1" or "UTC−3:30". @param {number} unix_ms */
+export function zone(unix_ms) {
+  const east = -new Date(unix_ms).getTimezoneOffset();
+  const minutes = Math.abs(east) % 60;
+  return east ? `UTC${east > 0 ? '+' : '−'}${Math.floor(Math.abs(east) / 60)}${minutes ? `:${two(minutes)}` : ''}` : 'UTC';
+}
+
 export const iso = (/** @type {number} */ unix_ms) => (dated(unix_ms) ? new Date(unix_ms).toISOString() : String(unix_ms));
 
 /** Formats a time for a datetime-local input. @param {number} unix_ms */
@@ -96,8 +103,8 @@ export const left = (each) => each.left_records ?? each.lag_stable;
 
 export const place = (/** @type {import('./types.js').Place} */ { topic, partition }) => `${topic}-${partition}`;
 
-/** "17", or "17 to 20". @param {{ first_offset: number, last_offset: number }} range */
-export const span = ({ first_offset: first, last_offset: last }) => (first === last ? count(first) : `${count(first)} to ${count(last)}`);
+/** "17", or "17 to 20". Offsets have no separators, so that they can be given to a command. @param {{ first_offset: number, last_offset: number }} range */
+export const span = ({ first_offset: first, last_offset: last }) => (first === last ? `${first}` : `${first} to ${last}`);
 
 /** Every healthy transaction holds readers back for a moment, which is not worth a word. */
 export const isLong = (/** @type {number | undefined} */ held_ms) => (held_ms ?? 0) >= 1000;

@@ -12,6 +12,8 @@ use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, StringValue
 
 use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, SESSION_TIMEOUT};
 use oncelog_config::{ConfigError, Flags};
+use oncelog_engine::SortedSet;
+use oncelog_payload::{Condition, Filter};
 
 use super::broker::{BrokerArgs, Offsets, block_on, explain, offset_in_each, select_partitions};
 use super::names::TopicName;
@@ -31,8 +33,8 @@ const NOWHERE: i64 = -1;
 pub(crate) struct Consume {
     #[command(flatten)]
     pub topic: TopicName,
-    /// With --whole-transactions: further topics
-    #[arg(value_name = "TOPIC", requires = "whole_transactions")]
+    /// Further topics; each plain line then begins with its topic
+    #[arg(value_name = "TOPIC", conflicts_with = "group")]
     more_topics: Vec<String>,
     /// Print each record as a line of JSON, with its key, headers, offset and time (default: only its value)
     #[arg(long, short = 'J')]
@@ -76,16 +78,26 @@ pub(crate) struct Consume {
     /// Wait for new records (default: stop at the current end of the log)
     #[arg(long, short)]
     follow: bool,
-    /// Print only records whose key, value or headers contain TEXT; the search ignores case, and covers raw and decoded
-    /// values
+    /// Print only records whose key, value or headers contain TEXT; the search ignores case and JSON's blanks and
+    /// escapes, and covers raw and decoded values
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     search: Option<String>,
+    /// Print only records with exactly this key
+    #[arg(long, value_name = "KEY", allow_hyphen_values = true)]
+    key: Option<String>,
+    /// Print only records whose JSON or decoded value has this field, such as customer.id=42; may be repeated
+    #[arg(long = "where", value_name = "FIELD=VALUE")]
+    conditions: Vec<Condition>,
+    /// Print only records whose timestamp is not later than this time or age
+    #[arg(long, value_name = "TIME", conflicts_with_all = ["group", "follow"], value_parser = values::time_or_age)]
+    until: Option<i64>,
     /// Print the records of each transaction together, when its marker is read
     #[arg(long, conflicts_with = "group")]
     by_transaction: bool,
     /// Print each committed transaction that wrote to these topics as one line of JSON, in the order of the decisions; --from
     /// takes a transaction's number, and --max-records counts lines
     #[arg(long, conflicts_with_all = ["group", "by_transaction", "partitions", "isolation", "tail", "search", "key_separator"])]
+    #[arg(conflicts_with_all = ["key", "conditions", "until"])]
     whole_transactions: bool,
     /// Decode Avro, Protobuf and JSON Schema values with this registry (default: console.schema_registry)
     #[arg(long, value_name = "URL", value_parser = oncelog_config::registry_url)]
@@ -151,6 +163,19 @@ impl Consume {
         if self.raw { Ok(Registered::Unwanted) } else { Registered::find(self.schema_registry.as_deref(), flags) }
     }
 
+    fn filter(&self) -> Filter {
+        Filter {
+            text: self.search.clone().unwrap_or_default(),
+            key: self.key.clone(),
+            conditions: self.conditions.clone(),
+            until_unix_ms: self.until,
+        }
+    }
+
+    fn topics(&self) -> SortedSet<&str> {
+        self.more_topics.iter().map(String::as_str).chain([&*self.topic]).collect()
+    }
+
     /// Markers come after their records, so grouping by them reads everything and leaves out what the level hides.
     fn fetched_isolation(&self) -> Isolation {
         if self.by_transaction { Isolation::ReadUncommitted } else { self.isolation }
@@ -162,8 +187,12 @@ impl Consume {
             self.broker.servers.announce();
         }
         block_on(async {
-            let form = if self.json { Form::Json } else { Form::Text { key_separator: self.key_separator.clone() } };
-            let output = Output::new(form, registry, self.search.as_deref().unwrap_or_default())?;
+            let form = if self.json {
+                Form::Json
+            } else {
+                Form::Text { key_separator: self.key_separator.clone(), names_topic: self.topics().len() > 1 }
+            };
+            let output = Output::new(form, registry, &self.filter())?;
             // A join waits for a member that was killed until its session has expired.
             let timeout = self.broker.timeout;
             if self.whole_transactions {
@@ -171,8 +200,11 @@ impl Consume {
             }
             let mut cluster =
                 self.broker.connect(if self.group.is_some() { timeout + SESSION_TIMEOUT } else { timeout }).await?;
-            let topic = cluster.topic(&self.topic).await.map_err(|failure| self.explain(&failure))?;
-            let parts = select_partitions(&topic, &self.partitions)?;
+            let mut parts = Vec::new();
+            for name in self.topics() {
+                let topic = cluster.topic(name).await.map_err(|failure| explain("topic", name, &failure))?;
+                parts.extend(select_partitions(&topic, &self.partitions)?);
+            }
             let bounds = self.bounds(&mut cluster, &parts).await?;
             Printer::new(self, cluster, bounds, output).run().await
         })?
@@ -180,10 +212,18 @@ impl Consume {
 
     async fn bounds(&self, cluster: &mut Cluster, parts: &[PartitionName]) -> Result<Bounds, String> {
         let mut end_isolation = self.fetched_isolation();
-        if end_isolation == Isolation::ReadUncommitted
-            && cluster.shows_only_committed(&self.topic).await.map_err(|failure| self.explain(&failure))?
-        {
-            warn(&hidden_records(&self.topic));
+        let mut hiding = Vec::new();
+        for topic in self.topics().into_iter().filter(|_| end_isolation == Isolation::ReadUncommitted) {
+            if cluster.shows_only_committed(topic).await.map_err(|failure| explain("topic", topic, &failure))? {
+                hiding.push(topic);
+            }
+        }
+        for topic in &hiding {
+            // One Fetch has one level, which would hide such records of the other topics too.
+            if hiding.len() < self.topics().len() {
+                return Err(format!("{}; read it without the other topics", hidden_records(topic)));
+            }
+            warn(&hidden_records(topic));
             end_isolation = Isolation::ReadCommitted;
         }
         let mut look_up = async |isolation, at| {
@@ -226,11 +266,12 @@ impl Consume {
     }
 
     fn explain(&self, failure: &ClientError) -> String {
+        let topics = Vec::from_iter(self.topics()).join(" or ");
         if failure.code() != Some(OFFSET_OUT_OF_RANGE) {
-            return explain("topic", &self.topic, failure);
+            return explain("topic", &topics, failure);
         }
         let advice = if self.group.is_some() { "; `oncelog group reset` moves the group's offsets" } else { "" };
         let error = failure.name().unwrap_or_default();
-        format!("the next offset to read is not in topic {:?} any more: {error}{advice}", &*self.topic)
+        format!("the next offset to read is not in topic {topics:?} any more: {error}{advice}")
     }
 }

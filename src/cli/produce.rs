@@ -2,6 +2,7 @@
 
 pub(super) mod encoding;
 mod input;
+mod schemas;
 mod source;
 
 use std::sync::mpsc::RecvTimeoutError;
@@ -10,17 +11,21 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 
-use oncelog_client::{ClientError, PartitionName, Producer, Record, partition_for};
+use oncelog_client::{ClientError, PartitionName, Producer, Record, Setting, partition_for};
 use oncelog_clock::Clock;
+use oncelog_config::{ConfigError, Flags};
 
 use super::broker::{BrokerArgs, block_on, explain, select_partitions};
+use super::consume::output::Registered;
 use super::names::TopicName;
 use super::streaming::{Interrupt, retrying};
 use super::table::escape;
 use super::values;
-use input::{Addressed, Format, Input};
+use input::{Addressed, Format, Input, Target};
+use schemas::{SchemaArgs, Schemas};
 
 use oncelog_engine::SortedMap;
+use oncelog_engine::catalog::ISOLATION_CONFIG;
 
 /// How often a wait for input looks for a signal.
 const SIGNAL_CHECK: Duration = Duration::from_millis(100);
@@ -41,6 +46,8 @@ pub(crate) struct Produce {
     pub topic: TopicName,
     #[command(flatten)]
     format: Format,
+    #[command(flatten)]
+    schemas: SchemaArgs,
     /// kcat's flags for producing and for being quiet
     #[arg(short = 'P', short_alias = 'q', hide = true)]
     as_in_kcat: bool,
@@ -68,29 +75,43 @@ pub(crate) struct Produce {
 }
 
 impl Produce {
+    pub(crate) fn registry(&self, flags: Flags) -> Result<Registered, ConfigError> {
+        Registered::find(self.schemas.schema_registry.as_deref(), flags)
+    }
+
     /// Runs the command and returns its output.
-    pub(crate) fn run(&self) -> Result<String, String> {
-        self.broker.servers.announce();
+    pub(crate) fn run(&self, registry: Registered) -> Result<String, String> {
+        let schemas = Schemas::load(&self.schemas, registry)?;
         block_on(async {
             let mut writer = self.connect().await?;
-            let copied = writer.copy_input().await;
+            let copied = writer.copy_input(schemas).await;
             if self.transactional_id.is_some() { writer.end_transaction(copied).await } else { writer.report(copied) }
         })?
     }
 
     async fn connect(&self) -> Result<Writer<'_>, String> {
-        let mut cluster = self.broker.connect(self.broker.timeout).await?;
+        let mut cluster =
+            self.broker.connect(self.broker.timeout).await.inspect_err(|_| self.broker.servers.announce())?;
         let topic = cluster.topic_to_write(&self.topic).await.map_err(|failure| self.explain(&failure))?;
         select_partitions(&topic, self.partition.as_slice())?;
         let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+        // They only serve warnings, and the user may lack the permission to read them.
+        let settings = cluster.settings(&self.topic).await.unwrap_or_default();
+        // Only oncelog has this config, and it is what a user expects at the default address.
+        if !settings.iter().any(|setting| setting.name == ISOLATION_CONFIG) {
+            self.broker.servers.announce();
+        }
+        let now_ms = Clock::system().now().wall_ms;
+        let target =
+            Target { partitions, expired_before_ms: retention_ms(&settings).map(|ms| now_ms.saturating_sub(ms)) };
         let timeout_ms = i32::try_from(self.transaction_timeout.as_millis()).unwrap_or(i32::MAX);
         let producer = match &self.transactional_id {
             Some(id) => Producer::transactional(cluster, id, timeout_ms).await,
             None => Producer::idempotent(cluster).await,
         };
         let producer = producer.map_err(|failure| self.explain(&failure))?;
-        let keyless = partition_for(&Clock::system().now().wall_ms.to_be_bytes(), partitions);
-        Ok(Writer { args: self, producer, partitions, keyless, written: 0, in_doubt: 0 })
+        let keyless = partition_for(&now_ms.to_be_bytes(), partitions);
+        Ok(Writer { args: self, producer, target, keyless, written: 0, in_doubt: 0 })
     }
 
     fn explain(&self, failure: &ClientError) -> String {
@@ -113,7 +134,7 @@ struct Writer<'a> {
     args: &'a Produce,
     /// It is idempotent, so a batch that is sent again is stored once.
     producer: Producer,
-    partitions: i32,
+    target: Target,
     /// The partition of all records without a key, so that they keep their order.
     keyless: i32,
     /// The records that the broker has acknowledged.
@@ -124,10 +145,10 @@ struct Writer<'a> {
 
 impl Writer<'_> {
     /// Writes records until the input ends.
-    async fn copy_input(&mut self) -> Result<(), String> {
+    async fn copy_input(&mut self, schemas: Schemas) -> Result<(), String> {
         let interrupt = Interrupt::default();
         interrupt.catch()?;
-        let input = input::spawn(self.args.format.clone(), self.partitions)?;
+        let input = input::spawn(self.args.format.clone(), self.target, schemas)?;
         loop {
             // The runtime has no other task, so this may block.
             let next = input.recv_timeout(SIGNAL_CHECK);
@@ -147,7 +168,8 @@ impl Writer<'_> {
     async fn write(&mut self, records: Vec<Addressed>) -> Result<(), ClientError> {
         let mut batches: SortedMap<i32, Vec<Record>> = SortedMap::new();
         for Addressed { record, partition } in records {
-            let by_key = || record.key.as_deref().map_or(self.keyless, |key| partition_for(key, self.partitions));
+            let by_key =
+                || record.key.as_deref().map_or(self.keyless, |key| partition_for(key, self.target.partitions));
             batches.entry(partition.or(self.args.partition).unwrap_or_else(by_key)).or_default().push(record);
         }
         for (index, batch) in batches {
@@ -227,6 +249,13 @@ fn commit_in_doubt(failure: &ClientError) -> String {
     let cause = failure.name().unwrap_or_else(|| failure.to_string());
     let advice = "check its state with `oncelog txn show` before you repeat the command";
     format!("the commit may or may not have succeeded ({advice}): {cause}")
+}
+
+/// Returns the age at which the topic deletes a record, if the producer's timestamp decides that.
+fn retention_ms(settings: &[Setting]) -> Option<i64> {
+    let value = |name: &str| settings.iter().find(|setting| setting.name == name)?.value.as_deref();
+    let applies = value("cleanup.policy")?.contains("delete") && value("message.timestamp.type")? == "CreateTime";
+    value("retention.ms")?.parse().ok().filter(|ms| applies && *ms >= 0)
 }
 
 fn is_fenced(failure: &ClientError) -> bool {

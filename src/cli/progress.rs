@@ -47,6 +47,13 @@ impl Display {
         }
     }
 
+    /// Takes the bar off the terminal, until it is next due.
+    pub(super) fn erase(&self) {
+        if self.has_open_line.take() {
+            drop(write!(io::stderr(), "\r\x1b[K"));
+        }
+    }
+
     /// Call this before other output.
     pub(super) fn end_line(&self) {
         if self.has_open_line.take() {

@@ -49,6 +49,12 @@ impl<'a> Query<'a> {
         Ok(last.transpose()?.filter(|value| !value.is_empty()))
     }
 
+    /// Removes a parameter that may be repeated, and returns its values that are not empty.
+    pub(super) fn take_all(&mut self, name: &str) -> Result<Vec<String>, String> {
+        let all = self.0.extract_if(.., |parameter| parameter.name == name);
+        all.filter(|parameter| parameter.written != Some("")).map(|parameter| parameter.value()).collect()
+    }
+
     /// Like [`take`](Self::take). `expected` says what to write.
     pub(super) fn parsed<T: FromStr>(&mut self, name: &str, expected: &str) -> Result<Option<T>, ApiError> {
         self.take(name).map_err(ApiError::invalid)?.map(|value| parse(name, &value, expected)).transpose()

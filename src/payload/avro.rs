@@ -12,13 +12,13 @@ use serde_json::{Value as Json, json};
 use oncelog_engine::SortedMap;
 
 use super::json::{Writer, Written, utc};
-use super::schema::{Flaw, MAX_DEPTH, Parts, Source};
+use super::schema::{Flaw, MAX_DEPTH, Parts, Purpose, Source};
 
 /// The memory that one decoded value may take.
 const MAX_DECODED_BYTES: usize = 4 << 20;
 /// Printing a decimal takes quadratic time, and its scale is a number of zeros.
-const MAX_DECIMAL_BYTES: usize = 128;
-const MAX_SCALE: u64 = 300;
+pub(super) const MAX_DECIMAL_BYTES: usize = 128;
+pub(super) const MAX_SCALE: u64 = 300;
 /// The library counts a union and its value as two levels. Without optimization each takes 35 KiB of a stack of 2 MiB.
 const MAX_LEVELS: usize = if cfg!(debug_assertions) { 40 } else { 2 * MAX_DEPTH };
 const PARSER_FAILED: &str = "its parser has failed";
@@ -27,16 +27,23 @@ const MAX_COPIES: usize = 65_536;
 /// The keys of a schema that hold other types, and the others that decide how a value is decoded.
 const TYPE_KEYS: [&str; 4] = ["type", "fields", "items", "values"];
 const SHAPE_KEYS: [&str; 6] = ["name", "symbols", "size", "logicalType", "precision", "scale"];
+/// A field's default is kept under this key, which the library does not check.
+pub(super) const DEFAULT_KEY: &str = "unchecked default";
 const NS_PER_DAY: i128 = 86_400_000_000_000;
 
 /// A schema, and those that it refers to.
 pub(super) struct Schemas {
-    main: Schema,
+    pub(super) main: Schema,
     references: Vec<Schema>,
 }
 
 impl Schemas {
-    pub(super) fn parse(text: &str, references: &[Source], parts: &mut Parts) -> Result<Self, String> {
+    pub(super) fn parse(
+        text: &str,
+        references: &[Source],
+        purpose: Purpose,
+        parts: &mut Parts,
+    ) -> Result<Self, String> {
         util::max_allocation_bytes(MAX_DECODED_BYTES);
         util::max_decode_recursion_depth(MAX_LEVELS);
         accept_any_name();
@@ -45,7 +52,7 @@ impl Schemas {
         let mut copies = 0;
         for text in references.iter().map(|source| source.text.as_str()).chain([text]) {
             let mut json: Json = serde_json::from_str(text).map_err(|error| error.to_string())?;
-            reduce(&mut json, 0, parts, &mut copies)?;
+            reduce(&mut json, 0, purpose, parts, &mut copies)?;
             defined.name_repeats(&mut json, "")?;
             fields.push(json!({"name": format!("f{}", fields.len()), "type": json}));
         }
@@ -59,21 +66,27 @@ impl Schemas {
         Ok(schemas)
     }
 
-    fn resolved(&self) -> Result<ResolvedSchema<'_>, apache_avro::Error> {
+    pub(super) fn resolved(&self) -> Result<ResolvedSchema<'_>, apache_avro::Error> {
         ResolvedSchema::new_with_schemata(self.references.iter().chain([&self.main]).collect())
     }
 
-    pub(super) fn decode(&self, mut body: &[u8], out: &mut Writer) -> Written {
+    /// Whether two bodies have the same values in the same branches, which their JSON does not tell.
+    pub(super) fn are_equal(&self, one: &[u8], other: &[u8]) -> bool {
+        one == other || self.read(one).is_ok_and(|value| Ok(value) == self.read(other))
+    }
+
+    fn read(&self, mut body: &[u8]) -> Result<Value, Flaw> {
+        let reader = GenericDatumReader::builder(&self.main).resolved_writer_schemata(self.resolved().map_err(flaw)?);
+        let value = reader.build().and_then(|reader| reader.read_value(&mut body)).map_err(flaw)?;
+        if body.is_empty() { Ok(value) } else { Err(Flaw::Mismatch) }
+    }
+
+    pub(super) fn decode(&self, body: &[u8], out: &mut Writer) -> Written {
         // Confluent's serializers write plain bytes without their length.
         if matches!(self.main, Schema::Bytes) {
             return out.bytes(body);
         }
-        let reader = GenericDatumReader::builder(&self.main).resolved_writer_schemata(self.resolved().map_err(flaw)?);
-        let value = reader.build().and_then(|reader| reader.read_value(&mut body)).map_err(flaw)?;
-        if !body.is_empty() {
-            return Err(Flaw::Mismatch);
-        }
-        write(&value, &self.main, self.resolved().map_err(flaw)?.get_names(), out)
+        write(&self.read(body)?, &self.main, self.resolved().map_err(flaw)?.get_names(), out)
     }
 }
 
@@ -178,17 +191,25 @@ fn defined_name(json: &Json, outer_namespace: &str) -> Option<String> {
 /// Keeps only what decides the encoding. Defaults can take exponential time, each alias is a copy of its type, and the check
 /// of a UUID's text can fail. The library also copies every record, so `copies` counts a part once for each of the
 /// `records` around it.
-fn reduce(json: &mut Json, records: usize, parts: &mut Parts, copies: &mut usize) -> Result<(), String> {
+fn reduce(
+    json: &mut Json,
+    records: usize,
+    purpose: Purpose,
+    parts: &mut Parts,
+    copies: &mut usize,
+) -> Result<(), String> {
     let (inner, records): (Vec<&mut Json>, usize) = match json {
         Json::Object(keys) => {
+            let default = keys.remove("default").filter(|_| purpose == Purpose::Writing);
             keys.retain(|key, _| TYPE_KEYS.iter().chain(&SHAPE_KEYS).chain(&["namespace"]).any(|kept| kept == key));
             if keys.get("type").is_some_and(|kind| kind == "string") {
                 keys.remove("logicalType");
             }
             parts.add(["namespace", "name"].iter().filter_map(|key| keys.get(*key)?.as_str()).map(str::len).sum())?;
-            *copies += records;
+            *copies += records * (1 + default.as_ref().map_or(0, |it| it.to_string().len() / 16));
             let records = records + usize::from(keys.contains_key("fields"));
-            (keys.values_mut().collect(), records)
+            keys.extend(default.map(|default| (DEFAULT_KEY.to_owned(), default)));
+            (keys.iter_mut().filter(|(key, _)| *key != DEFAULT_KEY).map(|(_, inner)| inner).collect(), records)
         }
         Json::Array(items) => {
             // Each name in a union gets the namespace too.
@@ -203,7 +224,7 @@ fn reduce(json: &mut Json, records: usize, parts: &mut Parts, copies: &mut usize
     if *copies > MAX_COPIES {
         return Err("it has too many fields in records that are nested so deeply".to_owned());
     }
-    inner.into_iter().try_for_each(|json| reduce(json, records, parts, copies))
+    inner.into_iter().try_for_each(|json| reduce(json, records, purpose, parts, copies))
 }
 
 fn flaw(error: apache_avro::Error) -> Flaw {

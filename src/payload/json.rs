@@ -1,10 +1,13 @@
 //! Writes JSON within the limits of size and depth. Fields keep their order, and numbers their digits.
 
+use apache_avro::BigDecimal;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde::Serialize;
 use serde::de::IgnoredAny;
 
+use super::avro::{MAX_DECIMAL_BYTES, MAX_SCALE};
+use super::node::{Node, is_too_deep};
 use super::schema::{Flaw, MAX_DEPTH, MAX_JSON_BYTES};
 
 pub(super) type Written = Result<(), Flaw>;
@@ -108,4 +111,36 @@ pub(super) fn copy(mut rest: &[u8], out: &mut Writer) -> Written {
         rest = rest.get(length..).unwrap_or_default();
     }
     Ok(())
+}
+
+/// Reads a number exactly, unless it is too long to calculate with.
+pub(super) fn decimal(text: &str) -> Option<BigDecimal> {
+    let number = Some(text).filter(|text| text.len() <= 4 * MAX_DECIMAL_BYTES)?.parse::<BigDecimal>().ok()?;
+    (number.fractional_digit_count().unsigned_abs() <= 2 * MAX_SCALE).then_some(number)
+}
+
+/// Spells JSON in one way, whatever tools have done to its blanks, its escapes, the order of its fields and `1.0`.
+pub(super) fn canonical(json: &str) -> Option<String> {
+    Some(match Node::read(json).ok().filter(|_| !is_too_deep(json.as_bytes()))? {
+        Node::List(items) => {
+            format!("[{}]", items.iter().map(|item| canonical(item.get())).collect::<Option<Vec<_>>>()?.join(","))
+        }
+        Node::Object(fields) => {
+            let fields =
+                fields.iter().map(|(name, it)| Some(format!("{}:{name}:{}", name.len(), canonical(it.get())?)));
+            let mut fields = fields.collect::<Option<Vec<_>>>()?;
+            fields.sort_unstable();
+            format!("{{{}}}", fields.join(","))
+        }
+        Node::Number(text) if text.contains(['.', 'e', 'E']) => {
+            decimal(text).map_or_else(|| text.to_owned(), |number| number.normalized().to_plain_string())
+        }
+        Node::Text(text) => format!("\"{}:{text}", text.len()),
+        Node::Null | Node::Bool | Node::Number(_) => json.trim().to_owned(),
+    })
+}
+
+/// Tells whether a decoded value has been edited. Exports carry it, so its spelling must stay.
+pub(super) fn checksum(json: &str) -> Option<u32> {
+    Some(crc32c::crc32c(canonical(json)?.as_bytes()))
 }

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use oncelog_engine::Offset;
 
+use super::json::checksum;
 use super::{Framed, Meaning, Shown};
 
 #[derive(Serialize)]
@@ -108,7 +109,10 @@ pub fn write(
 fn schema(Framed { schema_id, meaning }: &Framed) -> String {
     match meaning {
         Meaning::Unknown => format!(r#"{{"id":{schema_id}}}"#),
-        Meaning::Decoded { format, json } => format!(r#"{{"id":{schema_id},"format":"{format}","decoded":{json}}}"#),
+        Meaning::Decoded { format, json } => {
+            let checksum = serde_json::Value::from(checksum(json));
+            format!(r#"{{"id":{schema_id},"format":"{format}","decoded":{json},"checksum":{checksum}}}"#)
+        }
         Meaning::Undecoded(why) | Meaning::Unanswered(why) => {
             format!(r#"{{"id":{schema_id},"error":{}}}"#, serde_json::Value::from(why.as_str()))
         }

@@ -10,6 +10,7 @@ use serde_json::value::RawValue;
 
 use oncelog_engine::batch::build::Record;
 
+use super::json::checksum;
 use super::json_line::State;
 
 type Json = Box<RawValue>;
@@ -20,6 +21,35 @@ pub struct Parsed {
     pub partition: Option<i32>,
     /// A record without a transaction counts as committed.
     pub state: State,
+    /// What the source says that the key and the value mean.
+    pub decoded: [Option<Decoded>; 2],
+}
+
+pub struct Decoded {
+    pub schema_id: i32,
+    pub json: String,
+    /// It is unknown without a checksum.
+    pub is_edited: Option<bool>,
+}
+
+#[derive(Deserialize)]
+struct Described {
+    id: i32,
+    #[serde(default, deserialize_with = "present")]
+    decoded: Option<Json>,
+    checksum: Option<u32>,
+}
+
+/// `null` is a decoded value too.
+fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Json>, D::Error> {
+    Json::deserialize(from).map(Some)
+}
+
+impl Described {
+    fn decoded(self) -> Option<Decoded> {
+        let json = self.decoded?.get().to_owned();
+        Some(Decoded { schema_id: self.id, is_edited: self.checksum.map(|sum| Some(sum) != checksum(&json)), json })
+    }
 }
 
 /// The fields of one object.
@@ -35,7 +65,9 @@ pub struct Fields {
     timestamp_unix_ms: Option<i64>,
     partition: Option<i32>,
     transaction: Option<Transaction>,
-    // These say where the record was read, or explain it.
+    key_schema: Option<Described>,
+    value_schema: Option<Described>,
+    // These say where the record was read.
     #[serde(default, rename = "topic")]
     _topic: IgnoredAny,
     #[serde(default, rename = "offset")]
@@ -44,10 +76,6 @@ pub struct Fields {
     _broker: IgnoredAny,
     #[serde(default, rename = "tstype")]
     _timestamp_type: IgnoredAny,
-    #[serde(default, rename = "key_schema")]
-    _key_schema: IgnoredAny,
-    #[serde(default, rename = "value_schema")]
-    _value_schema: IgnoredAny,
 }
 
 #[derive(Deserialize)]
@@ -111,8 +139,8 @@ impl<'de> Visitor<'de> for Headers {
 
 impl Fields {
     pub fn parse(self) -> Result<Parsed, String> {
-        // Kafka writes -1 for a record without a timestamp. A batch stores differences, which must not overflow.
-        if self.timestamp_unix_ms.is_some_and(|timestamp| !(-1..i64::MAX).contains(&timestamp)) {
+        // A batch stores differences, which must not overflow.
+        if self.timestamp_unix_ms.is_some_and(|timestamp| !(i64::MIN / 2..i64::MAX).contains(&timestamp)) {
             return Err("timestamp_unix_ms is out of range".to_owned());
         }
         let optional = |json: Option<Json>| json.as_deref().map(bytes).transpose();
@@ -126,7 +154,8 @@ impl Fields {
             timestamp_ms: self.timestamp_unix_ms,
         };
         let state = self.transaction.and_then(|transaction| transaction.state).unwrap_or(State::Committed);
-        Ok(Parsed { record, partition: self.partition, state })
+        let decoded = [self.key_schema, self.value_schema].map(|described| described?.decoded());
+        Ok(Parsed { record, partition: self.partition, state, decoded })
     }
 }
 
@@ -147,7 +176,7 @@ fn bytes(json: &RawValue) -> Result<Vec<u8>, String> {
 }
 
 /// Leaves out blanks and needless escapes. Numbers keep their digits, and fields their order.
-fn compact(mut json: &str) -> Result<Vec<u8>, serde_json::Error> {
+pub(super) fn compact(mut json: &str) -> Result<Vec<u8>, serde_json::Error> {
     let mut out = Vec::new();
     loop {
         let (plain, rest) = json.split_at(json.find('"').unwrap_or(json.len()));

@@ -1,14 +1,16 @@
-//! Shows keys and values to people: decodes those that a schema registry describes, searches them, and writes records as
-//! JSON Lines and CSV. The console and `oncelog consume` share it. Nothing on the path of a Kafka request uses it.
+//! Shows keys and values to people: decodes and encodes those that a schema registry describes, searches them, and writes
+//! records as JSON Lines and CSV. The console and the commands share it. Nothing on the path of a Kafka request uses it.
 //!
 //! This crate must not know the broker's state.
 
 mod avro;
 mod common_types;
 pub mod csv;
+mod encode;
 mod json;
 pub mod json_line;
 pub mod json_record;
+mod node;
 pub mod panics;
 mod protobuf;
 mod registry;
@@ -16,14 +18,16 @@ mod schema;
 mod search;
 #[cfg(test)]
 mod tests;
+mod text;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use encode::Encoder;
 pub use registry::Registry;
 use registry::{Failure, Found};
-use schema::{Parts, Schema, Source};
-pub use search::Search;
+use schema::{Parts, Purpose, Schema, Source};
+pub use search::{Condition, Filter, Obstacle, Search, Verdict};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
@@ -73,14 +77,14 @@ impl Shown<'_> {
         [&self.key, &self.value].into_iter().flatten().map(|framed| &framed.meaning)
     }
 
-    /// Whether a registry is set, and a search has seen only the stored bytes of the key or the value.
-    pub fn is_undecoded(&self) -> bool {
-        self.meanings().any(|meaning| matches!(meaning, Meaning::Undecoded(_) | Meaning::Unanswered(_)))
+    /// Returns the key or the value if it has a schema id and is not decoded.
+    pub fn undecoded(&self) -> Option<&Framed> {
+        [&self.value, &self.key].into_iter().flatten().find(|framed| framed.json().is_none())
     }
 }
 
 /// Splits off the schema id. Registries count from 1, so a small number in eight bytes is not taken for one.
-fn unframe(bytes: &[u8]) -> Option<(i32, &[u8])> {
+pub fn unframe(bytes: &[u8]) -> Option<(i32, &[u8])> {
     let (id, body) = bytes.strip_prefix(&[0])?.split_first_chunk()?;
     Some((i32::from_be_bytes(*id), body)).filter(|(id, _)| *id > 0)
 }
@@ -96,7 +100,7 @@ fn meaning(schema: &Schema, body: &[u8]) -> Meaning {
 pub fn decode_with(kind: &str, text: &str, references: &[(&str, &str)], body: &[u8]) -> Meaning {
     let source = |(name, text): &(&str, &str)| Source { name: (*name).to_owned(), text: (*text).to_owned() };
     let references: Vec<Source> = references.iter().map(source).collect();
-    let parsed = Schema::parse(kind, text, &references, &mut Parts::default());
+    let parsed = Schema::parse(kind, text, &references, Purpose::Reading, &mut Parts::default());
     parsed.map_or_else(Meaning::Undecoded, |schema| meaning(&schema, body))
 }
 

@@ -28,7 +28,7 @@ const MESSAGE_OF_MESSAGE: u32 = 3;
 
 /// A parsed schema.
 pub(super) struct File {
-    descriptor: FileDescriptor,
+    pub(super) descriptor: FileDescriptor,
     /// Whether the registry gave its text, and not its descriptor.
     is_text: bool,
 }
@@ -230,7 +230,7 @@ fn decode_as(kind: MessageDescriptor, body: &[u8]) -> Result<DynamicMessage, Fla
 }
 
 /// Reads the path of the message among those of its file. An empty path stands for the first one.
-fn read_path(body: &mut &[u8]) -> Option<Vec<usize>> {
+pub(super) fn read_path(body: &mut &[u8]) -> Option<Vec<usize>> {
     let mut next = || {
         let zigzag = decode_varint(body).ok().filter(|zigzag| zigzag % 2 == 0)?;
         usize::try_from(zigzag / 2).ok()
@@ -244,7 +244,7 @@ fn read_path(body: &mut &[u8]) -> Option<Vec<usize>> {
 
 /// Returns the messages that a path may mean. Java's serializer counts the messages that the text declares. Others count
 /// those of the descriptor, which has one more for the entries of each map field, and no serializer means such an entry.
-fn message_types(file: &File, path: &[usize]) -> Vec<MessageDescriptor> {
+pub(super) fn message_types(file: &File, path: &[usize]) -> Vec<MessageDescriptor> {
     let follow = |counts_entries: bool| {
         let (top, rest) = path.split_first()?;
         let child = |outer: MessageDescriptor, index: &usize| {

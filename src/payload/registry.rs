@@ -18,7 +18,7 @@ use oncelog_auth::web;
 use oncelog_config::SchemaRegistry;
 use oncelog_engine::{SortedMap, SortedSet};
 
-use super::schema::{Parts, Schema, Source};
+use super::schema::{Parts, Purpose, Schema, Source};
 
 /// The limit for a schema together with its references.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -72,9 +72,18 @@ pub(super) enum Failure {
     OfSchema(String),
 }
 
+#[derive(Clone, Copy)]
+pub(super) enum Wanted<'a> {
+    Id(i32),
+    /// The latest version of a subject.
+    Latest(&'a str),
+}
+
 /// The registry's answer about an id, or about a version of a subject.
 #[derive(Deserialize)]
 struct Registered {
+    /// Only the answer about a subject has it.
+    id: Option<i32>,
     schema: String,
     #[serde(rename = "schemaType")]
     kind: Option<String>,
@@ -118,6 +127,14 @@ impl Registry {
         found.unwrap_or_else(|| Err(Failure::Unanswered("the schema registry has not responded yet".to_owned())))
     }
 
+    /// Passes the cache by, because a subject gets new versions. Also returns the schema's id.
+    pub(super) async fn load_for_writing(&self, wanted: Wanted<'_>) -> Result<(i32, Schema), String> {
+        match self.shared.load_in_time(wanted, Purpose::Writing).await {
+            Ok((id, schema, _)) => Ok((id, schema)),
+            Err(Failure::Away(why) | Failure::Unanswered(why) | Failure::OfSchema(why)) => Err(why),
+        }
+    }
+
     /// Starts a lookup if one is due. A schema that has expired serves until it is replaced.
     fn cached_or_ask(&self, id: i32) -> Option<Found> {
         let now = Instant::now();
@@ -141,16 +158,20 @@ impl Registry {
 }
 
 impl Shared {
-    async fn look_up(self: Arc<Self>, id: i32) {
+    async fn load_in_time(&self, wanted: Wanted<'_>, purpose: Purpose) -> Result<(i32, Schema, usize), Failure> {
         let silent = || Failure::Away(format!("the schema registry has not responded within {LOOKUP_TIMEOUT:?}"));
-        let loaded = timeout(LOOKUP_TIMEOUT, self.load(id)).await.unwrap_or_else(|_| Err(silent()));
+        timeout(LOOKUP_TIMEOUT, self.load(wanted, purpose)).await.unwrap_or_else(|_| Err(silent()))
+    }
+
+    async fn look_up(self: Arc<Self>, id: i32) {
+        let loaded = self.load_in_time(Wanted::Id(id), Purpose::Reading).await;
         self.cache.send_modify(|cache| {
             let now = Instant::now();
             cache.pending.remove(&id);
             let known = match loaded {
                 // An expired schema is better than none while the registry is in trouble.
                 Err(Failure::Unanswered(_)) if cache.keep_serving(id, now + KEEP_FAILURE) => return,
-                Ok((schema, bytes)) => Known { found: Ok(Arc::new(schema)), bytes, until: now + KEEP },
+                Ok((_, schema, bytes)) => Known { found: Ok(Arc::new(schema)), bytes, until: now + KEEP },
                 Err(why @ (Failure::OfSchema(_) | Failure::Unanswered(_))) => {
                     Known { found: Err(why), bytes: 0, until: now + KEEP_FAILURE }
                 }
@@ -167,17 +188,25 @@ impl Shared {
         });
     }
 
-    /// Returns the schema, and about its size.
-    async fn load(&self, id: i32) -> Result<(Schema, usize), Failure> {
+    /// Returns the id, the schema, and about its size.
+    async fn load(&self, wanted: Wanted<'_>, purpose: Purpose) -> Result<(i32, Schema, usize), Failure> {
         let mut room = MAX_SCHEMA_BYTES.min(self.max_bytes);
-        let main = self.get(&["schemas", "ids", &id.to_string()], "this schema", &mut room).await?;
+        let (id, main) = match wanted {
+            Wanted::Id(id) => (id, self.get(&["schemas", "ids", &id.to_string()], "this schema", &mut room).await?),
+            Wanted::Latest(subject) => {
+                let what = format!("the subject {subject:.100}");
+                let main = self.get(&["subjects", subject, "versions", "latest"], &what, &mut room).await?;
+                (main.id.ok_or_else(|| Failure::Unanswered(format!("the registry gives no id for {what}")))?, main)
+            }
+        };
         let kind = main.kind.unwrap_or_else(|| "AVRO".to_owned());
-        let wanted = main.references.filter(|_| kind != "JSON").unwrap_or_default();
+        let wanted = main.references.filter(|_| kind != "JSON" || purpose == Purpose::Writing).unwrap_or_default();
         let references = self.references(wanted, &mut room).await?;
         let bytes = main.schema.len() + references.iter().map(|source| source.text.len()).sum::<usize>();
         let parse = move || {
             let mut parts = Parts::default();
-            Schema::parse(&kind, &main.schema, &references, &mut parts).map(|schema| (schema, bytes.max(parts.bytes())))
+            let schema = Schema::parse(&kind, &main.schema, &references, purpose, &mut parts)?;
+            Ok((id, schema, bytes.max(parts.bytes())))
         };
         let parsed = spawn_blocking(parse).await;
         parsed.unwrap_or_else(|_| Err("the broker is stopping".to_owned())).map_err(Failure::OfSchema)
@@ -205,6 +234,13 @@ impl Shared {
         Ok(sources)
     }
 
+    /// Compose names a registry that may not be started. A search must not fail as if that one would be back soon.
+    async fn does_not_exist(&self) -> bool {
+        let has_answered = self.cache.borrow().known.values().any(|known| known.found.is_ok());
+        let Some(host) = self.url.domain().filter(|_| !has_answered) else { return false };
+        tokio::net::lookup_host((host, 0)).await.is_err()
+    }
+
     async fn get(&self, path: &[&str], what: &str, room: &mut usize) -> Result<Registered, Failure> {
         let mut url = self.url.clone();
         if let Ok(mut segments) = url.path_segments_mut() {
@@ -217,7 +253,13 @@ impl Shared {
             (None, None) => request,
         };
         let away = |why| Failure::Away(format!("the schema registry cannot be reached: {why}"));
-        let response = request.send().await.map_err(|error| away(web::explain(&error)))?;
+        let response = match request.send().await {
+            Ok(response) => response,
+            Err(_) if self.does_not_exist().await => {
+                return Err(Failure::OfSchema("the host of the schema registry is unknown".to_owned()));
+            }
+            Err(error) => return Err(away(web::explain(&error))),
+        };
         match response.status() {
             StatusCode::OK => {}
             StatusCode::NOT_FOUND => {

@@ -1,5 +1,6 @@
 //! A parsed schema of any format, and the limits within which values are decoded.
 
+use super::encode::json_schema::Documents;
 use super::{avro, json, protobuf};
 use crate::panics::{Panicked, contain};
 
@@ -52,20 +53,35 @@ pub(super) struct Source {
     pub(super) text: String,
 }
 
+/// Writing needs more of a schema than reading.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Reading,
+    Writing,
+}
+
 pub(super) enum Schema {
     Avro(Box<avro::Schemas>),
     Protobuf(protobuf::File),
-    /// Such a value is JSON already, so its schema is not needed.
-    Json,
+    Json(Documents),
 }
 
 impl Schema {
     /// `kind` is the registry's name for the format. Each of the `references` comes after those that it needs.
-    pub(super) fn parse(kind: &str, text: &str, references: &[Source], parts: &mut Parts) -> Result<Self, String> {
+    pub(super) fn parse(
+        kind: &str,
+        text: &str,
+        references: &[Source],
+        purpose: Purpose,
+        parts: &mut Parts,
+    ) -> Result<Self, String> {
         let mut parse = || match kind {
-            "AVRO" => avro::Schemas::parse(text, references, parts).map(|schemas| Self::Avro(Box::new(schemas))),
+            "AVRO" => {
+                avro::Schemas::parse(text, references, purpose, parts).map(|schemas| Self::Avro(Box::new(schemas)))
+            }
             "PROTOBUF" => protobuf::parse(text, references, parts).map(Self::Protobuf),
-            "JSON" => Ok(Self::Json),
+            "JSON" if purpose == Purpose::Reading => Ok(Self::Json(Documents::default())),
+            "JSON" => Documents::parse(text, references).map(Self::Json),
             _ => Err(format!("its type is {kind:?}")),
         };
         let parsed = std::thread::scope(|scope| {
@@ -81,7 +97,7 @@ impl Schema {
         match self {
             Self::Avro(_) => "Avro",
             Self::Protobuf(_) => "Protobuf",
-            Self::Json => "JSON Schema",
+            Self::Json(_) => "JSON Schema",
         }
     }
 
@@ -98,7 +114,7 @@ impl Schema {
         match self {
             Self::Avro(schemas) => schemas.decode(body, &mut out),
             Self::Protobuf(file) => protobuf::decode(file, body, &mut out),
-            Self::Json => json::copy(body, &mut out),
+            Self::Json(_) => json::copy(body, &mut out),
         }?;
         out.finish()
     }

@@ -2,11 +2,11 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 
-use super::schema::{Flaw, MAX_VALUE_BYTES, Parts, Schema, Source};
+use super::schema::{Flaw, MAX_VALUE_BYTES, Parts, Purpose, Schema, Source};
 use super::{Meaning, csv, decode_with, unframe};
 
 fn parse(kind: &str, text: &str, references: &[Source]) -> Result<Schema, String> {
-    Schema::parse(kind, text, references, &mut Parts::default())
+    Schema::parse(kind, text, references, Purpose::Reading, &mut Parts::default())
 }
 
 fn schema(kind: &str, text: &str) -> Schema {
@@ -187,7 +187,7 @@ fn what_the_avro_parser_would_copy_again_and_again_is_left_out_or_refused() {
     let aliases: Vec<_> = (0..2_000).map(|at| format!("A{at}")).collect();
     let text = json!({"type": "fixed", "name": "A", "size": 1, "aliases": aliases, "note": "x".repeat(200_000)});
     let mut parts = Parts::default();
-    Schema::parse("AVRO", &text.to_string(), &[], &mut parts).unwrap();
+    Schema::parse("AVRO", &text.to_string(), &[], Purpose::Reading, &mut parts).unwrap();
     assert!(parts.bytes() < 1_000, "{} bytes", parts.bytes());
     for (levels, is_read) in [(5, true), (35, false)] {
         let wide = record("Wide", &[r#""int""#; 5_000]).text;
@@ -311,6 +311,6 @@ fn a_search_finds_json_as_the_console_lays_it_out() {
         (r#""note": "x: y""#, true),
         (r#""tier": "GO LD""#, false),
     ] {
-        assert_eq!(super::Search::new(text).find(stored).is_some(), is_found, "{text}");
+        assert_eq!(super::text::Text::new(text).find(stored).is_some(), is_found, "{text}");
     }
 }

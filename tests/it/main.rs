@@ -14,6 +14,7 @@ mod audit;
 mod backup;
 mod bad_batches;
 mod cases;
+mod chores;
 mod client_metrics;
 mod closing_members;
 mod cluster;

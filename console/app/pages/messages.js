@@ -7,9 +7,10 @@ import { adjust, Link, parse } from '../router.js';
 import { arrange } from '../rows.js';
 import { Choice, Empty, Failed, Meter, Notice, Waiting } from '../ui/bits.js';
 import { Short } from '../ui/bytes.js';
+import { ExactFields, filtersOf, isFiltered, LeftOut, NO_FILTERS, SearchField, Sought } from '../ui/filters.js';
 import { Command, Owner } from '../ui/names.js';
 import { Raw } from '../ui/text.js';
-import { clock, count, counted, iso, lasting, localTime, size } from '../words.js';
+import { clock, count, counted, iso, lasting, localTime, size, zone } from '../words.js';
 import { Export } from './export.js';
 import { Record } from './record.js';
 
@@ -27,22 +28,24 @@ const moved = (read, ends, end) => !!read?.partitions.some((old) => ends?.partit
  * @param {{ topic: T.Topic, query: T.Given, round: number, lost: boolean } & import('./record.js').Copying} props
  *   `round` counts what was sent here; `lost`: the page already says that the broker does not answer
  */
-export function Messages({ topic, query, round, lost, onSent, onEdit }) {
+export function Messages({ topic, query, round, lost, onEdit }) {
   const { partition = '', from = 'newest', search = '', view = 'all', record = '' } = query;
+  const filters = filtersOf(query);
+  const found = isFiltered(filters);
   const single = partition !== '' || topic.partitions === 1;
   const newest = from === 'newest';
   const live = newest && query.follow === 'on';
-  const { answer, problem, since_ms, again, more, stop, searching } = useLog(topic.name, { partition, from, search, view }, { live });
+  const { answer, problem, since_ms, again, more, stop, searching } = useLog(topic.name, { partition, from, filters, view }, { live });
   const { missed, broken } = useFollow(live ? topic.name : null, partition, again);
   // Without Follow the rows do not change, and the page only announces new records.
   const ends = useAsk(answer && !live ? `/v1/topics/${encodeURIComponent(topic.name)}/records` : null, { limit: 0 }, { every_ms: 2000 }).answer;
   const released = moved(answer, ends, 'last_stable_offset');
   const outdated = released || moved(answer, ends, 'high_watermark') || moved(answer, ends, 'log_start');
   useEffect(() => { if (answer && !lost) again(); }, [round, lost]);
-  useEffect(() => { if (outdated && !search && answer?.items.length === 0 && !answer.next) again(); }, [ends]);
+  useEffect(() => { if (outdated && !found && answer?.items.length === 0 && !answer.next) again(); }, [ends]);
   useTick(1000);
   const [opened, open] = useState(/** @type {Set<string>} */ (new Set()));
-  const shown = useMemo(() => answer && arrange(answer, { view, opened, newest, single: single && !search, found: search !== '', atEnd: newest ? answer.dropped === 0 : !answer.next }), [answer, opened, single]);
+  const shown = useMemo(() => answer && arrange(answer, { view, opened, newest, single: single && !found, found, atEnd: newest ? answer.dropped === 0 : !answer.next }), [answer, opened, single]);
   useEffect(() => { if (shown && query.at === 'stable') document.querySelector('.line.stable')?.scrollIntoView({ block: 'center' }); }, [!shown, query.at, partition]);
   const turn = (/** @type {string} */ ref) => open((old) => { const next = new Set(old); if (!next.delete(ref)) next.add(ref); return next; });
   useKeys({
@@ -55,23 +58,23 @@ export function Messages({ topic, query, round, lost, onSent, onEdit }) {
   // The age stops increasing once the transaction may have ended.
   const at_ms = answer && (released || lost) ? answer.now_unix_ms : now();
   return html`
-    <${Bar} topic=${topic} query=${query} live=${live} again=${outdated ? again : null} />
+    <${Bar} topic=${topic} query=${query} live=${live} scan=${answer?.scan} again=${outdated ? again : null} />
     ${!lost && html`<${Failed} problem=${problem} since_ms=${since_ms} again=${again} />`}
     ${broken && !lost && html`<${Notice} kind="bad"><p role="alert"><strong>Follow is interrupted.</strong> The broker refuses to stream new records, which happens when too many pages use Follow. The console retries every 2 seconds.</p></${Notice}>`}
-    ${answer ? html`<${LeftOut} scan=${answer.scan} topic=${topic} />` : !problem && html`<${Waiting} />`}
+    ${answer ? html`<${LeftOut} scan=${answer.scan} partitions=${topic.partitions} />` : !problem && html`<${Waiting} />`}
     ${answer && searching && html`<${Progress} answer=${answer} stop=${stop} />`}
     ${missed && missed.records > 0 && html`<button type="button" class="missed main" onClick=${() => scrollTo(0, 0)}>${!missed.exact && 'Up to '}${counted(missed.records, 'new record')}</button>`}
     <div class="with-drawer"><div class="log-side">
     ${shown && (shown.rows.length > 0
-      ? html`<${Log} rows=${shown.rows} tracks=${shown.tracks} ...${{ topic, single, turn, opened, record, search, at_ms }} />${!searching && html`<${Scan} ...${{ answer, view, search, more, again }} />`}`
-      : !searching && html`<${Nothing} ...${{ topic, answer, view, search, from, more }} />`)}
+      ? html`<${Log} rows=${shown.rows} tracks=${shown.tracks} ...${{ topic, single, turn, opened, record, search, at_ms }} />${!searching && html`<${Scan} ...${{ answer, view, filters, more, again }} />`}`
+      : !searching && html`<${Nothing} ...${{ topic, answer, view, filters, from, more }} />`)}
     </div>
-    ${/^\d+\.\d+$/.test(record) && html`<${Record} wanted=${record} newer=${beside(1)} older=${beside(-1)} ...${{ topic, onSent, onEdit }} />`}</div>`;
+    ${/^\d+\.\d+$/.test(record) && html`<${Record} wanted=${record} newer=${beside(1)} older=${beside(-1)} ...${{ topic, onEdit }} />`}</div>`;
 }
 
-/** @param {{ topic: T.Topic, query: T.Given, live: boolean, again: (() => void) | null }} props `again`: only if there is something new */
-function Bar({ topic, query, live, again }) {
-  const { partition = '', from = 'newest', search = '', view = 'all' } = query;
+/** @param {{ topic: T.Topic, query: T.Given, live: boolean, scan?: T.Scan, again: (() => void) | null }} props `again`: only if there is something new */
+function Bar({ topic, query, live, scan, again }) {
+  const { partition = '', from = 'newest', search, key, where, until, view = 'all' } = query;
   const [exporting, setExporting] = useState(false);
   // A phone shows the search alone at first, so that the records begin on the first screen.
   const [unfolded, unfold] = useState(false);
@@ -84,13 +87,14 @@ function Bar({ topic, query, live, again }) {
       <option value="newest">newest</option><option value="oldest">oldest</option><option value="offset">offset</option><option value="time">time</option></select></label>
     ${kind === 'offset' && html`<input class="short" type="number" min="0" aria-label="Offset" value=${value} onChange=${(/** @type {T.Typed} */ event) => adjust({ from: `offset:${event.target.value || 0}` })} />`}
     ${kind === 'time' && html`<input type="datetime-local" step="1" aria-label="Time" value=${localTime(Number(value))} onChange=${(/** @type {T.Typed} */ event) => event.target.value && adjust({ from: `time:${new Date(event.target.value).getTime()}` })} />`}
-    <input id="search" type="search" placeholder="Search keys, values and headers" aria-label="Search keys, values and headers" value=${search} onChange=${(/** @type {T.Typed} */ event) => adjust({ search: event.target.value, record: undefined })} onInput=${(/** @type {T.Typed} */ event) => event.target.value === '' && adjust({ search: undefined })} />
+    <${SearchField} search=${search} />
     <button type="button" class="only-phone kept" aria-expanded=${unfolded} onClick=${() => unfold(!unfolded)}>Options</button>
     ${again && html`<button type="button" class="quiet kept" title="The log has changed since these rows were read" onClick=${again}>Refresh</button>`}<span class="push"></span>
     <${Choice} label="Show" name="view" value=${view} options=${VIEWS} onChange=${(/** @type {string} */ next) => adjust({ view: next === 'all' ? undefined : next })} />
     <label class="switch"><input type="checkbox" checked=${live} onChange=${() => follow(!live)} /><span>Follow</span></label>
     <button type="button" onClick=${() => setExporting(true)}>Download…</button>
-  </div>${exporting && html`<${Export} topic=${topic} wanted=${{ partition, from, search, view }} onClose=${() => setExporting(false)} />`}`;
+    <span class="break"></span><${ExactFields} query=${query} /><${Link} to=${['search']} query=${{ search, key, where, until }}>Search all topics</${Link}>
+  </div>${exporting && html`<${Export} topic=${topic} wanted=${{ partition, from, view }} filters=${filtersOf(query)} scan=${scan} onClose=${() => setExporting(false)} />`}`;
 }
 
 /**
@@ -110,7 +114,7 @@ function Log({ rows, tracks, topic, single, turn, opened, record, search, at_ms 
   const tone = (/** @type {T.Row} */ row) => [row.standing ?? '', row.beyond && !(row.kind === 'marker' && row.ends.length > 1) ? 'beyond' : '', row.txn && lit === row.txn.ref ? 'lit' : ''].join(' ');
   return html`<table class=${dates ? 'log dates' : 'log'} ref=${widths}>
     <caption class="aside">Records of ${topic.name}</caption>
-    <thead><tr><th class="tracks"><span class="aside">Transactions</span></th>${!single && html`<th class="number part" title="Partition">Part.</th>`}<th class="number">Offset</th><th class="time">Time</th><th class="key">Key</th><th>Value</th><th class="number size">Size</th></tr></thead>
+    <thead><tr><th class="tracks"><span class="aside">Transactions</span></th>${!single && html`<th class="number part" title="Partition">Part.</th>`}<th class="number">Offset</th><th class="time">Time (${zone(now())})</th><th class="key">Key</th><th>Value</th><th class="number size">Size</th></tr></thead>
     <tbody>${rows.map((row) => {
       if (row.kind === 'line') return html`<tr key=${row.line} class=${`line ${row.line}`}><${Tracks} row=${row} lit=${lit} /><td colspan=${wide - 1}><${Line} row=${row} at_ms=${at_ms} /></td></tr>`;
       if (row.kind === 'open') {
@@ -181,17 +185,10 @@ function Ended({ txn, outcome, ends = [], turn }) {
 function Line({ row, at_ms }) {
   const { line, bounds } = row;
   const { last_stable_offset: stable, high_watermark: watermark } = bounds;
-  if (line === 'both') return html`<span>High watermark and last stable offset <b>${count(watermark)}</b>. Every consumer can read up to here.</span>`;
-  if (line === 'watermark') return html`<span>High watermark <b>${count(watermark)}</b>. The log ends here.</span>`;
-  return html`<span>Last stable offset <b>${count(stable)}</b>. <span class="strong">read_committed consumers stop here;</span> ${counted(watermark - stable, 'offset waits', 'offsets wait')}${row.holder ? html` for <${Raw} text=${whose(row.holder)} cut=${40} />, open for ${lasting(at_ms - row.holder.began_unix_ms)}` : ''}.</span>`;
+  if (line === 'both') return html`<span>High watermark and last stable offset <b>${watermark}</b>. Every consumer can read up to here.</span>`;
+  if (line === 'watermark') return html`<span>High watermark <b>${watermark}</b>. The log ends here.</span>`;
+  return html`<span>Last stable offset <b>${stable}</b>. <span class="strong">read_committed consumers stop here;</span> ${counted(watermark - stable, 'offset waits', 'offsets wait')}${row.holder ? html` for <${Raw} text=${whose(row.holder)} cut=${40} />, open for ${lasting(at_ms - row.holder.began_unix_ms)}` : ''}.</span>`;
 }
-
-/** @param {{ scan: T.Scan, topic: T.Topic }} props */
-const LeftOut = ({ scan: { partitions_left_out: left, too_large: large, undecoded, unreadable }, topic }) => html`
-  ${left > 0 && html`<${Notice}><p>Only the first ${count(topic.partitions - left)} of ${count(topic.partitions)} partitions are read together. To see another partition, select it under “Partition”.</p></${Notice}>`}
-  ${large > 0 && html`<${Notice}><p>${counted(large, 'record is', 'records are')} left out, because reading the batch would need more memory than the console may use. Consumers are not affected.</p></${Notice}>`}
-  ${undecoded > 0 && html`<${Notice}><p>${counted(undecoded, 'record')} could not be decoded, so the search has seen only the stored bytes and may have missed a match.</p></${Notice}>`}
-  ${unreadable.length > 0 && html`<${Notice} kind="bad"><p>${unreadable.length === 1 ? 'Partition' : 'Partitions'} ${unreadable.join(', ')} could not be read: records are missing here.</p></${Notice}>`}`;
 
 /** 171 records, 9 aborted, 20 transaction markers @param {T.Scan} scan */
 const contents = ({ records, aborted_records: aborted, markers }) => [counted(records, 'record'), aborted > 0 && `${count(aborted)} aborted`, markers > 0 && counted(markers, 'transaction marker')].filter(Boolean).join(', ');
@@ -205,26 +202,28 @@ function Progress({ answer: { scan, offsets_left: left, items, dropped }, stop }
 /** Ends the sentence about the offsets that were searched. @param {T.Log} log */
 function unsearched({ next, scan, partitions }) {
   if (next) return '. The rest has not been searched.';
-  return scan.partitions_left_out + scan.too_large + scan.unreadable.length === 0 && scan.offsets >= stored(partitions) ? '. The search is complete.' : '. There are no more records in this direction.';
+  return scan.partitions_left_out + scan.too_large + scan.undecoded + (scan.unparsed ?? 0) + scan.unreadable.length === 0 && scan.offsets >= stored(partitions) ? '. The search is complete.' : '. There are no more records in this direction.';
 }
 
 const stored = (/** @type {T.Bounds[]} */ partitions) => partitions.reduce((sum, each) => sum + each.high_watermark - each.log_start - (each.unused_offsets ?? 0), 0);
 
-/** @param {{ answer: T.Stretch, view: string, search: string, more: () => void, again: () => void }} props */
-function Scan({ answer, view, search, more, again }) {
+/** @param {{ answer: T.Stretch, view: string, filters: T.Filters, more: () => void, again: () => void }} props */
+function Scan({ answer, view, filters, more, again }) {
   const { scan, items, next, dropped } = answer;
   const found = items.length + dropped;
-  return html`<p class="scan">${search ? html`${counted(found, 'record contains', 'records contain')} “<${Raw} text=${search} />”, of ${counted(scan.offsets, 'offset')} read${unsearched(answer)}`
+  const search = isFiltered(filters);
+  return html`<p class="scan">${search ? html`${counted(found, 'record contains', 'records contain')} <${Sought} filters=${filters} />, of ${counted(scan.offsets, 'offset')} read${unsearched(answer)}`
     : `${view === 'committed' ? `${counted(found, 'record')} shown of ` : ''}${counted(scan.offsets, 'offset')}: ${contents(scan)}.`} ${next && html`<button type="button" onClick=${more}>${search ? 'Continue search' : `Read ${PAGE} more`}</button>`}
     ${dropped > 0 && html` The page no longer shows the first ${counted(dropped, 'row')}. <button type="button" class="quiet" onClick=${() => { again(); scrollTo(0, 0); }}>Back to the first row</button>`}</p>`;
 }
 
-/** @param {{ topic: T.Topic, answer: T.Log, view: string, search: string, from: string, more: () => void }} props */
-function Nothing({ topic, answer, view, search, from, more }) {
+/** @param {{ topic: T.Topic, answer: T.Log, view: string, filters: T.Filters, from: string, more: () => void }} props */
+function Nothing({ topic, answer, view, filters, from, more }) {
   const { scan, partitions, next } = answer;
+  const search = isFiltered(filters);
   const on = next && html`<button type="button" onClick=${more}>${search ? 'Continue search' : 'Read more'}</button> `;
   const waiting = partitions.reduce((sum, each) => sum + each.high_watermark - each.last_stable_offset, 0);
-  if (search) return html`<${Empty} title=${next ? 'Nothing found yet' : 'Nothing found'}><p class="wrap">No key, value or header contains “<${Raw} text=${search} />” in the ${counted(scan.offsets, 'offset')} that were read${unsearched(answer)}</p><p>${on}<button type="button" onClick=${() => adjust({ search: undefined })}>Clear the search</button></p></${Empty}>`;
+  if (search) return html`<${Empty} title=${next ? 'Nothing found yet' : 'Nothing found'}><p class="wrap">No record contains <${Sought} filters=${filters} /> in the ${counted(scan.offsets, 'offset')} that were read${unsearched(answer)}</p><p>${on}<button type="button" onClick=${() => adjust(NO_FILTERS)}>Clear the search</button></p></${Empty}>`;
   if (scan.too_large + scan.unreadable.length > 0 && !next) return null;
   if (stored(partitions) === 0) return html`<${Empty} title="No records yet"><p>Press <kbd>m</kbd> to send a record, or run this in a terminal:</p><${Command} before="echo hello | kcat -b" after="-t ${topic.name} -P" /></${Empty}>`;
   if (view === 'committed' && scan.offsets + waiting > 0) {

@@ -1,26 +1,28 @@
 // Shows whether a consumer receives a record, and then its contents.
-import { change, now, useAsk, useAttempt } from '../api.js';
-import { html, useEffect, useRef, useState } from '../html.js';
+import { now, useAsk } from '../api.js';
+import { html, useEffect, useRef } from '../html.js';
 import { useKeys } from '../keys.js';
-import { needs } from '../rights.js';
+import { unless } from '../rights.js';
 import { adjust } from '../router.js';
 import { standing } from '../rows.js';
-import { Facts, Failed, Refused, Waiting } from '../ui/bits.js';
+import { Facts, Failed, Waiting } from '../ui/bits.js';
 import { Bytes } from '../ui/bytes.js';
 import { GroupLink, Owner, WholeLink } from '../ui/names.js';
 import { Copy, Raw } from '../ui/text.js';
-import { ago, count, counted, dated, iso, lasting, size } from '../words.js';
+import { ago, count, counted, dated, iso, lasting, localTime, size, zone } from '../words.js';
 import { ReadIn } from './past.js';
-import { Sent } from './produce.js';
 
 /** @import * as T from '../types.js' */
 
 const at = (/** @type {T.Entry} */ item) => `${item.partition}.${item.offset}`;
 
-/** @typedef {{ onSent: () => void, onEdit: (copy: T.Entry) => void }} Copying */
+/** The time in the zone of the table. @param {number} unix_ms */
+const moment = (unix_ms) => (dated(unix_ms) ? `${localTime(unix_ms).replace('T', ' ')} ${zone(unix_ms)}` : String(unix_ms));
+
+/** @typedef {{ onEdit: (copy: T.Entry) => void }} Copying */
 
 /** @param {{ topic: T.Topic, wanted: string, older?: T.Entry, newer?: T.Entry } & Copying} props `wanted`: partition.offset */
-export function Record({ topic, wanted, older, newer, onSent, onEdit }) {
+export function Record({ topic, wanted, older, newer, onEdit }) {
   const panel = useRef(/** @type {HTMLElement | null} */ (null));
   const close = () => { adjust({ record: undefined }); /** @type {HTMLElement | null} */ (document.querySelector('.chosen [data-row]'))?.focus(); };
   useKeys({ Escape: close });
@@ -32,11 +34,11 @@ export function Record({ topic, wanted, older, newer, onSent, onEdit }) {
   const asked = useAsk(`/v1/topics/${encodeURIComponent(topic.name)}/partitions/${partition}/records/${offset}`, {}, { every_ms: 2000 });
   const { answer: item, problem } = asked;
   return html`<aside class="drawer" ref=${panel} aria-label="Record ${wanted}" tabindex="-1">
-    <header><div><h2 class="figure">${count(Number(offset))}</h2><p class="dim">partition ${partition} of <${Raw} text=${topic.name} cut=${40} /></p></div><span class="push"></span>
+    <header><div><h2 class="figure">${offset}</h2><p class="dim">partition ${partition} of <${Raw} text=${topic.name} cut=${40} /></p></div><span class="push"></span>
       <button type="button" class="quiet" disabled=${!newer} onClick=${() => newer && adjust({ record: at(newer) })}>Newer</button><button type="button" class="quiet" disabled=${!older} onClick=${() => older && adjust({ record: at(older) })}>Older</button>
       <button type="button" class="quiet" onClick=${close}>Close</button></header>
     ${problem?.status === 404 ? html`<p class="verdict">${problem.message}</p>` : html`<${Failed} ...${asked} />
-      ${item?.kind === 'record' ? html`<${Contents} key=${wanted} ...${{ topic, item, onSent, onEdit }} />` : item ? html`<${Marker} item=${item} />` : !problem && html`<${Waiting} />`}`}</aside>`;
+      ${item?.kind === 'record' ? html`<${Contents} key=${wanted} ...${{ topic, item, onEdit }} />` : item ? html`<${Marker} item=${item} />` : !problem && html`<${Waiting} />`}`}</aside>`;
 }
 
 /** @param {{ item: T.Located & T.Marker }} props */
@@ -68,22 +70,17 @@ function Readers({ topic, item }) {
   ])} /></section>`;
 }
 
-/** @param {{ topic: T.Topic, item: T.Entry } & Copying} props */
-function Actions({ topic, item, onSent, onEdit }) {
-  const { key, value, headers, partition } = item;
-  const [sent, setSent] = useState(/** @type {T.Sent | null} */ (null));
-  const { problem, attempt } = useAttempt();
-  const send = async () => {
-    if (await attempt(async () => setSent(await change('POST', `/v1/topics/${encodeURIComponent(topic.name)}/records`, { key, value, headers, partition, transaction: null })))) onSent();
-  };
+/** @param {{ item: T.Entry } & Copying} props */
+function Actions({ item, onEdit }) {
+  const { key, value, headers } = item;
   const cut = item.headers_cut || [key, value, ...headers.map((each) => each.value)].some((bytes) => bytes?.cut);
-  const able = needs(topic, 'Write', cut && 'The record is too large to send from the console');
-  return html`<footer><button type="button" ...${able} onClick=${send}>Send again</button><button type="button" ...${able} onClick=${() => onEdit(item)}>Edit a copy</button><span class="push"></span><${Copy} text=${location.href} label="Copy link" /></footer>
-    <${Refused} problem=${problem} />${sent && !problem && html`<${Sent} key=${sent} sent=${sent} again=${onSent} />`}`;
+  const exact = key?.schema?.decoded ?? key;
+  return html`<footer><button type="button" ...${unless(cut && 'The record is too large to send from the console')} onClick=${() => onEdit(item)}>Edit a copy</button>
+    ${exact?.text && exact.size <= 1024 && html`<button type="button" onClick=${() => adjust({ key: exact.text })}>Find this key</button>`}<span class="push"></span><${Copy} text=${location.href} label="Copy link" /></footer>`;
 }
 
 /** @param {{ topic: T.Topic, item: T.Located & T.Entry } & Copying} props */
-function Contents({ topic, item, onSent, onEdit }) {
+function Contents({ topic, item, onEdit }) {
   const txn = item.transaction;
   const raw = (/** @type {string} */ part) => `v1/topics/${encodeURIComponent(topic.name)}/partitions/${item.partition}/records/${item.offset}/${part}`;
   return html`<${Verdict} ...${{ topic, item }} />
@@ -93,11 +90,11 @@ function Contents({ topic, item, onSent, onEdit }) {
       ${item.headers.length > 0 && html`<table class="headers"><caption class="aside">Headers</caption><tbody>${item.headers.map((each) => html`<tr><th scope="row"><${Raw} text=${each.name} /></th><td>${each.value === null ? html`<span class="tag">null</span>` : each.value.size === 0 ? html`<span class="tag">empty</span>` : each.value.text === undefined ? html`<span class="tag">${each.value.size} B binary</span>` : html`<${Raw} text=${each.value.text} />`}</td></tr>`)}</tbody></table>`}</section>
     <${Readers} ...${{ topic, item }} /><${ReadIn} topic=${topic.name} partition=${item.partition} offset=${item.offset} />
     <section><header><h3>Details</h3></header><${Facts} items=${[
-      ['Time', html`<span class="figure">${iso(item.timestamp_unix_ms)}</span>`, `${dated(item.timestamp_unix_ms) ? ago(now() - item.timestamp_unix_ms) : 'no time'}, set by the ${item.timestamp_type === 'create' ? 'producer' : 'broker'}`],
+      ['Time', html`<span class="figure">${moment(item.timestamp_unix_ms)}</span>`, `${dated(item.timestamp_unix_ms) ? `${iso(item.timestamp_unix_ms)}, ${ago(now() - item.timestamp_unix_ms)}` : 'no time'}, set by the ${item.timestamp_type === 'create' ? 'producer' : 'broker'}`],
       ['Size', size(item.size_bytes), item.compression === 'none' ? 'not compressed' : `in a batch compressed with ${item.compression}`],
       item.producer && ['Producer', html`<span class="figure">${item.producer.producer_id}</span>`, `epoch ${item.producer.producer_epoch}, sequence ${count(item.producer.sequence)}`],
-      txn && ['Transaction', html`<${Owner} of=${txn} />`, `${txn.state}, ${txn.records_exact ? '' : 'at least '}${counted(txn.records, 'record')} in this partition from offset ${count(txn.first_offset)}`],
+      txn && ['Transaction', html`<${Owner} of=${txn} />`, `${txn.state}, ${txn.records_exact ? '' : 'at least '}${counted(txn.records, 'record')} in this partition from offset ${txn.first_offset}`],
       txn && ['All partitions', html`<${WholeLink} topic=${topic.name} partition=${item.partition} offset=${item.offset}>Everything that this transaction read and wrote</${WholeLink}>`],
     ]} /></section>
-    <${Actions} ...${{ topic, item, onSent, onEdit }} />`;
+    <${Actions} ...${{ item, onEdit }} />`;
 }

@@ -41,7 +41,7 @@ export function Topic({ name, tab = '', query }) {
     <nav class="tabs" aria-label="Parts of the topic">${TABS.map(([key, text]) => html`<${Link} to=${['topics', name, key].filter(Boolean)} aria-current=${tab === key ? 'page' : undefined}>${text}</${Link}>`)}</nav>
     ${!topic && !problem && html`<${Waiting} />`}
     ${tab === '' && !may(topic, 'Read') && html`<${Empty} title="You may not read this topic"><p>To see its records, you need the Read permission.</p></${Empty}>`}
-    ${topic && tab === '' && may(topic, 'Read') && html`<${Messages} round=${round} topic=${topic} query=${query} lost=${problem !== null} onSent=${sent} onEdit=${(/** @type {T.Entry} */ copy) => setDock({ copy })} />`}
+    ${topic && tab === '' && may(topic, 'Read') && html`<${Messages} round=${round} topic=${topic} query=${query} lost=${problem !== null} onEdit=${(/** @type {T.Entry} */ copy) => setDock({ copy })} />`}
     ${topic && tab === 'partitions' && html`<${Partitions} topic=${topic} />`}
     ${topic && tab === 'groups' && html`<${Readers} topic=${topic} />`}
     ${topic && tab === 'settings' && html`<${Settings} topic=${topic} />`}
@@ -74,9 +74,9 @@ function Partitions({ topic }) {
   /** @type {T.Column<T.Bounds>[]} */
   const columns = [
     { head: 'Partition', number: true, cell: (each) => html`<${Link} data-row to=${['topics', topic.name]} query=${{ partition: each.partition }}>${each.partition}</${Link}>` },
-    { head: 'First offset', number: true, rank: 2, cell: (each) => count(each.log_start) },
-    { head: 'Last stable offset', number: true, cell: (each) => count(each.last_stable_offset), hint: 'A read_committed consumer reads up to this offset' },
-    { head: 'High watermark', number: true, cell: (each) => count(each.high_watermark), hint: 'The end of the log' },
+    { head: 'First offset', number: true, rank: 2, cell: (each) => each.log_start },
+    { head: 'Last stable offset', number: true, cell: (each) => each.last_stable_offset, hint: 'A read_committed consumer reads up to this offset' },
+    { head: 'High watermark', number: true, cell: (each) => each.high_watermark, hint: 'The end of the log' },
     { head: 'Held back', wide: true, cell: (each) => (each.high_watermark > each.last_stable_offset ? html`<span class=${isLong(topic.held?.held_ms) ? 'open-text' : 'dim'}>${counted(each.high_watermark - each.last_stable_offset, 'offset')}</span>` : html`<span class="dim">nothing</span>`) },
   ];
   return html`<${Table} stack caption="Partitions of ${topic.name}" columns=${columns} items=${answer.partitions} keyOf="partition" />

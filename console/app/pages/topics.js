@@ -15,7 +15,7 @@ import { ago, count, counted, isLong, keeping, kept, lasting, size } from '../wo
 const HIDDEN = html`<span class="dim" title="You do not have permission to see this value">not shown</span>`;
 
 /** Offsets are known at once, records only when they have been counted. @param {{ topic: T.Topic }} props */
-const Records = ({ topic }) => (topic.offsets === null ? html`<span class="dim">unknown</span>` : topic.records === null ? html`<span title="The records are not counted yet. This is the number of offsets, which includes aborted records and markers">≤ ${count(topic.offsets)}</span>` : count(topic.records));
+const Records = ({ topic }) => (topic.offsets === null ? html`<span class="dim">unknown</span>` : topic.records === null ? html`<span title="The records are not counted yet. This is the number of offsets, which includes aborted records and markers">up to ${count(topic.offsets)}</span>` : count(topic.records));
 
 /** @param {{ of: T.Compaction | null }} props */
 const Cleaning = ({ of }) => (of?.state === 'failed' ? html` <span class="bad-text">(compaction fails)</span>` : !!of?.partitions_left && html` <span class="dim">(${size(of.dirty_bytes)} to compact)</span>`);
@@ -24,7 +24,7 @@ const Cleaning = ({ of }) => (of?.state === 'failed' ? html` <span class="bad-te
 const COLUMNS = [
   { head: 'Topic', by: (topic) => topic.name, wide: true, cell: (topic) => html`<${Link} data-row class="name" title=${topic.name} to=${['topics', topic.name]}>${topic.name}</${Link}>` },
   { head: 'Records', number: true, by: (topic) => topic.records ?? topic.offsets, cell: (topic) => html`<${Records} topic=${topic} />`, hint: 'Committed and open records. Aborted ones and transaction markers are not counted.' },
-  { head: 'Aborted', number: true, rank: 2, by: (topic) => topic.aborted_records, cell: (topic) => (topic.aborted_records ? count(topic.aborted_records) : html`<span class="dim">${topic.aborted_records ?? 'not counted'}</span>`) },
+  { head: 'Aborted', number: true, rank: 2, by: (topic) => topic.aborted_records, cell: (topic) => (topic.aborted_records ? count(topic.aborted_records) : html`<span class="dim">${topic.aborted_records ?? html`<span title="A large topic is counted when its page is opened">unknown</span>`}</span>`) },
   { head: 'Partitions', number: true, rank: 2, by: (topic) => topic.partitions, cell: (topic) => count(topic.partitions) },
   { head: 'Size', number: true, rank: 2, by: (topic) => topic.size_bytes, cell: (topic) => (topic.size_bytes === null ? HIDDEN : size(topic.size_bytes)) },
   { head: 'Retention', rank: 3, by: kept, cell: (topic) => (may(topic, 'DescribeConfigs') ? html`${keeping(topic).replace(/^kept (for )?/, '')}<${Cleaning} of=${topic.compaction} />` : HIDDEN) },
@@ -47,6 +47,7 @@ export function Topics({ query }) {
   return html`<header class="head"><h1>Topics</h1>${answer && html`<p class="dim">${query.filter ? `${count(items.length)} of ${count(total)}` : count(total)}</p>`}<span class="push"></span>
       ${internal > 0 && html`<label class="switch"><input type="checkbox" checked=${!!query.internal} onChange=${() => adjust({ internal: query.internal ? undefined : '1' })} /><span>Internal topics</span></label>`}
       <${Filter} what="topics" value=${query.filter} />
+      <${Link} to=${['search']}>Search records</${Link}>
       <button type="button" class="main" ...${creating} onClick=${() => make(true)}>New topic</button></header>
     <${Failed} ...${{ problem, since_ms, again }} />
     ${!answer && !problem && html`<${Waiting} />`}

@@ -2,6 +2,7 @@
 import { html, useMemo, useState } from '../html.js';
 import { size } from '../words.js';
 import { Choice } from './bits.js';
+import { filterBy } from './filters.js';
 import { Copy, Raw } from './text.js';
 
 /** @import * as T from '../types.js' */
@@ -17,15 +18,20 @@ const bytesOf = (/** @type {T.Bytes} */ value) => (value.text === undefined ? de
 export function indent(text) {
   JSON.parse(text);
   let depth = 0;
-  /** Kind and text of each token. @type {[string, string][]} */
+  /** Kind and text of each token, and for a value its filter. @type {[string, string, string?][]} */
   const out = [];
+  /** The name of the current field at each level. Lists have none. @type {string[]} */
+  const names = [];
   const line = () => out.push(['', `\n${'  '.repeat(depth)}`]);
   for (const [token] of text.matchAll(/"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/gsu)) {
     if (token === '{' || token === '[') { out.push(['', token]); depth += 1; line(); }
-    else if (token === '}' || token === ']') { depth -= 1; if (/^\n\s*$/.test(out[out.length - 1][1]) && /[{[]$/.test(out[out.length - 2][1])) out.pop(); else line(); out.push(['', token]); }
+    else if (token === '}' || token === ']') { depth -= 1; names.length = depth; if (/^\n\s*$/.test(out[out.length - 1][1]) && /[{[]$/.test(out[out.length - 2][1])) out.pop(); else line(); out.push(['', token]); }
     else if (token === ',') { out.push(['', ',']); line(); }
-    else if (token === ':') { out[out.length - 1][0] = 'name'; out.push(['', ': ']); }
-    else out.push([token[0] === '"' ? 'string' : 'literal', token]);
+    else if (token === ':') { const [, name] = out[out.length - 1]; out[out.length - 1] = ['name', name]; names[depth - 1] = JSON.parse(name); out.push(['', ': ']); }
+    else {
+      const path = names.filter((name) => name !== undefined).join('.');
+      out.push([token[0] === '"' ? 'string' : 'literal', token, /^[^=\n]+$/.test(path) && token.length < 300 ? `${path}=${token}` : undefined]);
+    }
   }
   return out;
 }
@@ -41,8 +47,11 @@ function hex(bytes) {
   return rows.join('\n');
 }
 
-/** Folds only ASCII case, as the broker does, so that positions do not shift. */
-const folded = (/** @type {string} */ text) => text.replaceAll(/[A-Z]+/g, (each) => each.toLowerCase());
+/** Finds the text in either case, and with or without blanks around punctuation. @param {string} text */
+const pattern = (text) => new RegExp(text.split(/\s*([{}[\],:])\s*/).map((part) => part.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&')).filter(Boolean).join('\\s*'), 'iu');
+
+/** Python writes ü as an escape, which nobody reads. @param {string} json */
+const unescaped = (json) => json.replaceAll(/\\\\|\\u(?!00[0-7])([\da-f]{4})/gi, (all, code) => (code ? String.fromCharCode(parseInt(code, 16)) : all));
 
 /** Java's serializers write a Long as eight bytes and an Integer as four. @param {T.Bytes} value */
 function asNumber(value) {
@@ -62,13 +71,18 @@ export function Short({ bytes, none, find = '' }) {
   if (bytes.schema) return html`<span class="tag" title=${bytes.schema.error ?? undefined}>schema ${bytes.schema.id}, ${size(bytes.size)}${bytes.schema.error && ', not decoded'}</span>`;
   if (bytes.text === undefined) return html`<span class="tag">${bytes.size} B binary</span>`;
   // The match is shown even if it is far into the value.
-  const text = folded(bytes.text);
-  const wanted = text.includes(folded(find)) ? find : find.replaceAll(/(?<=":)\s+/g, '');
-  const at = find ? text.indexOf(folded(wanted)) : -1;
-  if (at < 0) return html`<${Raw} text=${bytes.text} />${bytes.cut && '…'}`;
-  const from = at < 40 ? 0 : at - 20;
-  const end = at + wanted.length;
-  return html`${from + (bytes.skipped ?? 0) > 0 && '…'}<${Raw} text=${bytes.text.slice(from, at)} /><mark><${Raw} text=${bytes.text.slice(at, end)} /></mark><${Raw} text=${bytes.text.slice(end, end + 200)} />`;
+  const text = find && !pattern(find).test(bytes.text) ? unescaped(bytes.text) : bytes.text;
+  const match = find ? pattern(find).exec(text) : null;
+  if (!match) return html`<${Raw} text=${bytes.text} />${bytes.cut && '…'}`;
+  const from = match.index < 40 ? 0 : match.index - 20;
+  const end = match.index + match[0].length;
+  return html`${from + (bytes.skipped ?? 0) > 0 && '…'}<${Raw} text=${text.slice(from, match.index)} /><mark><${Raw} text=${match[0]} /></mark><${Raw} text=${text.slice(end, end + 200)} />`;
+}
+
+/** @param {{ kind: string, token: string, condition?: string | false }} props */
+function Token({ kind, token, condition }) {
+  const filter = condition && { title: 'Show only records with this value', onClick: () => !getSelection()?.toString() && filterBy(condition) };
+  return html`<span class=${`json-${kind} ${filter ? 'json-filter' : ''}`} ...${filter || {}}><${Raw} text=${token} cut=${MOST_CHARACTERS} lines /></span>`;
 }
 
 /** @param {{ schema: T.Schema }} props */
@@ -84,7 +98,7 @@ export function Bytes({ value, what, download }) {
   const best = tokens ? 'json' : text === undefined || number || readable?.schema ? 'hex' : 'text';
   const [wanted, want] = useState(/** @type {string | null} */ (null));
   const shown = wanted ?? best;
-  const content = useMemo(() => value && (shown === 'json' ? tokens?.map(([kind, token]) => (kind ? html`<span class=${`json-${kind}`}><${Raw} text=${token} cut=${MOST_CHARACTERS} lines /></span>` : token))
+  const content = useMemo(() => value && (shown === 'json' ? tokens?.map(([kind, token, condition]) => (kind ? html`<${Token} ...${{ kind, token }} condition=${what === 'Value' && condition} />` : token))
     : shown === 'text' ? html`<${Raw} text=${text} cut=${MOST_CHARACTERS} lines />` : hex(bytesOf(value))), [shown, text, value?.base64]);
   if (value === null) return html`<section class="bytes"><header><h3>${what}</h3></header><p class="dim">${what === 'Value' ? 'Null: a tombstone. In a compacted topic it deletes its key.' : 'Null: this record has no key.'}</p></section>`;
   if (value.size === 0) return html`<section class="bytes"><header><h3>${what}</h3></header><p class="dim">Empty: 0 bytes, which is not null.</p></section>`;

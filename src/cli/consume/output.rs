@@ -8,21 +8,23 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use oncelog_client::{ClientError, PartitionName, decompress};
+use oncelog_clock::Clock;
 use oncelog_config::{Config, ConfigError, Environment, Flags, SchemaRegistry};
 use oncelog_engine::SortedMap;
 use oncelog_engine::batch::contents::Contents;
 use oncelog_engine::batch::{Header, RecordsError};
 use oncelog_engine::history::Entry;
 use oncelog_payload::json_line::{self, Transaction};
-use oncelog_payload::{Decoder, Framed, Meaning, Registry, Search, Shown};
+use oncelog_payload::{Decoder, Filter, Framed, Meaning, Obstacle, Registry, Search, Shown, Verdict};
 
+use crate::cli::progress::Display;
 use crate::cli::table::{escape, warn};
 
 /// Text is written when there is this much, and at the end of each piece.
 const WRITE_BYTES: usize = 64 << 10;
 /// The limit on the line of one whole transaction, and on its batches.
 pub(super) const MAX_LINE_BYTES: usize = 64 << 20;
-const SCHEMA_CACHE_BYTES: usize = 16 << 20;
+pub(in crate::cli) const SCHEMA_CACHE_BYTES: usize = 16 << 20;
 /// How long one piece waits for schemas. It outlasts a lookup.
 const REGISTRY_PATIENCE: Duration = Duration::from_secs(30);
 
@@ -67,6 +69,7 @@ pub(in crate::cli) enum Form {
     /// A null key or value is printed like an empty one. Only JSON tells them apart.
     Text {
         key_separator: Option<String>,
+        names_topic: bool,
     },
     Json,
 }
@@ -127,15 +130,16 @@ pub(in crate::cli) struct Output {
     advice: Option<String>,
     /// What standard error was told last, so that it is not told for each record.
     told: String,
-    /// Whether the search has passed over a record that it could not decode.
-    has_passed_undecoded: bool,
+    /// How many records the search could not judge.
+    unsearched: SortedMap<Obstacle, u64>,
+    pub(super) progress: Display,
     /// What the last heading was for.
     heading: Option<(PartitionName, Grouping)>,
     text: Vec<u8>,
 }
 
 impl Output {
-    pub(in crate::cli) fn new(form: Form, registered: Registered, search: &str) -> Result<Self, String> {
+    pub(in crate::cli) fn new(form: Form, registered: Registered, filter: &Filter) -> Result<Self, String> {
         let usual = if io::stdout().is_terminal() { Undecoded::Label } else { Undecoded::Bytes };
         let (registry, undecoded, advice) = match registered {
             Registered::At(settings) => (Some(Arc::new(Registry::new(&settings, SCHEMA_CACHE_BYTES)?)), usual, None),
@@ -143,7 +147,7 @@ impl Output {
             Registered::Unknown(error) => (None, usual, Some(format!("it is not decoded: {error}"))),
             Registered::Unwanted => (None, Undecoded::Raw, None),
         };
-        let search = Search::new(search);
+        let search = Search::new(filter);
         let told = String::new();
         Ok(Self {
             form,
@@ -152,7 +156,8 @@ impl Output {
             undecoded,
             advice,
             told,
-            has_passed_undecoded: false,
+            unsearched: SortedMap::new(),
+            progress: Display::new(Clock::system()),
             heading: None,
             text: Vec::new(),
         })
@@ -187,9 +192,13 @@ impl Output {
                     Undecoded::Raw => Shown { record: &record, key: None, value: None },
                     Undecoded::Label | Undecoded::Bytes => decoder.show(&record),
                 };
-                if !self.search.decide(&shown).map_err(Stop::Unsearched)? {
-                    self.pass_over(&shown);
-                    continue;
+                match self.search.decide(&shown).map_err(Stop::Unsearched)? {
+                    Verdict::Match => {}
+                    Verdict::Miss => continue,
+                    Verdict::Unsearched(obstacle) => {
+                        self.pass_over(obstacle, &piece.part, &shown);
+                        continue;
+                    }
                 }
                 self.format(piece, uncommitted, &shown)?;
                 printed.records += 1;
@@ -246,16 +255,46 @@ impl Output {
         Ok(true)
     }
 
-    fn pass_over(&mut self, shown: &Shown<'_>) {
-        if shown.is_undecoded() && !std::mem::replace(&mut self.has_passed_undecoded, true) {
-            warn(&format!(
-                "records that cannot be decoded are searched as bytes, first at offset {}",
-                shown.record.offset
-            ));
+    /// The first such record is named at once, because a search that follows the log has no end.
+    fn pass_over(&mut self, obstacle: Obstacle, part: &PartitionName, shown: &Shown<'_>) {
+        let count = self.unsearched.entry(obstacle).or_default();
+        *count += 1;
+        if *count > 1 {
+            return;
+        }
+        let why = match shown.undecoded().filter(|_| obstacle == Obstacle::Undecoded) {
+            Some(Framed { schema_id, meaning: Meaning::Undecoded(why) | Meaning::Unanswered(why) }) => {
+                format!("it has the schema id {schema_id}, and is not decoded: {why}")
+            }
+            Some(Framed { schema_id, .. }) => {
+                format!("it seems to have the schema id {schema_id}; {}", self.advice.as_deref().unwrap_or_default())
+            }
+            None => "its JSON is invalid or too deeply nested".to_owned(),
+        };
+        self.progress.erase();
+        warn(&format!("the search may miss offset {} of {}-{}: {why}", shown.record.offset, part.topic, part.index));
+    }
+
+    /// Says how many records the search could not judge.
+    pub(super) fn finish(self) {
+        self.progress.erase();
+        for (obstacle, count) in &self.unsearched {
+            let records = if *count == 1 { "1 record".to_owned() } else { format!("{count} records") };
+            warn(&match obstacle {
+                Obstacle::Undecoded => {
+                    format!("{records} could not be decoded, so the search has seen only the stored bytes")
+                }
+                Obstacle::Unparsed => {
+                    format!("{records} could not be searched, because the JSON is invalid or too deeply nested")
+                }
+            });
         }
     }
 
     fn write(&mut self) -> io::Result<()> {
+        if !self.text.is_empty() {
+            self.progress.erase();
+        }
         let mut out = io::stdout().lock();
         let text = std::mem::take(&mut self.text);
         out.write_all(&text).and_then(|()| out.flush())
@@ -268,7 +307,7 @@ impl Output {
         shown: &Shown<'_>,
     ) -> io::Result<()> {
         let transaction = if let Grouping::In(transaction) = grouping { Some(transaction) } else { None };
-        let Form::Text { key_separator } = &self.form else {
+        let Form::Text { key_separator, names_topic } = &self.form else {
             json_line::write(&part.topic, part.index, shown, transaction.or(uncommitted), &mut self.text)?;
             return writeln!(self.text);
         };
@@ -279,12 +318,15 @@ impl Output {
             let what = transaction.map_or_else(|| "without a transaction".to_owned(), describe);
             writeln!(self.text, "# {}-{}: {what}", escape(&part.topic), part.index)?;
         }
+        if *names_topic {
+            write!(self.text, "{}: ", part.topic)?;
+        }
         let key = key_separator.as_deref().map(|separator| (shown.record.key, &shown.key, separator));
         for (bytes, framed, after) in key.into_iter().chain([(shown.record.value, &shown.value, "\n")]) {
             let bytes = bytes.unwrap_or_default();
             let why = framed.as_ref().and_then(|framed| match &framed.meaning {
                 Meaning::Decoded { .. } => None,
-                Meaning::Unknown => Some((framed.schema_id, self.advice.take()?)),
+                Meaning::Unknown => Some((framed.schema_id, self.advice.clone()?)),
                 Meaning::Undecoded(why) | Meaning::Unanswered(why) => (self.undecoded == Undecoded::Bytes)
                     .then(|| (framed.schema_id, format!("it is not decoded: {why}"))),
             });

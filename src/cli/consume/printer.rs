@@ -1,12 +1,12 @@
 //! Fetches records and writes them to standard output. A position advances only after records that are written.
 
-use std::io;
+use std::io::{self, IsTerminal};
 use std::ops::Range;
 use std::os::fd::AsFd;
 use std::time::Duration;
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use oncelog_client::{ClientError, Cluster, Isolation, PartitionName, PartitionRead};
 use oncelog_engine::batch::Header;
@@ -22,6 +22,9 @@ use crate::cli::streaming::{Interrupt, retrying};
 use crate::cli::table::warn;
 
 pub(super) const FETCH_WAIT: Duration = Duration::from_millis(500);
+/// A search that takes longer shows its progress: in a terminal, and in a log.
+const QUIET_TIME: Duration = Duration::from_secs(1);
+const QUIET_TIME_OF_LOGS: Duration = Duration::from_secs(5);
 pub(super) const KAFKA_STORAGE_ERROR: i16 = 56;
 
 pub(super) struct Printer<'a> {
@@ -71,6 +74,9 @@ impl<'a> Printer<'a> {
             self.mention_open_transactions();
         }
         let printed = self.print_all(&interrupt).await;
+        if let Some(output) = self.output.take() {
+            output.finish();
+        }
         let left = match &mut self.group {
             Some(group) => group.leave(&mut self.cluster).await,
             None => Ok(()),
@@ -88,6 +94,9 @@ impl<'a> Printer<'a> {
     }
 
     async fn print_all(&mut self, interrupt: &Interrupt) -> Result<(), Stop> {
+        let is_search = !self.args.filter().is_empty() && !self.args.follow && self.group.is_none();
+        let quiet_time = if io::stderr().is_terminal() { QUIET_TIME } else { QUIET_TIME_OF_LOGS };
+        let began = Instant::now();
         while self.remaining > 0 && !interrupt.has_come() && !is_output_closed() {
             if let Some(group) = &mut self.group {
                 let committed = group.commit(&mut self.cluster).await;
@@ -102,6 +111,7 @@ impl<'a> Printer<'a> {
             if unread.is_empty() && !(self.args.follow && self.damaged.is_empty()) {
                 let open = self.transactions.still_open();
                 self.print_transactions(open).await?;
+                self.output.iter().for_each(|output| output.progress.erase());
                 self.suggest_tail();
                 self.mention_open_transactions();
                 break;
@@ -113,8 +123,22 @@ impl<'a> Printer<'a> {
             for read in self.fetch_readable(unread).await? {
                 self.print(read).await?;
             }
+            if is_search && began.elapsed() >= quiet_time {
+                self.show_progress();
+            }
         }
         if self.damaged.is_empty() { Ok(()) } else { Err(Stop::Damaged(describe_damage(&self.damaged))) }
+    }
+
+    fn show_progress(&self) {
+        let [done, total]: [u64; 2] = [&self.positions, &self.bounds.ends].map(|reached| {
+            let passed =
+                |(part, start): (&PartitionName, &i64)| Some((reached.get(part)? - start).max(0).unsigned_abs());
+            self.bounds.starts.iter().filter_map(passed).sum()
+        });
+        if let Some(output) = self.output.as_ref().filter(|_| done < total) {
+            output.progress.share("searching", done, total, &format!("{total} offsets"));
+        }
     }
 
     fn mention_open_transactions(&self) {
@@ -132,7 +156,7 @@ impl<'a> Printer<'a> {
     /// On a transactional topic the last offset is a marker, so `--from -1` prints nothing.
     fn suggest_tail(&self) {
         let Start::BeforeEnd(back) = self.args.from else { return };
-        let is_filtered = self.args.search.is_some() || self.group.is_some();
+        let is_filtered = !self.args.filter().is_empty() || self.group.is_some();
         let has_printed = self.remaining < self.args.max_records.unwrap_or(u64::MAX);
         if !is_filtered && !has_printed && self.damaged.is_empty() && self.bounds.starts != self.bounds.ends {
             warn(&format!(

@@ -12,12 +12,15 @@ use oncelog_payload::json_line::State;
 use oncelog_payload::json_record::Parsed;
 
 use super::encoding;
+use super::schemas::Schemas;
 use super::source::{Item, Kind, Source, unreadable};
 use crate::cli::table::warn;
 use crate::cli::values;
 
 /// Records are passed on when they take this much memory, or earlier if no further one has arrived.
 const CHUNK_BYTES: usize = 512 << 10;
+/// The encoders recurse.
+const STACK_BYTES: usize = 8 << 20;
 
 /// How the input becomes records.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -29,6 +32,9 @@ pub(super) struct Format {
     /// Write each JSON record to the partition that it names
     #[arg(long, requires = "json", conflicts_with = "partition")]
     keep_partitions: bool,
+    /// Give each JSON record the current time, so that retention does not remove old records at once
+    #[arg(long, requires = "json")]
+    new_timestamps: bool,
     /// Keep every byte of each line, including a carriage return or a byte order mark
     #[arg(long, conflicts_with = "json")]
     raw: bool,
@@ -44,6 +50,14 @@ pub(super) struct Format {
     headers: Vec<(String, String)>,
 }
 
+/// What is known of the topic.
+#[derive(Clone, Copy)]
+pub(super) struct Target {
+    pub(super) partitions: i32,
+    /// Retention may remove a record with an earlier timestamp at its next check.
+    pub(super) expired_before_ms: Option<i64>,
+}
+
 /// A record, and its partition if the input decides that.
 pub(super) struct Addressed {
     pub(super) record: Record,
@@ -56,17 +70,18 @@ pub(super) enum Input {
     End(Result<(), String>),
 }
 
-/// Starts the thread. It reads only one chunk ahead, which bounds the memory. `partitions` is the topic's number of them.
-pub(super) fn spawn(format: Format, partitions: i32) -> Result<Receiver<Input>, String> {
+/// Starts the thread. It reads only one chunk ahead, which bounds the memory.
+pub(super) fn spawn(format: Format, target: Target, schemas: Schemas) -> Result<Receiver<Input>, String> {
     let (sender, receiver) = sync_channel(0);
-    let reader = Reader { format, partitions, sender, chunk: Vec::new(), left_out: Vec::new() };
-    let thread = std::thread::Builder::new().spawn(move || reader.run());
+    let reader = Reader { format, target, schemas, sender, chunk: Vec::new(), left_out: Vec::new() };
+    let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(move || reader.run());
     thread.map(|_| receiver).map_err(|error| format!("the thread that reads standard input cannot start: {error}"))
 }
 
 struct Reader {
     format: Format,
-    partitions: i32,
+    target: Target,
+    schemas: Schemas,
     sender: SyncSender<Input>,
     chunk: Vec<Addressed>,
     /// The states of the records that were not taken.
@@ -106,10 +121,12 @@ impl Reader {
 
     /// Adds the item to the chunk, and returns the memory that it takes there.
     fn take(&mut self, item: Item) -> Result<usize, String> {
-        let Parsed { mut record, partition, state } = match item {
+        let Parsed { mut record, partition, state, decoded } = match item {
             // Editors leave an empty line at the end of a file, and it has neither a key nor a value.
             Item::Line(line) if line.is_empty() && self.format.key_separator.is_some() => return Ok(0),
-            Item::Line(line) => Parsed { record: self.split(line)?, partition: None, state: State::Committed },
+            Item::Line(line) => {
+                Parsed { record: self.split(line)?, partition: None, state: State::Committed, decoded: [None, None] }
+            }
             Item::Object(fields) => fields.parse()?,
         };
         // Written again, it would be a committed record.
@@ -121,6 +138,17 @@ impl Reader {
                 warn(&format!("the records that the input marks as {} are left out{doubt}", state.name()));
             }
             return Ok(0);
+        }
+        self.schemas.encode(&mut record, decoded)?;
+        record.timestamp_ms.take_if(|_| self.format.new_timestamps);
+        // Retention takes a negative timestamp for none.
+        let is_expired =
+            |limit: &mut i64| record.timestamp_ms.is_some_and(|timestamp| (0..*limit).contains(&timestamp));
+        if self.target.expired_before_ms.take_if(is_expired).is_some() {
+            warn(
+                "the input has records that are older than the topic's retention.ms, so retention may remove them at its \
+                 next check; --new-timestamps gives them the current time",
+            );
         }
         let headers = self.format.headers.iter();
         record.headers.extend(headers.map(|(name, value)| (name.clone().into(), Some(value.clone().into()))));
@@ -142,10 +170,10 @@ impl Reader {
 
     fn kept(&self, partition: Option<i32>) -> Result<i32, String> {
         match partition {
-            Some(index) if (0..self.partitions).contains(&index) => Ok(index),
+            Some(index) if (0..self.target.partitions).contains(&index) => Ok(index),
             Some(index) => Err(format!(
                 "it names partition {index}, but the topic's last is {}: `oncelog topic add-partitions` adds more",
-                self.partitions - 1
+                self.target.partitions - 1
             )),
             None => Err("it has no \"partition\", which --keep-partitions needs".to_owned()),
         }

@@ -192,9 +192,11 @@ impl Source {
             serde_json::error::Category::Data => {
                 "--json takes records such as {\"key\":\"k\",\"value\":…}, and without it each line is a value"
             }
-            serde_json::error::Category::Syntax => {
+            // The parser has no category for bytes that are not UTF-8.
+            serde_json::error::Category::Syntax if why.contains("invalid unicode code point") => {
                 "--json needs valid JSON in UTF-8, which `kcat -J` does not write for binary values; `oncelog consume --json` does"
             }
+            serde_json::error::Category::Syntax => "--json needs valid JSON, and without it each line is a value",
             serde_json::error::Category::Eof | serde_json::error::Category::Io => return why,
         };
         format!("{why} ({cure})")

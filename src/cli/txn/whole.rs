@@ -128,7 +128,8 @@ fn offsets(written: &WrittenPartition) -> String {
 pub(super) fn print_records(args: &Txn, show: &Show, txn: &WholeTransaction, flags: &Flags) -> Result<(), String> {
     let registry =
         Registered::find(show.schema_registry.as_deref(), flags.clone()).map_err(|error| error.to_string())?;
-    let form = if args.json { Form::Json } else { Form::Text { key_separator: Some("\t".to_owned()) } };
+    let form =
+        if args.json { Form::Json } else { Form::Text { key_separator: Some("\t".to_owned()), names_topic: false } };
     let broker = BrokerArgs {
         servers: Servers { given: show.bootstrap.clone() },
         timeout: REQUEST_TIMEOUT,
@@ -137,7 +138,7 @@ pub(super) fn print_records(args: &Txn, show: &Show, txn: &WholeTransaction, fla
     let heading = if args.json { String::new() } else { describe(txn) + "\n" };
     block_on(async {
         let mut cluster = broker.connect(REQUEST_TIMEOUT).await?;
-        let output = Output::new(form, registry, "")?;
+        let output = Output::new(form, registry, &oncelog_payload::Filter::default())?;
         match print(&mut cluster, output, &heading, txn).await {
             Err(Stop::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
             printed => printed.map_err(|stop| stop.to_string()),

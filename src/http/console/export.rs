@@ -16,7 +16,7 @@ use oncelog_engine::batch::contents::Contents;
 use oncelog_engine::batch::{Header, RecordsError};
 use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_payload::json_line::{State, Transaction};
-use oncelog_payload::{Decoder, Search, csv, json_line};
+use oncelog_payload::{Decoder, Search, Verdict, csv, json_line};
 use oncelog_runtime::owners::partition::readable::Readable;
 use oncelog_runtime::owners::partition::readable::whole_bounds;
 
@@ -72,6 +72,8 @@ struct Export {
     rows: Rows,
     format: Format,
     search: Search,
+    /// How many records the search could not judge.
+    unsearched: u64,
     text: Vec<u8>,
     pieces: Sender<Piece>,
     /// When the current slice began, and how much of it was spent waiting or has had its pause.
@@ -139,7 +141,8 @@ impl Console {
             console: Arc::clone(self),
             runtime: Handle::current(),
             topic: topic.to_owned(),
-            search: Search::new(&rows.search),
+            search: Search::new(&rows.filter),
+            unsearched: 0,
             rows,
             format,
             text: heading.into(),
@@ -173,6 +176,13 @@ impl Export {
                 (worked, self, left) = console.blocking(move |_| (self.slice(&log, &mut left), self, left)).await?;
                 sleep(worked? * PAUSE_FACTOR).await;
             }
+        }
+        if self.unsearched > 0 {
+            tracing::warn!(
+                topic = self.topic,
+                records = self.unsearched,
+                "an export lacks the records that its search could not read"
+            );
         }
         for piece in [Some(self.text.into()), None] {
             send(&self.pieces, piece).await?;
@@ -247,8 +257,10 @@ impl Export {
         for record in batch.records() {
             let record = record.map_err(|why| unreadable(left.index, left.offsets.start, why))?;
             let Some(shown) = left.offsets.contains(&record.offset).then(|| decoder.show(&record)) else { continue };
+            let verdict = self.search.decide(&shown).map_err(ApiError::unavailable)?;
+            self.unsearched += u64::from(matches!(verdict, Verdict::Unsearched(_)));
             match self.format {
-                _ if !self.search.decide(&shown).map_err(ApiError::unavailable)? => {}
+                _ if verdict != Verdict::Match => {}
                 Format::Csv => csv::write(left.index, &shown, state, &mut self.text),
                 Format::JsonLines => {
                     json_line::write(&self.topic, left.index, &shown, transaction.as_ref(), &mut self.text)

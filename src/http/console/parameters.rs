@@ -6,6 +6,7 @@ use std::str::FromStr;
 use hyper::http::request::Parts;
 
 use oncelog_engine::{Offset, SortedMap};
+use oncelog_payload::Filter as RecordFilter;
 
 use super::ApiError;
 use crate::admin::history::query::{HistoryQuery, Place};
@@ -19,6 +20,7 @@ pub(super) const MAX_ROWS: usize = 500;
 const ROWS: usize = 200;
 const MAX_CUT_BYTES: usize = 1_024;
 const MAX_SEARCH_BYTES: usize = 1_024;
+const MAX_CONDITIONS: usize = 16;
 pub(super) const NUMBER: &str = "a whole number";
 
 pub(super) struct Listing {
@@ -30,7 +32,7 @@ pub(super) struct Listing {
 #[derive(Clone)]
 pub(super) struct Rows {
     pub(super) limit: usize,
-    pub(super) search: String,
+    pub(super) filter: RecordFilter,
     pub(super) only_committed: bool,
     /// Only the rows of this producer id are returned.
     pub(super) producer: Option<i64>,
@@ -41,8 +43,8 @@ pub(super) struct Rows {
 }
 
 impl Rows {
-    pub(super) const fn unfiltered(limit: usize, cut: usize) -> Self {
-        Self { limit, search: String::new(), only_committed: false, producer: None, until: None, cut }
+    pub(super) fn unfiltered(limit: usize, cut: usize) -> Self {
+        Self { limit, filter: RecordFilter::default(), only_committed: false, producer: None, until: None, cut }
     }
 }
 
@@ -144,13 +146,23 @@ impl<'a> Parameters<'a> {
             "committed" => true,
             view => return Err(ApiError::invalid(format!("view is {view:?}: write all or committed."))),
         };
-        let search = self.text("search")?;
-        if search.len() > MAX_SEARCH_BYTES {
+        let text = self.text("search")?;
+        let key = self.text("key")?;
+        let conditions = self.query.take_all("where").map_err(ApiError::invalid)?;
+        if conditions.iter().chain([&text, &key]).any(|it| it.len() > MAX_SEARCH_BYTES) {
             return Err(ApiError::invalid("Search for at most 1,024 bytes."));
+        } else if conditions.len() > MAX_CONDITIONS {
+            return Err(ApiError::invalid(format!("Search for at most {MAX_CONDITIONS} fields.")));
         }
+        let filter = RecordFilter {
+            text,
+            key: Some(key).filter(|key| !key.is_empty()),
+            conditions: conditions.iter().map(|it| parse("where", it, "FIELD=VALUE")).collect::<Result<_, _>>()?,
+            until_unix_ms: self.take("until_unix_ms", NUMBER)?,
+        };
         let producer = self.take("producer", NUMBER)?;
         let until = self.take("until", NUMBER)?;
-        Ok(Rows { search, only_committed, producer, until, ..Rows::unfiltered(usize::MAX, usize::MAX) })
+        Ok(Rows { filter, only_committed, producer, until, ..Rows::unfiltered(usize::MAX, usize::MAX) })
     }
 
     pub(super) fn start(&mut self) -> Result<Start, ApiError> {

@@ -48,7 +48,7 @@ pub(super) const READS: &[ReadRoute] = &[
         let partition = given.partition()?;
         let rows = given.rows()?;
         let operation = if rows.limit == 0 { Operation::Describe } else { Operation::Read };
-        let is_search = !rows.search.is_empty();
+        let is_search = !rows.filter.is_empty();
         let mut page =
             read(caller.needs_on_topic(operation, topic), console.list_records(topic, partition, from, rows, caller))?;
         page.is_search = is_search;
@@ -174,7 +174,7 @@ impl Console {
         if rows.limit == 0 {
             return self.reply(self.ends_only(&parts).await);
         }
-        let throttle = if rows.search.is_empty() { None } else { Some(self.scans.throttle_search().await?) };
+        let throttle = if rows.filter.is_empty() { None } else { Some(self.scans.throttle_search().await?) };
         let mut tries_left = PAGE_TRIES;
         let ((mut page, took), unreadable) = loop {
             let (logs, unreadable) = self.open_logs(&parts).await?;

@@ -14,11 +14,11 @@ use oncelog_engine::batch::contents::Contents;
 use oncelog_engine::log::outline::BatchHead;
 use oncelog_engine::partition::Aborted;
 use oncelog_engine::{Offset, Refusal};
-use oncelog_payload::{Decoder, Search};
+use oncelog_payload::{Decoder, Obstacle, Search, Verdict};
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::owners::partition::readable::Readable;
 
-use super::items::Item;
+use super::items::{Item, is_default};
 use super::parameters::Rows;
 
 const MAX_OFFSETS: i64 = 5_000;
@@ -79,6 +79,8 @@ pub(super) struct Cursor {
     /// The decoded offsets of the first of those batches, and the matching rows in them.
     decoded: Range<Offset>,
     rows: VecDeque<Item>,
+    /// The records among them that the search could not judge. They count once the scan has passed them.
+    unsearched: VecDeque<(Offset, Obstacle)>,
     /// The number of offsets whose headers are read at a time. It grows in the gaps of a compacted log.
     reach: i64,
     has_failed: bool,
@@ -94,6 +96,7 @@ impl Cursor {
             aborted: Vec::new(),
             decoded: 0..0,
             rows: VecDeque::new(),
+            unsearched: VecDeque::new(),
             reach: HEADS.into(),
             has_failed: false,
         }
@@ -123,6 +126,9 @@ pub(super) struct Scanned {
     pub(super) too_large: i64,
     /// Records that a search has not found, and in which it has seen only the stored bytes.
     undecoded: i64,
+    /// Records whose fields a search could not read, because their JSON is invalid or too deeply nested.
+    #[serde(skip_serializing_if = "is_default")]
+    unparsed: i64,
     pub(super) partitions_left_out: usize,
     pub(super) unreadable: Vec<i32>,
 }
@@ -174,7 +180,7 @@ impl<'a> Scan<'a> {
         decoder: &'a mut Decoder,
         deadline: Instant,
     ) -> Self {
-        let search = Search::new(&options.search);
+        let search = Search::new(&options.filter);
         let items = Vec::new();
         let scanned = Scanned::default();
         Self {
@@ -212,6 +218,11 @@ impl<'a> Scan<'a> {
                 }
             }
         };
+        // A scan that has reached a limit while it looked for its first row must still make progress.
+        let waiting = cursors.iter_mut().filter(|cursor| self.scanned.offsets == 0 && !cursor.rows.is_empty());
+        if let Some(cursor) = waiting.min_by_key(|cursor| cursor.sort_key(self.direction)) {
+            while self.items.is_empty() && !cursor.rows.is_empty() && self.step(cursor).is_ok() {}
+        }
         (self.items, self.scanned)
     }
 
@@ -228,12 +239,17 @@ impl<'a> Scan<'a> {
         let is_wanted = self.options.producer.is_none_or(|id| id == head.header.producer_id);
         if head.header.is_control() {
             let visible =
-                head.marker.filter(|_| is_wanted && !self.options.only_committed && self.options.search.is_empty());
+                head.marker.filter(|_| is_wanted && !self.options.only_committed && self.options.filter.is_empty());
             self.items.extend(visible.map(|outcome| Item::marker(cursor.index, &head.header, outcome)));
             self.scanned.markers += 1;
         } else if is_wanted && !(is_aborted && self.options.only_committed) {
             if overlap(&passed, &cursor.decoded).is_empty() {
+                let bound = cursor.sort_key(self.direction);
                 self.decode(cursor, &head, &passed)?;
+                // The header gives only a bound for the time of the first row, so another partition may come before it.
+                if cursor.sort_key(self.direction) > bound {
+                    return Ok(());
+                }
             }
             passed = overlap(&passed, &cursor.decoded);
             match cursor.rows.front().map(|row| self.direction.before(&passed, row.offset)) {
@@ -244,6 +260,13 @@ impl<'a> Scan<'a> {
                 Some(before) => passed = before,
                 None => {}
             }
+        }
+        while let Some((_, obstacle)) = cursor.unsearched.pop_front_if(|(offset, _)| passed.contains(offset)) {
+            *(if obstacle == Obstacle::Undecoded {
+                &mut self.scanned.undecoded
+            } else {
+                &mut self.scanned.unparsed
+            }) += 1;
         }
         let counted = if is_aborted { &mut self.scanned.aborted_records } else { &mut self.scanned.records };
         *counted += head.records_in(&passed);
@@ -318,11 +341,13 @@ impl<'a> Scan<'a> {
             }
             let shown = self.decoder.show(record);
             let cut = self.options.cut;
-            if self.search.matches(&shown) {
-                self.row_bytes += Item::bytes_of(&shown, cut);
-                cursor.rows.push_back(Item::record(cursor.index, &head.header, &shown, cut, &mut self.search));
-            } else {
-                self.scanned.undecoded += i64::from(shown.is_undecoded());
+            match self.search.judge(&shown) {
+                Verdict::Match => {
+                    self.row_bytes += Item::bytes_of(&shown, cut);
+                    cursor.rows.push_back(Item::record(cursor.index, &head.header, &shown, cut, &mut self.search));
+                }
+                Verdict::Miss => {}
+                Verdict::Unsearched(obstacle) => cursor.unsearched.push_back((record.offset, obstacle)),
             }
         }
         Ok(())

@@ -4,6 +4,7 @@
 //! Nothing is kept between requests. The coordinator knows which of the console's transactions are open, also after a
 //! restart.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine;
@@ -70,17 +71,44 @@ enum AfterSend {
 /// Bytes in the format of responses, so that a record can be sent again as it was read.
 #[derive(Deserialize)]
 #[serde(try_from = "WrittenPayload")]
-struct Payload(Vec<u8>);
+struct Payload {
+    bytes: Vec<u8>,
+    encoding: Encoding,
+}
+
+enum Encoding {
+    AsGiven,
+    /// The bytes are JSON for the latest schema of this subject.
+    Subject(String),
+    /// The bytes are kept unless this JSON is an edit of what they mean.
+    Decoded {
+        schema_id: i32,
+        json: String,
+    },
+}
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "null, or an object with text or base64")]
 struct WrittenPayload {
     #[serde(rename = "size")]
     _size: Option<usize>,
-    #[serde(rename = "schema")]
-    _schema: Option<serde::de::IgnoredAny>,
+    schema: Option<WrittenSchema>,
+    subject: Option<String>,
     text: Option<String>,
     base64: Option<String>,
+    #[serde(default)]
+    cut: bool,
+}
+
+#[derive(Deserialize)]
+struct WrittenSchema {
+    id: i32,
+    decoded: Option<WrittenDecoded>,
+}
+
+#[derive(Deserialize)]
+struct WrittenDecoded {
+    text: String,
     #[serde(default)]
     cut: bool,
 }
@@ -89,19 +117,44 @@ impl TryFrom<WrittenPayload> for Payload {
     type Error = String;
 
     fn try_from(written: WrittenPayload) -> Result<Self, String> {
-        match (written.text, written.base64) {
-            _ if written.cut => Err("these bytes were cut off, and are not those of the record".to_owned()),
-            (Some(text), None) => Ok(Self(text.into_bytes())),
-            (None, Some(coded)) => BASE64_STANDARD.decode(coded).map(Self).map_err(|why| format!("not base64: {why}")),
-            _ => Err("bytes need either text or base64".to_owned()),
-        }
+        let bytes = match (written.text, written.base64) {
+            _ if written.cut => return Err("these bytes were cut off, and are not those of the record".to_owned()),
+            (Some(text), None) => text.into_bytes(),
+            (None, Some(coded)) => BASE64_STANDARD.decode(coded).map_err(|why| format!("not base64: {why}"))?,
+            _ => return Err("bytes need either text or base64".to_owned()),
+        };
+        let decoded = written.schema.and_then(|schema| Some((schema.id, schema.decoded.filter(|it| !it.cut)?.text)));
+        let encoding = match (written.subject, decoded) {
+            (Some(_), Some(_)) => return Err("bytes take either a subject or a decoded value".to_owned()),
+            (Some(subject), None) => Encoding::Subject(subject),
+            (None, Some((schema_id, json))) => Encoding::Decoded { schema_id, json },
+            (None, None) => Encoding::AsGiven,
+        };
+        Ok(Self { bytes, encoding })
     }
 }
 
 impl Console {
-    async fn send(&self, topic: &str, new: NewRecord, caller: &Caller) -> ApiResult {
+    async fn send(self: &Arc<Self>, topic: &str, new: NewRecord, caller: &Caller) -> ApiResult {
         let (stream, serving) = self.connect_as(caller)?;
         tokio::join!(Box::pin(self.produce(stream, topic, new, caller)), serving).0
+    }
+
+    /// `name` says which part of the record this is.
+    async fn encode(self: &Arc<Self>, name: &str, payload: Option<Payload>) -> Result<Option<Vec<u8>>, ApiError> {
+        let Some(Payload { bytes, encoding }) = payload else { return Ok(None) };
+        let wrong = |why: String| ApiError::invalid(format!("The {name} cannot be encoded: {why}."));
+        let registry = || self.registry.as_ref().ok_or_else(|| wrong("console.schema_registry is not set".to_owned()));
+        let (encoder, edit) = match encoding {
+            Encoding::AsGiven => return Ok(Some(bytes)),
+            Encoding::Subject(subject) => (registry()?.encoder_of_subject(&subject).await, None),
+            Encoding::Decoded { schema_id, json } => (registry()?.encoder_of_id(schema_id).await, Some(json)),
+        };
+        let encoder = encoder.map_err(wrong)?;
+        let _permit = self.scans.permit().await?;
+        let encode =
+            move |_: &Self| edit.map_or_else(|| encoder.encode(&bytes), |json| encoder.apply_edit(Some(&bytes), &json));
+        self.blocking(encode).await?.map(Some).map_err(wrong)
     }
 
     /// Returns the client's end of a connection, and the work that serves it until that end is dropped.
@@ -115,10 +168,19 @@ impl Console {
         TIMEOUT_MS.min(self.ops.max_timeout_ms())
     }
 
-    async fn produce(&self, stream: DuplexStream, topic: &str, new: NewRecord, caller: &Caller) -> ApiResult {
-        let bytes = |payload: Option<Payload>| payload.map(|payload| payload.0);
-        let headers = new.headers.into_iter().map(|header| (header.name.into(), bytes(header.value))).collect();
-        let record = Record { key: bytes(new.key), value: bytes(new.value), headers, timestamp_ms: None };
+    async fn produce(
+        self: &Arc<Self>,
+        stream: DuplexStream,
+        topic: &str,
+        new: NewRecord,
+        caller: &Caller,
+    ) -> ApiResult {
+        let mut headers = Vec::new();
+        for NewHeader { name, value } in new.headers {
+            headers.push((name.into(), self.encode("header", value).await?));
+        }
+        let [key, value] = [self.encode("key", new.key).await?, self.encode("value", new.value).await?];
+        let record = Record { key, value, headers, timestamp_ms: None };
         let partitions = self.topic(topic)?.partition_count();
         let any = self.now_ms().to_be_bytes();
         let index = new.partition.unwrap_or_else(|| partition_for(record.key.as_deref().unwrap_or(&any), partitions));

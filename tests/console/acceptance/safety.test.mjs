@@ -78,7 +78,7 @@ test('behind a proxy, the console works under any path', async () => {
   await clients.send('proxied', ['x']);
   const page = await profile.newPage();
   await page.goto(`http://127.0.0.1:${port}/tools/kafka/#/topics/proxied?record=0.0`);
-  await page.getByRole('button', { name: 'Send again' }).click();
+  for (const name of ['Edit a copy', 'Send']) await page.getByRole('button', { name, exact: true }).click();
   await page.getByText('Stored in partition 0').waitFor();
   await page.close();
 });
@@ -88,7 +88,7 @@ scene('read_only offers no change, and refuses each', async (tab) => {
   const producer = await own.clients.begin('writer', 't', ['x']);
   await own.clients.commit('readers', 't', 1);
   for (const [address, ...buttons] of [
-    ['topics', 'New topic'], ['topics/t?record=0.0', 'Send again', 'Send a record'], ['topics/t/partitions', 'Add partitions…'], ['topics/t/settings', 'Change', 'Purge records…', 'Delete topic…'],
+    ['topics', 'New topic'], ['topics/t?record=0.0', 'Edit a copy', 'Send a record'], ['topics/t/partitions', 'Add partitions…'], ['topics/t/settings', 'Change', 'Purge records…', 'Delete topic…'],
     ['groups/readers', 'Reset offsets…', 'Delete group…'], ['groups/readers/settings', 'Change'], ['transactions/writer', 'Abort transaction…', 'Fence producer…'], ['access', 'New quota'],
   ]) {
     await tab.open(address, own);

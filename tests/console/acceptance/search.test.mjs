@@ -33,6 +33,34 @@ scene('keys, headers and aborted records are searched, too', async (tab) => {
   await tab.lists('tr.record.never mark', [wanted]);
 });
 
+scene('a key, a field and a time are exact, and one search follows an order through its topics', async (tab) => {
+  const order = (/** @type {number} */ id) => ({ key: `order-${id}`, value: `{"id": ${id}, "to": {"name": "M\\u00fcller"}, "items": [{"sku": "s${id}"}]}` });
+  await clients.send('placed', [order(471), order(4711), { value: '{"id": 471, "a": NaN}' }]);
+  await clients.create('paid', 70);
+  await (await clients.begin('payer', 'paid', [{ ...order(471), partition: 68 }])).abort();
+  await tab.open('topics/placed?search=MÜLLER&record=0.0');
+  await tab.lists('mark', ['Müller', 'Müller']);
+  await tab.says('th.time', /Time \(UTC\+[12]\)/);
+  await tab.page.locator('.drawer').getByText('"s471"').click();
+  await tab.lists('tr.record .offset', ['0']);
+  await tab.page.getByLabel('Field').fill('id=471');
+  await tab.press('Enter');
+  await tab.lists('.condition', ['items.sku="s471" ×', 'id=471 ×']);
+  assert.match(tab.page.url(), /where=items.sku.*&where=id%3D471/);
+  await inspect(tab, 'filters', { picture: true });
+  await tab.open('topics/placed?where=id=471');
+  await tab.says('.notice', '1 record could not be searched');
+  await tab.open('topics/placed?until=1000');
+  await tab.says('.empty', 'No record contains a time up to 1970');
+  await tab.open('topics/placed?record=0.0');
+  await tab.click('Find this key');
+  await tab.lists('tr.record .key', ['order-471']);
+  await tab.page.getByRole('link', { name: 'Search all topics' }).click();
+  await tab.says('.scan', /2 records have the key “order-471”, .* (\d+) of \1 topics are read to the end/);
+  await tab.lists('tbody td:is(:first-child, :nth-child(4))', ['placed-0', '', 'paid-68', 'aborted']);
+  await inspect(tab, 'several topics', { picture: true });
+});
+
 scene('large records end a scan early, and the scans of a search add up to the log', async (tab) => {
   await clients.send('heavy', times(24, () => 'x'.repeat(500_000)));
   await tab.open('topics/heavy?search=y');

@@ -1,6 +1,7 @@
 // Sending from the page, as a real consumer then finds it.
 import assert from 'node:assert/strict';
 import { textOf } from '../stage/clients.mjs';
+import { inspect } from '../stage/looks.mjs';
 import { broker, clients, scene } from '../stage/stage.mjs';
 
 await broker.endDemo();
@@ -35,7 +36,7 @@ scene('plain, committed, aborted, and left open and then committed or aborted', 
   assert.deepEqual(await values('sent'), ['a', 'b', 'd', 'f']);
 });
 
-scene('Send again and an unedited copy have the same bytes', async (tab) => {
+scene('an unedited copy has the same bytes', async (tab) => {
   const binary = Buffer.from([0, 255, 13, 10, 128]);
   /** @type {import('../stage/clients.mjs').Outgoing[]} */
   const originals = [
@@ -45,13 +46,28 @@ scene('Send again and an unedited copy have the same bytes', async (tab) => {
   for (const [n, original] of originals.entries()) {
     await clients.send(`copied-${n}`, [original]);
     await tab.open(`topics/copied-${n}?record=0.0`);
-    await tab.click('Send again');
-    await tab.says('.drawer .notice', 'offset 1');
     await tab.click('Edit a copy', 'Send');
-    await tab.says('.dock .notice', 'offset 2');
+    await tab.says('.dock .notice', 'offset 1');
     const [first, ...copies] = (await clients.read(`copied-${n}`)).map(({ key, value, headers }) => ({ key, value, headers }));
-    assert.deepEqual(copies, [first, first]);
+    assert.deepEqual(copies, [first]);
   }
+});
+
+scene('a copy keeps the partition of its key, unless the key or the topic is another', async (tab) => {
+  await clients.create('corrected', 6);
+  await clients.create('elsewhere');
+  await clients.send('corrected', [{ key: 'order-35003', value: 'wrong' }]);
+  const [{ partition }] = await clients.read('corrected');
+  await tab.open(`topics/corrected?record=${partition}.0`);
+  await tab.click('Edit a copy', 'Send');
+  await tab.says('.dock .notice', `Stored in partition ${partition} at offset 1`);
+  await inspect(tab, 'a copy', { picture: true });
+  await tab.page.locator('.key-field input').fill('other');
+  await tab.says('.part-field option', 'by key');
+  await tab.page.getByLabel('Topic', { exact: true }).selectOption('elsewhere');
+  await tab.click('Send');
+  await tab.says('.dock .notice', 'Stored in partition 0 at offset 0');
+  assert.deepEqual(await values('elsewhere'), ['wrong']);
 });
 
 scene('a key selects the partition of the Java client\'s murmur2, as librdkafka has it', async (tab) => {

@@ -16,7 +16,7 @@ scene('without a registry a value has its schema id, and with one it is decoded 
   await tab.lists('tr.record .value', ['schema 7, 6 B', 'schema 7, 7 B']);
   await tab.says('.drawer', 'Set console.schema_registry to decode them.');
 
-  const registry = createServer((_, response) => response.end(JSON.stringify({ schema: JSON.stringify(SCHEMA) }))).listen(0, '127.0.0.1').unref();
+  const registry = createServer((_, response) => response.end(JSON.stringify({ id: 7, schema: JSON.stringify(SCHEMA) }))).listen(0, '127.0.0.1').unref();
   await once(registry, 'listening');
   const own = await new Broker().start({ 'console.schema_registry': `http://127.0.0.1:${/** @type {import('node:net').AddressInfo} */ (registry.address()).port}` });
   await own.clients.send('framed', VALUES);
@@ -26,9 +26,22 @@ scene('without a registry a value has its schema id, and with one it is decoded 
   await tab.lists('tr.record .value', ['{"cents":42,"state":"SETTLED"}']);
   await tab.says('.drawer .bytes', /"cents": 42, "state": "SETTLED" } Avro, schema 7/);
   await inspect(tab, 'decoded', { picture: true });
-  await tab.click('Send again');
-  await tab.says('.drawer', 'Stored in partition 0');
-  assert.equal((await own.clients.read('framed'))[2].value, VALUES[0].value.toString('base64'));
+  await tab.click('Edit a copy', 'Send');
+  await tab.says('.dock .notice', 'offset 2');
+  tab.expectsRefusals = true;
+  await tab.page.locator('#value').fill('{"cents": 1, "state": "LOST"}');
+  await tab.click('Send');
+  await tab.says('.dock [role=alert]', 'the field state must be one of OPEN, SETTLED');
+  await inspect(tab, 'encoding', { picture: true });
+  await tab.page.locator('#value').fill('{"cents": 1, "state": "OPEN"}');
+  await tab.click('Send');
+  await tab.says('.dock .notice', 'offset 3');
+  await tab.click('Send a record');
+  await tab.choose('Schema');
+  await tab.page.locator('#value').fill('{"cents": 2, "state": "OPEN"}');
+  await tab.click('Send');
+  await tab.says('.dock .notice', 'offset 4');
+  assert.deepEqual((await own.clients.read('framed')).slice(2).map(({ value }) => Buffer.from(value ?? '', 'base64').toString('hex')), ['00000000075402', '00000000070200', '00000000070400']);
 });
 
 scene('the current view is downloaded in both formats', async (tab) => {

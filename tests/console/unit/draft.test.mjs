@@ -11,7 +11,7 @@ test('what is typed', () => {
 });
 
 test('adding a header to a copy leaves all else as it was', () => {
-  const copy = { key: { size: 0, text: '' }, value: { size: 2, text: '\r\n' }, headers: [{ name: 'a', value: { size: 6, text: '(null)' } }, { name: 'a', value: null }, { name: ' b:\n', value: { size: 1, text: ' ' } }] };
+  const copy = { partition: 0, key: { size: 0, text: '' }, value: { size: 2, text: '\r\n' }, headers: [{ name: 'a', value: { size: 6, text: '(null)' } }, { name: 'a', value: null }, { name: ' b:\n', value: { size: 1, text: ' ' } }] };
   const draft = draftOf(copy);
   const { key, value, headers } = recordOf({ ...draft, headers: `${draft.headers}\nc: d` }, copy);
   assert.deepEqual([key, value, headers], [{ text: '' }, { base64: 'DQo=' }, [...copy.headers, { name: 'c', value: { text: 'd' } }]]);

@@ -13,7 +13,7 @@ use crate::produce_consume::{json_lines, play, start};
 use crate::raw::batch::{Batch, Codec};
 use crate::scrub::flip_last_byte;
 
-fn export(broker: &TestBroker, query: &str) -> String {
+pub(crate) fn export(broker: &TestBroker, query: &str) -> String {
     let answer = broker.ask(&format!("GET /v1/topics/t/export?{query}"), &OWN, "");
     assert!(answer.status == 200 && answer.head.contains("attachment; filename=\"t."), "{}", answer.head);
     String::from_utf8(answer.bytes()).unwrap()

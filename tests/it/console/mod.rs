@@ -1,7 +1,7 @@
 //! Tests the console's port and JSON API. `tests/console` tests its pages in a browser.
 
 mod changes;
-mod export;
+pub(crate) mod export;
 mod groups;
 mod limits;
 mod port;
@@ -71,6 +71,6 @@ pub(crate) fn fields(object: &Value, names: &str) -> Value {
 }
 
 /// Returns the named field of each object in a list.
-fn column(objects: &Value, name: &str) -> Value {
+pub(crate) fn column(objects: &Value, name: &str) -> Value {
     list(objects).iter().map(|object| object[name].clone()).collect()
 }

@@ -29,6 +29,7 @@ fn answer(mut socket: TcpStream) {
         _ if !head.iter().any(|line| line.ends_with("Basic bWU6c2VjcmV0")) => (401, json!({})),
         "/api/schemas/ids/1" => (200, json!({"schema": ORDER, "references": [state(3)]})),
         "/api/subjects/a%2Fb/versions/3" => (200, json!({"schema": STATE})),
+        "/api/subjects/t-value/versions/latest" => (200, json!({"id": 1, "schema": ORDER, "references": [state(3)]})),
         "/api/schemas/ids/2" => (200, json!({"schema": "{"})),
         "/api/schemas/ids/3" => (200, json!({"schema": "x".repeat(600_000)})),
         "/api/schemas/ids/5" => (200, json!({"schema": r#""Holder""#, "references": [state(3), holder(1)]})),
@@ -115,6 +116,66 @@ fn values_are_shown_and_searched_decoded_and_a_bad_schema_costs_only_its_own() {
         json!([found.len(), found[0]["value"], found[0]["value_schema"]["decoded"]]),
         json!([1, "\0\0\0\0\x01\x02", {"state": "SHIPPED"}])
     );
+}
+
+#[test]
+fn json_is_encoded_and_an_edit_is_used_or_refused() {
+    let (url, _) = registry();
+    let broker = with_values(Some(&url), "secret");
+    let command = |line: &str, registry: &str, input: &str| {
+        let (stdin, mut writer) = std::io::pipe().unwrap();
+        writer.write_all(input.as_bytes()).unwrap();
+        drop(writer);
+        let mut command = oncelog(broker.dir().path());
+        command.args(format!("{line} --bootstrap {}", broker.address()).split(' '));
+        if !registry.is_empty() {
+            command
+                .env("ONCELOG_CONSOLE__SCHEMA_REGISTRY", registry)
+                .env("ONCELOG_CONSOLE__SCHEMA_REGISTRY_USER", "me");
+            command.env("ONCELOG_CONSOLE__SCHEMA_REGISTRY_PASSWORD", "secret");
+        }
+        let done = command.stdin(stdin).output().unwrap();
+        [done.stdout, done.stderr].map(|bytes| String::from_utf8(bytes).unwrap()).concat()
+    };
+    let newest = || broker.get("topics/t/records?limit=1")["items"][0]["value"].clone();
+    let export = command("consume t --json -n 1", &url, "");
+    let edited = export.replace("SHIPPED", "OPEN");
+    let unsigned = edited.replace("checksum", "other");
+    for (line, registry, input, said, last_byte) in [
+        ("produce t --value-subject t-value", &*url, r#"{"state":"OPEN"}"#, "wrote 1", 0),
+        ("produce t --value-subject t-value", &url, r#"{"state":"LOST"}"#, "line 1: the value cannot be encoded", 0),
+        ("produce t --value-subject other", &url, "{}", "does not have the subject other", 0),
+        ("produce t --json --value-subject t-value", &url, r#"{"value":{"state":"SHIPPED"}}"#, "wrote 1", 2),
+        ("produce t --json", "", &edited, "no schema registry is set", 2),
+        ("produce t --json", &url, &edited, "has an edited `decoded`", 0),
+        ("produce t --json", "", &export, "wrote 1", 2),
+        ("produce t --json", &url, &unsigned, "no checksum tells which is edited", 2),
+        (
+            "produce t --json --value-subject t-value",
+            &url,
+            &export.replace(r#""value":"#, r#""value":{"state":"OPEN"},"key":"#).replace(r#""key":null,"#, ""),
+            "wrote 1",
+            0,
+        ),
+        ("produce t --json --value-subject t-value", &url, &command("consume t --json -n 1", "", ""), "wrote 1", 2),
+        ("produce t --json", "", &unsigned, "without a checksum", 2),
+    ] {
+        let text = command(line, registry, input);
+        assert!(
+            text.contains(said) && newest()["text"] == format!("\0\0\0\0\x01{}", char::from(last_byte)),
+            "{line}: {text}"
+        );
+    }
+    assert!(command("consume t --where state=OPEN", "", "").contains("records could not be decoded"));
+    assert_eq!(command("consume t --from 6 --where state=OPEN", &url, "").lines().count(), 3);
+
+    let send =
+        |value: Value, status| broker.call("POST /v1/topics/t/records", &json!({"value": value}).to_string(), status);
+    send(serde_json::from_str(&newest().to_string().replace("SHIPPED", "OPEN")).unwrap(), 200);
+    assert_eq!(newest()["schema"]["decoded"]["text"], r#"{"state":"OPEN"}"#);
+    send(json!({"text": r#"{"state":"SHIPPED"}"#, "subject": "t-value"}), 200);
+    assert_eq!(newest()["text"], "\0\0\0\0\x01\x02");
+    assert!(send(json!({"text": "{}", "subject": "t-value"}), 400).to_string().contains("the field state is missing"));
 }
 
 #[test]

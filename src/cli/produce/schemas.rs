@@ -1,0 +1,134 @@
+//! Encodes keys and values with the schemas of a registry, and finds the edits of an export's decoded values.
+
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+
+use oncelog_client::Record;
+use oncelog_engine::SortedMap;
+use oncelog_payload::json_record::Decoded;
+use oncelog_payload::{Encoder, Registry, unframe};
+
+use crate::cli::broker::block_on;
+use crate::cli::consume::output::{Registered, SCHEMA_CACHE_BYTES};
+use crate::cli::table::warn;
+
+/// How many schemas of stored values are kept.
+const KEPT_SCHEMAS: usize = 16;
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub(super) struct SchemaArgs {
+    /// Read each value as JSON, and encode it with the latest schema of this subject; SUBJECT#Name selects a Protobuf message
+    #[arg(long, value_name = "SUBJECT", value_parser = NonEmptyStringValueParser::new())]
+    value_subject: Option<String>,
+    /// The same for each key
+    #[arg(long, value_name = "SUBJECT", value_parser = NonEmptyStringValueParser::new())]
+    key_subject: Option<String>,
+    /// The registry of those subjects, and of edited `decoded` fields (default: console.schema_registry)
+    #[arg(long, value_name = "URL", value_parser = oncelog_config::registry_url)]
+    pub(super) schema_registry: Option<String>,
+}
+
+pub(super) struct Schemas {
+    registry: Registered,
+    /// Those of the key and of the value.
+    of_subjects: [Option<Encoder>; 2],
+    of_ids: SortedMap<i32, Encoder>,
+    /// What standard error has been told.
+    told: Vec<&'static str>,
+}
+
+impl Schemas {
+    /// Loads the subjects, so that a wrong one fails before anything is created or written.
+    pub(super) fn load(args: &SchemaArgs, registry: Registered) -> Result<Self, String> {
+        let of_subject = |subject: &Option<String>| {
+            subject
+                .as_deref()
+                .map(|it| ask(&registry, async |registry| registry.encoder_of_subject(it).await))
+                .transpose()
+        };
+        let of_subjects = [of_subject(&args.key_subject)?, of_subject(&args.value_subject)?];
+        Ok(Self { registry, of_subjects, of_ids: SortedMap::new(), told: Vec::new() })
+    }
+
+    pub(super) fn encode(&mut self, record: &mut Record, decoded: [Option<Decoded>; 2]) -> Result<(), String> {
+        let fields = [("key", &mut record.key), ("value", &mut record.value)];
+        for (index, ((name, bytes), decoded)) in fields.into_iter().zip(decoded).enumerate() {
+            let encoded = self.encode_field(index, bytes, decoded.as_ref());
+            encoded.map_err(|why| format!("the {name} cannot be encoded: {why}"))?;
+        }
+        Ok(())
+    }
+
+    /// `index` is 0 for the key, and 1 for the value.
+    fn encode_field(
+        &mut self,
+        index: usize,
+        bytes: &mut Option<Vec<u8>>,
+        decoded: Option<&Decoded>,
+    ) -> Result<(), String> {
+        let has_subject = self.of_subjects.get(index).is_some_and(Option::is_some);
+        let mut json = None;
+        match decoded.map(|decoded| (decoded, decoded.is_edited)) {
+            None | Some((_, Some(false))) => {}
+            Some((decoded, Some(true))) if has_subject => json = Some(decoded.json.clone()),
+            Some((decoded, Some(true))) => {
+                *bytes = Some(self.encoder(decoded.schema_id)?.apply_edit(bytes.as_deref(), &decoded.json)?);
+                self.tell(
+                    "the input has an edited `decoded`, which is encoded and written instead of the stored bytes",
+                );
+            }
+            Some((decoded, None)) if matches!(self.registry, Registered::At(_)) => {
+                if Some(self.encoder(decoded.schema_id)?.apply_edit(bytes.as_deref(), &decoded.json)?) != *bytes {
+                    return Err(
+                        "its bytes and its `decoded` differ, and no checksum tells which is edited: export it again"
+                            .to_owned(),
+                    );
+                }
+            }
+            Some((_, None)) => self.tell(
+                "the input has `decoded` without a checksum, so only --schema-registry URL can find edits in it; the \
+                 stored bytes are written",
+            ),
+        }
+        let Some(stored) = bytes.as_deref().filter(|_| has_subject) else { return Ok(()) };
+        if let Some((id, _)) = unframe(stored).filter(|_| json.is_none()) {
+            json = Some(self.encoder(id)?.decode(stored)?);
+        }
+        let text = json.as_ref().map_or(stored, String::as_bytes);
+        *bytes =
+            self.of_subjects.get(index).and_then(Option::as_ref).map(|encoder| encoder.encode(text)).transpose()?;
+        Ok(())
+    }
+
+    fn encoder(&mut self, id: i32) -> Result<&Encoder, String> {
+        if !self.of_ids.contains_key(&id) {
+            let encoder = ask(&self.registry, async |registry| registry.encoder_of_id(id).await);
+            if self.of_ids.len() >= KEPT_SCHEMAS {
+                self.of_ids.clear();
+            }
+            self.of_ids.insert(id, encoder.map_err(|why| format!("it needs the schema {id}, but {why}"))?);
+        }
+        self.of_ids.get(&id).ok_or_else(|| format!("the schema {id} is not loaded"))
+    }
+
+    fn tell(&mut self, note: &'static str) {
+        if !self.told.contains(&note) {
+            self.told.push(note);
+            warn(note);
+        }
+    }
+}
+
+/// Runs a lookup on a runtime of its own, because the thread that reads the input has none.
+fn ask(
+    registry: &Registered,
+    look_up: impl AsyncFnOnce(&Registry) -> Result<Encoder, String>,
+) -> Result<Encoder, String> {
+    match registry {
+        Registered::At(settings) => block_on(async { look_up(&Registry::new(settings, SCHEMA_CACHE_BYTES)?).await })?,
+        Registered::Unknown(error) => Err(error.to_string()),
+        Registered::Absent | Registered::Unwanted => {
+            Err("no schema registry is set: pass --schema-registry URL".to_owned())
+        }
+    }
+}

@@ -1,0 +1,244 @@
+//! Encodes JSON as Avro. A union takes its value alone, or in an object that names its branch, as Avro's own JSON has it.
+
+use apache_avro::schema::{DecimalSchema, InnerDecimalSchema, NamesRef, RecordSchema, UuidSchema};
+use apache_avro::{Schema, Uuid};
+use prost::encoding::encode_varint;
+use serde_json::value::{RawValue, to_raw_value};
+
+use super::Place;
+use crate::avro::{DEFAULT_KEY, MAX_DECIMAL_BYTES, MAX_SCALE, Schemas};
+use crate::json::decimal;
+use crate::node::Node;
+
+type Written = Result<(), String>;
+
+pub(super) fn encode(schemas: &Schemas, json: &RawValue, place: &Place<'_>, out: &mut Vec<u8>) -> Written {
+    // Confluent's serializers write plain bytes without their length.
+    if matches!(schemas.main, Schema::Bytes) {
+        out.extend(place.bytes(json)?);
+        return Ok(());
+    }
+    let resolved = schemas.resolved().map_err(|error| error.to_string())?;
+    Walk { names: resolved.get_names(), is_default: false }.write(&schemas.main, json, place, out)
+}
+
+#[derive(Clone, Copy)]
+struct Walk<'a> {
+    names: &'a NamesRef<'a>,
+    /// In a schema's default, each character of a string stands for a byte.
+    is_default: bool,
+}
+
+impl<'a> Walk<'a> {
+    fn resolve(self, schema: &'a Schema) -> &'a Schema {
+        if let Schema::Ref { name } = schema { self.names.get(name).copied().unwrap_or(schema) } else { schema }
+    }
+
+    fn write(self, schema: &'a Schema, json: &RawValue, place: &Place<'_>, out: &mut Vec<u8>) -> Written {
+        let schema = self.resolve(schema);
+        if let Schema::Record(record) = schema {
+            return self.write_record(record, json, place, out);
+        } else if let Schema::Union(union) = schema {
+            return self.write_union(union.variants(), json, &place.within("")?, out);
+        } else if let Schema::Array(array) = schema {
+            let items = place.items(json)?;
+            begin_block(items.len(), out);
+            for (index, item) in items.iter().enumerate() {
+                self.write(&array.items, item, &place.within(&index.to_string())?, out)?;
+            }
+        } else if let Schema::Map(map) = schema {
+            let entries = place.fields(json)?;
+            begin_block(entries.len(), out);
+            for (name, value) in &entries {
+                put_bytes(name.as_bytes(), out);
+                self.write(&map.types, value, &place.within(name)?, out)?;
+            }
+        } else {
+            return self.write_plain(schema, json, place, out);
+        }
+        put_long(0, out);
+        Ok(())
+    }
+
+    fn write_record(self, record: &'a RecordSchema, json: &RawValue, place: &Place<'_>, out: &mut Vec<u8>) -> Written {
+        let given = place.fields(json)?;
+        if let Some((name, _)) = given.iter().find(|(name, _)| !record.lookup.contains_key(&**name)) {
+            return Err(place.within(name)?.wrong("is not in the schema"));
+        }
+        for field in &record.fields {
+            let place = place.within(&field.name)?;
+            if let Some((_, value)) = given.iter().find(|(name, _)| *name == field.name) {
+                self.write(&field.schema, value, &place, out)?;
+            } else {
+                let default = field.custom_attributes.get(DEFAULT_KEY).and_then(|it| to_raw_value(it).ok());
+                let default = default.ok_or_else(|| place.wrong("is missing, and has no default"))?;
+                Self { is_default: true, ..self }.write(&field.schema, &default, &place, out)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes the first branch that fits. If two records fit, their type is all that tells them apart, so it must be named.
+    fn write_union(self, branches: &'a [Schema], json: &RawValue, place: &Place<'_>, out: &mut Vec<u8>) -> Written {
+        let wrapped = if let Node::Object(mut fields) = place.read(json)? {
+            fields.pop().filter(|_| fields.is_empty())
+        } else {
+            None
+        };
+        let mut fitting = Vec::new();
+        let mut misfits = Vec::new();
+        for (index, branch) in (0..).zip(branches.iter().map(|branch| self.resolve(branch))) {
+            let name = name_of(branch);
+            let inner = wrapped.as_ref().filter(|(given, _)| *given == name).map(|(_, inner)| *inner);
+            let mut bytes = Vec::new();
+            put_long(index, &mut bytes);
+            match self.write(branch, inner.unwrap_or(json), place, &mut bytes) {
+                Ok(()) if inner.is_some() || self.is_default => {
+                    fitting = vec![(branch, bytes)];
+                    break;
+                }
+                Ok(()) => fitting.push((branch, bytes)),
+                Err(_) if matches!(branch, Schema::Null) => {}
+                Err(why) => misfits.push(why),
+            }
+        }
+        // These two round what the others keep.
+        fitting.sort_by_key(|(branch, _)| (matches!(branch, Schema::Float), matches!(branch, Schema::Double)));
+        match fitting.as_slice() {
+            [(first @ Schema::Record(_), _), (second @ Schema::Record(_), _), ..] => {
+                let [first, second] = [first, second].map(|branch| name_of(branch));
+                Err(place.wrong(&format!("fits both {first} and {second}: name its type, as in {{\"{first}\": …}}")))
+            }
+            [(_, bytes), ..] => {
+                out.extend(bytes);
+                Ok(())
+            }
+            [] if misfits.is_empty() => Err(place.needs("null")),
+            [] => Err(format!("{:.1000}", misfits.join(", or "))),
+        }
+    }
+
+    fn write_plain(self, schema: &Schema, json: &RawValue, place: &Place<'_>, out: &mut Vec<u8>) -> Written {
+        let int = || place.parsed::<i32>(json, "a whole number of 32 bits").map(i64::from);
+        let long = || place.parsed::<i64>(json, "a whole number of 64 bits");
+        let is_text = json.get().starts_with('"');
+        let time = |unit_ns: i128| {
+            let time_ns = if is_text { place.time(json)? } else { return long() };
+            let units = i64::try_from(time_ns / unit_ns).ok().filter(|_| time_ns % unit_ns == 0);
+            units.ok_or_else(|| place.wrong("is more precise than its type, or out of its range"))
+        };
+        match schema {
+            Schema::Null if json.get() == "null" => {}
+            Schema::Null => return Err(place.needs("null")),
+            Schema::Boolean => out.push(place.parsed::<bool>(json, "true or false")?.into()),
+            Schema::Date if is_text => {
+                let date = jiff::civil::Date::strptime("%Y-%m-%d", place.text(json)?);
+                let date = date.map_err(|_| place.needs("a date such as 2026-12-24"))?;
+                put_long(date.duration_since(jiff::civil::date(1970, 1, 1)).as_hours() / 24, out);
+            }
+            Schema::Int | Schema::TimeMillis | Schema::Date => put_long(int()?, out),
+            Schema::Long
+            | Schema::TimeMicros
+            | Schema::LocalTimestampMillis
+            | Schema::LocalTimestampMicros
+            | Schema::LocalTimestampNanos => put_long(long()?, out),
+            Schema::TimestampMillis => put_long(time(1_000_000)?, out),
+            Schema::TimestampMicros => put_long(time(1_000)?, out),
+            Schema::TimestampNanos => put_long(time(1)?, out),
+            Schema::Float => out.extend(place.float::<f32>(json)?.to_le_bytes()),
+            Schema::Double => out.extend(place.float::<f64>(json)?.to_le_bytes()),
+            Schema::String | Schema::Uuid(UuidSchema::String) => put_bytes(place.text(json)?.as_bytes(), out),
+            Schema::Enum(choices) => {
+                let symbol = place.text(json)?;
+                let found = (0..).zip(&choices.symbols).find(|(_, it)| **it == symbol);
+                put_long(
+                    found.ok_or_else(|| place.needs(&format!("one of {:.200}", choices.symbols.join(", "))))?.0,
+                    out,
+                );
+            }
+            Schema::Bytes
+            | Schema::BigDecimal
+            | Schema::Uuid(UuidSchema::Bytes)
+            | Schema::Decimal(DecimalSchema { inner: InnerDecimalSchema::Bytes, .. }) => {
+                put_bytes(&self.bytes_of(schema, json, place)?, out);
+            }
+            Schema::Fixed(fixed)
+            | Schema::Duration(fixed)
+            | Schema::Uuid(UuidSchema::Fixed(fixed))
+            | Schema::Decimal(DecimalSchema { inner: InnerDecimalSchema::Fixed(fixed), .. }) => {
+                let bytes = self.bytes_of(schema, json, place)?;
+                let is_short_decimal =
+                    matches!(schema, Schema::Decimal(_)) && (bytes.len()..=MAX_DECIMAL_BYTES).contains(&fixed.size);
+                if is_short_decimal {
+                    let sign = if bytes.first() >= Some(&0x80) { 0xff } else { 0 };
+                    out.extend(std::iter::repeat_n(sign, fixed.size - bytes.len()));
+                } else if bytes.len() != fixed.size {
+                    return Err(place.wrong(&format!("must have {} bytes", fixed.size)));
+                }
+                out.extend(bytes);
+            }
+            Schema::Ref { .. } | Schema::Record(_) | Schema::Union(_) | Schema::Array(_) | Schema::Map(_) => {
+                return Err(place.wrong("has a type that the schema does not define"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the bytes of a type that Avro stores as `bytes` or `fixed`.
+    fn bytes_of(self, schema: &Schema, json: &RawValue, place: &Place<'_>) -> Result<Vec<u8>, String> {
+        let decimal = || decimal(json.get().trim_matches('"')).ok_or_else(|| place.needs("a decimal"));
+        let mut bytes = Vec::new();
+        if self.is_default {
+            let bytes: Result<_, _> = place.text(json)?.chars().map(u8::try_from).collect();
+            return bytes.map_err(|_| place.wrong("has an invalid default"));
+        } else if let Schema::Decimal(DecimalSchema { precision, scale, .. }) = schema {
+            let number = decimal()?;
+            let scaled = number.with_scale((*scale as u64).min(MAX_SCALE).cast_signed());
+            if scaled != number || scaled.digits() > precision.get() as u64 || *scale as u64 > MAX_SCALE {
+                return Err(place.wrong(&format!("may have {precision} digits, {scale} of them after the point")));
+            }
+            bytes = scaled.as_bigint_and_scale().0.to_signed_bytes_be();
+        } else if let Schema::BigDecimal = schema {
+            let (digits, scale) = decimal()?.into_bigint_and_scale();
+            put_bytes(&digits.to_signed_bytes_be(), &mut bytes);
+            put_long(scale, &mut bytes);
+        } else if let Schema::Uuid(_) = schema {
+            bytes.extend(place.text(json)?.parse::<Uuid>().map_err(|_| place.needs("a UUID"))?.as_bytes());
+        } else if let Schema::Duration(_) = schema {
+            let given = place.fields(json)?;
+            for part in ["months", "days", "millis"] {
+                let found = given.iter().find(|(name, _)| name == part).filter(|_| given.len() == 3);
+                let (_, number) = found.ok_or_else(|| place.needs("an object with months, days and millis"))?;
+                bytes.extend(place.within(part)?.parsed::<u32>(number, "a whole number, 0 or more")?.to_le_bytes());
+            }
+        } else {
+            bytes = place.bytes(json)?;
+        }
+        Ok(bytes)
+    }
+}
+
+/// The name by which Avro's JSON chooses this branch of a union.
+fn name_of(branch: &Schema) -> String {
+    if let Some(name) = branch.name() {
+        return name.to_string();
+    }
+    let written = serde_json::to_value(branch).unwrap_or_default();
+    written.get("type").unwrap_or(&written).as_str().unwrap_or_default().to_owned()
+}
+
+fn put_long(number: i64, out: &mut Vec<u8>) {
+    encode_varint(((number << 1) ^ (number >> 63)).cast_unsigned(), out);
+}
+
+fn put_bytes(bytes: &[u8], out: &mut Vec<u8>) {
+    encode_varint(2 * bytes.len() as u64, out);
+    out.extend(bytes);
+}
+
+/// An empty list or map has no block, but only its end.
+fn begin_block(count: usize, out: &mut Vec<u8>) {
+    if count > 0 {
+        encode_varint(2 * count as u64, out);
+    }
+}

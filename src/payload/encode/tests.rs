@@ -1,0 +1,161 @@
+use serde_json::{Value, json};
+
+use super::Encoder;
+use crate::schema::{Parts, Purpose, Schema, Source};
+
+fn encoder(kind: &str, text: &str) -> Encoder {
+    let references = [Source { name: "id.json".to_owned(), text: r#"{"type": "integer", "minimum": 1}"#.to_owned() }];
+    let references = if kind == "JSON" { &references[..] } else { &[] };
+    let schema = Schema::parse(kind, text, references, Purpose::Writing, &mut Parts::default()).unwrap();
+    Encoder { id: 7, schema, message: None }
+}
+
+/// Each row has a value, and what it is decoded as or a part of its error.
+fn check(encoder: &Encoder, rows: &[(&str, Result<&str, &str>)]) {
+    for (given, expected) in rows {
+        match (encoder.encode(given.as_bytes()), expected) {
+            (Ok(bytes), Ok(json)) => {
+                assert_eq!(encoder.schema.decode(bytes.strip_prefix(b"\0\0\0\0\x07").unwrap()).unwrap(), *json);
+                assert_eq!(encoder.encode(json.as_bytes()).map(|again| again.len()), Ok(bytes.len()), "{json}");
+            }
+            (Err(why), Err(part)) => assert!(why.contains(part), "{given}: {why}"),
+            (result, _) => panic!("{given}: {result:?}"),
+        }
+    }
+}
+
+#[test]
+fn each_avro_type_is_encoded_as_it_is_decoded_or_refused_by_name() {
+    let logical = |kind: &str, name: &str| json!({"type": kind, "logicalType": name, "precision": 4, "scale": 2});
+    let fixed = |size: usize, name: &str| json!({"type": "fixed", "name": "F", "size": size, "logicalType": name, "precision": 4, "scale": 2});
+    let event = |name: &str| json!({"type": "record", "name": name, "fields": [{"name": "id", "type": "int"}]});
+    let rows: [(Value, &str, &str, &str); 17] = [
+        (json!("int"), "-2147483648", "2147483648", "x must be a whole number of 32 bits"),
+        (json!("long"), "9007199254740993", "1.5", "x must be a whole number of 64 bits"),
+        (json!("float"), "0.1", "1e39", "x must be a number in its range"),
+        (json!("double"), r#""NaN""#, r#""1""#, "x must be a number"),
+        (json!("boolean"), "true", "1", "x must be true or false"),
+        (json!("bytes"), r#""/wA=""#, r#""ü""#, "x must be bytes in base64"),
+        (json!(["null", "string"]), r#""Zoë""#, "1", "x must be a string"),
+        (json!({"type": "enum", "name": "E", "symbols": ["A", "B"]}), r#""B""#, r#""C""#, "x must be one of A, B"),
+        (json!({"type": "array", "items": "int"}), "[1,2]", "[1,null]", "x.1 must be"),
+        (json!({"type": "map", "values": "null"}), r#"{"a":null}"#, r#"{"a":null,"a":null}"#, "x.a is given twice"),
+        (logical("bytes", "decimal"), r#""-12.30""#, "1.234", "x may have 4 digits, 2 of them"),
+        (fixed(4, "decimal"), r#""-0.01""#, "100", "x may have 4 digits"),
+        (fixed(16, "uuid"), r#""00112233-4455-6677-8899-aabbccddeeff""#, r#""1""#, "x must be a UUID"),
+        (fixed(12, "duration"), r#"{"months":1,"days":2,"millis":3}"#, "{}", "x must be an object with months"),
+        (logical("int", "date"), r#""1969-12-31""#, r#""2026-12-24T23:00:00-08:00""#, "x must be a date"),
+        (
+            logical("long", "timestamp-millis"),
+            r#""9999-12-31T23:59:59.999Z""#,
+            r#""2026-12-24T18:00:00.0001Z""#,
+            "x is more precise",
+        ),
+        (json!(["null", event("A")]), r#"{"id":1}"#, r#"{"id":1,"di":2}"#, "x.di is not in the schema"),
+    ];
+    let holder = |kind: Value, default: Value| {
+        let mut field = json!({"name": "x", "type": kind, "default": default});
+        field.as_object_mut().unwrap().retain(|_, it| !it.is_null());
+        encoder("AVRO", &json!({"type": "record", "name": "R", "fields": [field]}).to_string())
+    };
+    for (kind, right, wrong, why) in rows {
+        let [right, wrong] = [right, wrong].map(|json| format!(r#"{{"x":{json}}}"#));
+        check(&holder(kind, Value::Null), &[(&right, Ok(&right)), (&wrong, Err(why)), ("{}", Err("x is missing"))]);
+    }
+    check(&holder(json!("bytes"), json!("ÿ")), &[("{}", Ok(r#"{"x":"/w=="}"#))]);
+    check(&holder(json!(["null", "long"]), Value::Null), &[(r#"{"x":{"long":5}}"#, Ok(r#"{"x":5}"#))]);
+    check(
+        &encoder("AVRO", r#""string""#),
+        &[("471", Ok(r#""471""#)), ("a b", Ok(r#""a b""#)), ("{a", Err("not JSON"))],
+    );
+    let wide = holder(json!(["float", "double", "int", "long"]), Value::Null);
+    check(&wide, &[r#"{"x":9007199254740993}"#, r#"{"x":0.123456789012345}"#].map(|json| (json, Ok(json))));
+    let long = wide.encode(br#"{"x":{"long":1}}"#).unwrap();
+    assert!(wide.apply_edit(Some(&long), r#"{"x":2}"#).unwrap_err().contains("the branch of a union"));
+    let events = holder(json!([event("A"), event("B")]), Value::Null);
+    assert!(events.encode(br#"{"x":{"id":1}}"#).unwrap_err().contains("x fits both A and B"));
+    assert_eq!(events.encode(br#"{"x":{"B":{"id":1}}}"#).unwrap()[5..], [2, 2]);
+}
+
+#[test]
+fn a_schema_cannot_make_the_work_endless() {
+    let endless = r#"{"type": "record", "name": "R", "fields": [{"name": "a", "type": "R", "default": {}}]}"#;
+    check(&encoder("AVRO", endless), &[("{}", Err("too many steps"))]);
+    check(&encoder("JSON", r##"{"not": {"$ref": "#"}}"##), &[("{}", Err("too many steps"))]);
+    check(&encoder("JSON", "{}"), &[(&format!("{}{}", "[".repeat(9_999), "]".repeat(9_999)), Err("nested deeper"))]);
+}
+
+const SHOP: &str = r#"syntax = "proto3"; import "google/protobuf/timestamp.proto";
+    message Order { int64 order_id = 1; enum State { OPEN = 0; PAID = 1; } State state = 2; map<int32, Item> items = 3;
+                    oneof pay { string card = 4; bytes token = 5; } google.protobuf.Timestamp at = 6; }
+    message Item { repeated uint32 sizes = 1; }"#;
+
+#[test]
+fn protobuf_is_encoded_as_it_is_decoded_or_refused_by_name() {
+    let full =
+        r#"{"order_id":-1,"state":"PAID","items":{"2":{"sizes":[3]}},"token":"/w==","at":"1969-12-31T23:59:59.5Z"}"#;
+    check(
+        &encoder("PROTOBUF", SHOP),
+        &[
+            (full, Ok(full)),
+            (r#"{"orderId":"5","card":null}"#, Ok(r#"{"order_id":5,"state":"OPEN","items":{}}"#)),
+            (r#"{"state":"LOST"}"#, Err("state must be one of OPEN, PAID")),
+            (r#"{"items":{"2":{"sizes":[-3]}}}"#, Err("items.2.sizes.0 must be an unsigned")),
+            (r#"{"card":"","token":""}"#, Err("token cannot be set together with card")),
+            (r#"{"id":1}"#, Err("id is not in the schema")),
+        ],
+    );
+    check(&encoder("PROTOBUF", "message M { required int32 a = 1; }"), &[("{}", Err("a is missing"))]);
+}
+
+#[test]
+fn an_edit_keeps_the_message_and_no_edit_keeps_the_bytes() {
+    let shop = encoder("PROTOBUF", SHOP);
+    let item =
+        Encoder { message: Some("Item".to_owned()), ..encoder("PROTOBUF", SHOP) }.encode(br#"{"sizes":[1]}"#).unwrap();
+    assert_eq!(item[5..], [2, 2, 10, 1, 1]);
+    assert_eq!(shop.apply_edit(Some(&item), r#"{"sizes":[2]}"#).unwrap()[5..], [2, 2, 10, 1, 2]);
+    let unpacked = b"\0\0\0\0\x07\x02\x02\x08\x01";
+    assert_eq!(shop.apply_edit(Some(unpacked), r#"{ "sizes": [1.0] }"#).unwrap(), unpacked);
+    let edited = encoder("JSON", "{}").apply_edit(Some(b"\0\0\0\0\x071.000000000000000001"), "1.000000000000000009");
+    assert!(edited.unwrap().ends_with(b"9"));
+    assert!(shop.apply_edit(None, "{}").unwrap_err().contains("lack the schema id 7"));
+}
+
+#[test]
+fn each_keyword_of_json_schema_refuses_by_name() {
+    for (rule, right, wrong, why) in [
+        (json!({"type": ["integer", "null"]}), "1.0", "1.5", "x must have the type"),
+        (json!({"$ref": "id.json"}), "1", "0", "x must be at least 1"),
+        (json!({"$ref": "#/$defs/small"}), "9007199254740992", "9007199254740993", "x must be less than"),
+        (json!({"maximum": 1, "exclusiveMaximum": true}), "0", "1", "x must be less than 1"),
+        (json!({"multipleOf": 0.01}), "19.99", "0.001", "x must be a multiple of 0.01"),
+        (json!({"enum": [1, {"a": "ü"}]}), r#"{"a":"ü"}"#, "2", "x must be one of"),
+        (json!({"maxLength": 1, "pattern": "^[äö]"}), r#""ä""#, r#""a""#, "x must match"),
+        (json!({"prefixItems": [true], "items": {"const": 2}}), "[1,2]", "[1,3]", "x.1 must be one of [2]"),
+        (json!({"uniqueItems": true}), "[1,2]", "[1,1.0]", "x.1 repeats"),
+        (json!({"contains": {"const": 2}, "minItems": 1}), "[1,2]", "[1]", "x lacks the element"),
+        (json!({"required": ["a"]}), r#"{"a":1}"#, "{}", "x.a is missing"),
+        (json!({"dependencies": {"a": ["b"]}}), "{}", r#"{"a":1}"#, "x.b is missing"),
+        (
+            json!({"patternProperties": {"^a": {}}, "additionalProperties": false}),
+            r#"{"ab":1}"#,
+            r#"{"b":1}"#,
+            "x.b is not allowed",
+        ),
+        (json!({"oneOf": [{"minimum": 1}, {"maximum": 2}]}), "3", "2", "x fits more than one"),
+        (json!({"anyOf": [{"type": "null"}, {"type": "string"}]}), "null", "2", "x must have the type \"string\""),
+        (json!({"if": {"const": 1}, "else": {"not": {"const": 2}}}), "3", "2", "x is excluded"),
+        (
+            json!({"not": {"items": {"unevaluatedItems": false}, "type": "array"}}),
+            "1",
+            "[1]",
+            "cannot check the keyword",
+        ),
+    ] {
+        let schema =
+            json!({"properties": {"x": rule}, "$defs": {"small": {"exclusiveMaximum": 9_007_199_254_740_993_u64}}});
+        let [right, wrong] = [right, wrong].map(|json| format!(r#"{{"x":{json}}}"#));
+        check(&encoder("JSON", &schema.to_string()), &[(&right, Ok(&right)), (&wrong, Err(why))]);
+    }
+}

@@ -1,0 +1,140 @@
+//! Finds records and acts on them, with the commands and the console's routes.
+
+use serde_json::json;
+
+use crate::broker::TestBroker;
+use crate::commands::{ask, refused, told, told_json};
+use crate::console::column;
+use crate::process::child::output_of;
+use crate::produce_consume::{json_lines, play, start};
+use crate::raw::txn::Member;
+
+/// Runs a command with input, and returns its standard error.
+fn notes(broker: &TestBroker, line: &str, input: &str) -> String {
+    String::from_utf8(output_of(start(broker, line, input)).stderr).unwrap()
+}
+
+#[test]
+fn consume_the_console_and_its_download_find_the_same_records() {
+    let broker = TestBroker::start();
+    let now_ms = oncelog_clock::Clock::system().now().wall_ms;
+    let values =
+        [r#"{"id": 471, "name": "M\u00fcller"}"#, r#"{"id":4711,"name":"Müller"}"#, r#"{"id": 471, "a": NaN}"#];
+    let records = values.iter().zip(["k", "k1", "k"]).zip(0..);
+    let input: Vec<_> =
+        records.map(|((value, key), n)| json!({"key": key, "value": value, "ts": now_ms + n}).to_string()).collect();
+    assert_eq!(notes(&broker, "produce t --json", &input.join("\n")), "");
+    let until = jiff::Timestamp::from_millisecond(now_ms + 1).unwrap();
+    for (flags, query, offsets, unparsed) in [
+        ("--search MÜLLER".to_owned(), "search=M%C3%9CLLER".to_owned(), json!([0, 1]), false),
+        ("--key k".to_owned(), "key=k".to_owned(), json!([0, 2]), false),
+        ("--where id=471".to_owned(), "where=id=471".to_owned(), json!([0]), true),
+        (
+            "--where name=Müller --where id=4711".to_owned(),
+            "where=name=M%C3%BCller&where=id=4711".to_owned(),
+            json!([1]),
+            false,
+        ),
+        (format!("--until {until}"), format!("until_unix_ms={}", now_ms + 1), json!([0, 1]), false),
+    ] {
+        let said = ask(broker.address(), &format!("consume t --json {flags}"));
+        assert_eq!(column(&json!(json_lines(&said.stdout)), "offset"), offsets, "{flags}");
+        assert_eq!(said.stderr.contains("1 record could not be searched"), unparsed, "{said:?}");
+        let page = broker.get(&format!("topics/t/records?from=oldest&{query}"));
+        assert_eq!((column(&page["items"], "offset"), page["scan"]["unparsed"] == 1), (offsets, unparsed), "{query}");
+        assert_eq!(crate::console::export::export(&broker, &query), said.stdout, "{query}");
+    }
+    broker.call("GET /v1/topics/t/records?where=id", "", 400);
+    assert_eq!(notes(&broker, "produce u --key k1", "paid\n"), "");
+    let mut found: Vec<_> = told(&broker, "consume t u t --key k1").lines().map(str::to_owned).collect();
+    found.sort();
+    assert_eq!(found, [format!("t: {}", values[1]), "u: paid".to_owned()]);
+    refused(&broker, "consume t c", &["no topic \"c\""]);
+}
+
+#[test]
+fn rows_are_in_order_from_a_time_within_the_batches() {
+    let broker = TestBroker::start();
+    told(&broker, "topic create t --partitions 3 --config retention.ms=-1");
+    let input: Vec<_> = (0..30).map(|n| json!({"value": n, "ts": n, "partition": n * 2 % 3}).to_string()).collect();
+    assert_eq!(notes(&broker, "produce t --json --keep-partitions", &input.join("\n")), "");
+    for (query, times) in [("from=time:13", [13, 14, 15, 16]), ("until_unix_ms=13", [13, 12, 11, 10])] {
+        assert_eq!(
+            column(&broker.get(&format!("topics/t/records?limit=4&{query}"))["items"], "timestamp_unix_ms"),
+            json!(times)
+        );
+    }
+}
+
+#[test]
+fn a_shift_moves_one_partition_and_shows_what_it_skips() {
+    let broker = TestBroker::start();
+    told(&broker, "topic create t --partitions 2");
+    assert_eq!(notes(&broker, "produce t -p 0 -K :", "a:good\nb:poison\n"), "");
+    assert_eq!(notes(&broker, "produce t -p 0 --transactional-id x --abort", "aborted\n"), "");
+    assert_eq!(notes(&broker, "produce t -p 0", &"later\n".repeat(9)), "");
+    refused(&broker, "group reset g --topic t:0 --shift-by 1", &["no offset to shift in t-0"]);
+    for (part, offset) in [(0, 1), (1, 0)] {
+        assert_eq!(broker.connect().offset_commit("g", &Member::default(), "t", part, offset), 0);
+    }
+    let shown = told(&broker, "group reset g --to-latest --dry-run");
+    assert!(shown.contains("and up to 5 more in t-0") && !shown.contains("aborted"), "{shown}");
+    assert_eq!(
+        told(&broker, "group reset g --topic t:0 --shift-by 1"),
+        "PARTITION  FROM  TO\nt-0        1     2\n\nthe group skips these records:\n\
+         PARTITION  OFFSET  KEY  VALUE\nt-0        1       b    poison\n\nthe offsets are reset\n"
+    );
+    assert!(told(&broker, "group reset g --topic t:0 --shift-by 1").contains("its next record is at offset 4"));
+    assert_eq!(column(&told_json(&broker, "group reset g --shift-by -9"), "to"), json!([0, 0]));
+    assert_eq!(column(&told_json(&broker, "group reset g --shift-by 99"), "to"), json!([13, 0]));
+}
+
+#[test]
+fn old_records_get_a_warning_or_new_timestamps() {
+    let broker = TestBroker::start();
+    told(&broker, "topic create kept --config cleanup.policy=compact");
+    let old = r#"{"key":"k","value":"old","ts":1000}"#;
+    for (line, is_warned) in
+        [("produce t --json", true), ("produce t --json --new-timestamps", false), ("produce kept --json", false)]
+    {
+        assert_eq!(notes(&broker, line, old).contains("--new-timestamps"), is_warned, "{line}");
+    }
+    assert_eq!(notes(&broker, "produce t --json", r#"{"value":"moon","ts":-14182940000}"#), "");
+    let times = column(&json!(json_lines(&told(&broker, "consume t --json"))), "timestamp_unix_ms");
+    assert!(times[0] == 1_000 && times[1].as_i64() > Some(1 << 40) && times[2] == -14_182_940_000_i64, "{times}");
+    assert!(!notes(&broker, "produce t --json", "{value}").contains("kcat"));
+}
+
+#[test]
+fn records_are_deleted_before_an_offset() {
+    let steps = [
+        ("topic create t --partitions 2", "", 0, "topic t is created\n"),
+        ("produce t -p 1", "a\nb\nc\n", 0, "wrote 3 records in topic t\n"),
+        ("topic delete-records t --before 2", "", 1, "pass --partition N"),
+        ("topic delete-records t --before 4 -p 1", "", 1, "beyond the end of the log"),
+        ("topic delete-records t --before 2 -p 1", "", 0, "t-1 now starts at offset 2\n"),
+        ("consume t", "", 0, "c\n"),
+        ("topic delete-records t --all", "", 0, "t-0 now starts at offset 0\nt-1 now starts at offset 3\n"),
+        ("topic create kept --config cleanup.policy=compact", "", 0, "topic kept is created\n"),
+        ("topic delete-records kept --all", "", 1, "cleanup.policy must include delete"),
+    ];
+    play(&TestBroker::start(), &steps);
+}
+
+#[test]
+fn states_have_both_spellings_and_small_topics_are_counted_at_once() {
+    let mut broker = TestBroker::start();
+    assert_eq!(notes(&broker, "produce t --transactional-id x --abort", "a\nb\n"), "");
+    for state in ["aborted", "CompleteAbort"] {
+        assert!(
+            crate::operators::txn(broker.admin(), &["list", "--state", state]).1.contains("aborted (CompleteAbort)")
+        );
+    }
+    let (_, shown) = crate::operators::txn(broker.admin(), &["show", "x"]);
+    assert!(shown.contains("last abort") && !shown.contains("groups") && !shown.contains("taken from"), "{shown}");
+    let (_, help) = crate::operators::txn(broker.admin(), &["show", "--help"]);
+    assert!(help.contains("--prefix") && !help.contains("--state") && !help.contains("--longer-than"), "{help}");
+    broker.stop();
+    broker.start_again(|_| {});
+    assert_eq!(broker.get("topics?prefix=t")["items"][0]["aborted_records"], 2);
+}
