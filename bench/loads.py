@@ -20,10 +20,14 @@ STEADY = {
     "wide": "-producers 4 -rate 40 -records 400 -size 200 -span 100 -readers 1 -partitions 400 steady",
     "beside-bulk": f"{_ORDERS} -partitions 12 steady",
     "beside-keyed": f"{_ORDERS} -partitions 12 steady",
+    "beside-expiry": f"{_ORDERS} -partitions 12 steady",
 }
 NEIGHBORS = {
     "beside-bulk": "-rate 30 -partitions 4 flow",
     "beside-keyed": "-rate 20 -partitions 100 flow",
+    "beside-expiry": "-rate 30 -partitions 1 -expire flow",
 }
+# The first segment of 1 GiB is full after 36 s.
+LEAST_SECONDS = {"beside-expiry": 45}
 
 LOADS = SATURATED | STEADY

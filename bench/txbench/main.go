@@ -47,6 +47,7 @@ var (
 	span       = flag.Int("span", 2, "partitions of a transaction")
 	size       = flag.Int("size", 1024, "bytes of a record's value")
 	rate       = flag.Float64("rate", 100, "steady: transactions a second of all producers; flow: MB a second")
+	expire     = flag.Bool("expire", false, "flow: deletes the written records every second")
 	warm       = flag.Int("warm", 0, "seconds of the same load before the measured time")
 	seconds    = flag.Int("seconds", 10, "the measured time")
 	pid        = flag.Int("pid", 0, "the broker's process, for its CPU time")

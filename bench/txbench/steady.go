@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -121,6 +122,9 @@ func flow() figures {
 		check(err)
 		acknowledged.Add(int64(*size))
 	}
+	if *expire {
+		go deleteWritten(wanted, name)
+	}
 	value := payload()
 	began := time.Now()
 	for sent := 0; wanted.Err() == nil; time.Sleep(10 * time.Millisecond) {
@@ -130,4 +134,12 @@ func flow() figures {
 		}
 	}
 	return figures{"neighbor_mb_per_s": float64(acknowledged.Load()) / 1e6 / time.Since(began).Seconds()}
+}
+
+// deleteWritten lets each segment expire as soon as it is full. Retention would wait for the broker's next check.
+func deleteWritten(wanted context.Context, name string) {
+	admin := kadm.NewClient(newClient())
+	for ; wanted.Err() == nil; time.Sleep(time.Second) {
+		check(must(admin.DeleteRecords(ctx, must(admin.ListEndOffsets(ctx, name)).Offsets())).Error())
+	}
 }
