@@ -285,7 +285,7 @@ fn start_owners(
     let coordinator = Coordinator::new(state, store, settings, events).with_faults(faults.clone());
     let mut threads = Threads::spawn(coordinator, config, &clock, &router)?;
     let mirror = leadership.as_ref().map(|leadership| Arc::clone(leadership.writer.mirror()));
-    threads.spawn_sleepers(config, &clock, disk, mirror)?;
+    threads.spawn_sleepers(config, &clock, disk, Arc::clone(&space), mirror)?;
     threads.spawn_space_monitor(space, &clock)?;
     let cluster_id = boot.cluster_id;
     let incarnation = boot.starts.current();

@@ -15,6 +15,7 @@ use oncelog_config::Config;
 use oncelog_runtime::background::compaction::cleaner::Cleaner;
 use oncelog_runtime::background::damage_watcher::DamageWatcher;
 use oncelog_runtime::background::disk_space::SpaceMonitor;
+use oncelog_runtime::background::reclaiming;
 use oncelog_runtime::background::retention::{self};
 use oncelog_runtime::background::scrubber::Scrubber;
 use oncelog_runtime::cluster::transfers;
@@ -101,12 +102,13 @@ impl Threads {
         Ok(Self { router, rounds, coordinator, store, journal, pools, sweeper, sweeps, sleepers, space_monitor: None })
     }
 
-    /// Starts the cleaner, the scrubber and the watcher of damage.
+    /// Starts the cleaner, the reclaimer, the scrubber and the watcher of damage.
     pub(super) fn spawn_sleepers(
         &mut self,
         config: &Config,
         clock: &Clock,
         disk: Arc<dyn Disk>,
+        space: Arc<Space>,
         mirror: Option<Arc<Mirror>>,
     ) -> Result<(), StartError> {
         let sleeper = || {
@@ -120,6 +122,15 @@ impl Threads {
         let began_mono_ms = clock.now().mono_ms;
         let cleaner = Cleaner::new(config, Arc::clone(&self.router), waits);
         self.sleepers.push((sender, thread("cleaner", move || cleaner.run(began_mono_ms))?));
+        if let Some(reclaimer) = disk.reclaimer() {
+            let (sender, waits) = sleeper();
+            let woken = sender.clone();
+            reclaimer.start(Box::new(move || drop(woken.send(SweepMessage::Wake))));
+            let disk = Arc::clone(&disk);
+            let router = Arc::clone(&self.router);
+            self.sleepers
+                .push((sender, thread("reclaimer", move || reclaiming::run(&*disk, &space, &router, &waits))?));
+        }
         let (sender, waits) = sleeper();
         let scrubber = Scrubber::new(config.storage.clone(), disk, mirror, Arc::clone(&self.router), waits);
         self.sleepers.push((sender, thread("scrubber", move || scrubber.run())?));

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use oncelog_engine::known_bugs::{Bug, is_in};
 
 use super::Sizes;
+use super::reclaim::Reclaimer;
 
 /// What a large append still needs in order to be durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,6 +33,15 @@ pub enum Appends {
     /// Batches outside transactions, and nothing else.
     Plain,
     Other,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Users {
+    None,
+    /// It has no name, but other handles.
+    Readers,
+    /// It may have a name, as in a backup.
+    Links,
 }
 
 /// An open file. It has no cursor, so threads can share it.
@@ -78,6 +88,11 @@ pub trait File: Send + Sync {
     }
 
     fn size(&self) -> io::Result<u64>;
+
+    /// Tells who else has this segment.
+    fn users(&self) -> io::Result<Users> {
+        Ok(Users::Links)
+    }
 
     /// Shortens the file, or extends it with zeros.
     fn truncate(&self, size: u64) -> io::Result<()>;
@@ -168,6 +183,11 @@ pub trait Disk: Send + Sync {
 
     /// Removes a file. Open handles can still read it.
     fn remove(&self, path: &Path) -> io::Result<()>;
+
+    /// Without one, the space of a removed segment is freed at once.
+    fn reclaimer(&self) -> Option<&Reclaimer> {
+        None
+    }
 
     /// Creates a directory whose parent exists. Fails with `AlreadyExists` if the name is taken.
     fn create_dir(&self, path: &Path) -> io::Result<()>;

@@ -236,6 +236,10 @@ impl FaultyDisk {
 }
 
 impl Disk for FaultyDisk {
+    fn reclaimer(&self) -> Option<&super::reclaim::Reclaimer> {
+        self.inner.reclaimer()
+    }
+
     fn sizes(&self) -> Sizes {
         self.inner.sizes()
     }
@@ -357,6 +361,10 @@ struct FaultyFile {
 }
 
 impl File for FaultyFile {
+    fn users(&self) -> io::Result<super::disk::Users> {
+        self.inner.users()
+    }
+
     fn flush_route(&self, end: u64, appends: super::disk::Appends) -> super::disk::FlushRoute {
         self.inner.flush_route(end, appends)
     }

@@ -21,6 +21,7 @@ pub mod meta;
 pub mod names;
 pub mod os_disk;
 pub mod parallel;
+pub mod reclaim;
 pub mod restored;
 pub mod scrub_position;
 mod sizes;

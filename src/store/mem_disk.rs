@@ -34,9 +34,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
+use oncelog_engine::SortedMap;
+
 use crate::Sizes;
-use crate::disk::{Disk, File, SyncAll};
+use crate::disk::{Disk, File, SyncAll, Users};
 use crate::faults::{DiskFaults, Operation};
+use crate::reclaim::Reclaimer;
 use file::FileNode;
 use power::Choice;
 pub use power::Power;
@@ -68,13 +71,21 @@ pub struct MemDisk {
     sync_all: Arc<SyncAll>,
     /// The number of power cuts so far, which serves as the boot id.
     boots: u64,
-    sizes: Option<Sizes>,
+    sizes: Option<Arc<Sizes>>,
     is_like_smb: bool,
+    open: Arc<OpenFiles>,
+}
+
+#[derive(Default)]
+struct OpenFiles {
+    reclaimer: Reclaimer,
+    /// Each handle has a clone of its file's entry.
+    handles: Mutex<SortedMap<usize, Arc<()>>>,
 }
 
 impl MemDisk {
     pub fn with_sizes(sizes: Sizes) -> Self {
-        Self { sizes: Some(sizes), ..Self::default() }
+        Self { sizes: Some(Arc::new(sizes)), ..Self::default() }
     }
 
     /// Returns a disk that says that it cannot replace open files.
@@ -118,7 +129,7 @@ impl MemDisk {
             tree: Arc::new(Mutex::new(tree)),
             capacity: self.capacity.clone(),
             boots: self.boots,
-            sizes: self.sizes,
+            sizes: self.sizes.clone(),
             ..Self::default()
         }
     }
@@ -167,13 +178,14 @@ impl MemDisk {
         let path = path.to_path_buf();
         let faults = self.faults.clone();
         let power = self.power.clone();
-        Arc::new(MemFile { tree, node, path, faults, power, capacity })
+        let handles = Arc::clone(self.open.handles.lock().entry(node).or_default());
+        Arc::new(MemFile { tree, node, path, faults, power, capacity, handles })
     }
 }
 
 impl Disk for MemDisk {
     fn sizes(&self) -> Sizes {
-        self.sizes.unwrap_or(Sizes { threads: 1, ..Sizes::REAL })
+        self.sizes.as_deref().copied().unwrap_or(Sizes { threads: 1, ..Sizes::REAL })
     }
 
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
@@ -223,6 +235,10 @@ impl Disk for MemDisk {
         let mut tree = self.tree.lock();
         tree.file_at(path)?;
         tree.unlink(path)
+    }
+
+    fn reclaimer(&self) -> Option<&Reclaimer> {
+        Some(&self.open.reclaimer)
     }
 
     fn create_dir(&self, path: &Path) -> io::Result<()> {
@@ -333,6 +349,7 @@ struct MemFile {
     faults: DiskFaults,
     power: Power,
     capacity: Capacity,
+    handles: Arc<()>,
 }
 
 impl MemFile {
@@ -391,6 +408,15 @@ impl File for MemFile {
     fn size(&self) -> io::Result<u64> {
         self.faults.check(Operation::Stat, &self.path)?;
         self.with(|file| size_of(&file.live))
+    }
+
+    /// This disk has no hard links.
+    fn users(&self) -> io::Result<Users> {
+        Ok(match Arc::strong_count(&self.handles) {
+            _ if self.tree.lock().file_at(&self.path).is_ok_and(|node| node == self.node) => Users::Links,
+            2 => Users::None,
+            _ => Users::Readers,
+        })
     }
 
     fn truncate(&self, size: u64) -> io::Result<()> {

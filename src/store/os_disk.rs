@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock, OnceLock};
 
 use nix::sys::resource::{UsageWho, getrusage};
-use rustix::fs::{Advice, AtFlags, Dir, Mode, OFlags, Stat, StatxFlags};
+use rustix::fs::{Advice, AtFlags, Dir, FlockOperation, Mode, OFlags, Stat, StatxFlags};
 use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
 use rustix::process::{Resource, getrlimit};
 
 use crate::Sizes;
-use crate::disk::{Disk, File, SyncAll, write_and_sync};
+use crate::disk::{Disk, File, SyncAll, Users, write_and_sync};
+use crate::reclaim::{Reclaimer, is_segment};
 
 /// The limit on slices per system call (`IOV_MAX`).
 const MAX_SLICES: usize = 1024;
@@ -27,6 +28,7 @@ pub struct OsDisk {
     file_system: Option<i128>,
     sync_all: SyncAll,
     open_logs: usize,
+    reclaimer: Reclaimer,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,6 +56,7 @@ impl OsDisk {
             sync_all: SyncAll::default(),
             // The other half is for connections and all other files.
             open_logs: open_files_limit() / 2,
+            reclaimer: Reclaimer::default(),
         })
     }
 
@@ -93,6 +96,11 @@ impl OsDisk {
         self.file_system.is_some_and(|found| SMB.contains(&found))
     }
 
+    /// Whether locks, counts of links and files without a name can be relied on.
+    fn is_local(&self) -> bool {
+        self.file_system.is_some_and(|found| [EXT4, XFS, BTRFS, ZFS, TMPFS, OVERLAY].contains(&found))
+    }
+
     fn stat(&self, path: &Path) -> Result<Stat, Errno> {
         rustix::fs::statat(&self.root_fd, within(path), AtFlags::empty())
     }
@@ -115,10 +123,16 @@ impl OsDisk {
         let open = |flags| retry_on_intr(|| rustix::fs::openat(&self.root_fd, path, flags | OFlags::CLOEXEC, mode));
         // A read that updates the access time waits for the file system's journal, and therefore for flushes. Only a
         // file's owner may use `O_NOATIME`.
-        let fd = match open(flags | OFlags::NOATIME) {
-            Err(Errno::PERM) => open(flags)?,
-            opened => opened?,
+        let open = || match open(flags | OFlags::NOATIME) {
+            Err(Errno::PERM) => open(flags),
+            opened => opened,
         };
+        let mut fd = open()?;
+        // A segment that has lost its name before it was locked may be shortened already.
+        if is_segment(path) && self.is_local() && !lock_as_reader(&fd)? {
+            fd = open()?;
+            lock_as_reader(&fd)?;
+        }
         Ok(Arc::new(OsFile {
             fd,
             direct: OnceLock::new(),
@@ -181,6 +195,10 @@ impl Disk for OsDisk {
 
     fn remove(&self, path: &Path) -> io::Result<()> {
         Ok(rustix::fs::unlinkat(&self.root_fd, path, AtFlags::empty())?)
+    }
+
+    fn reclaimer(&self) -> Option<&Reclaimer> {
+        self.is_local().then_some(&self.reclaimer)
     }
 
     fn create_dir(&self, path: &Path) -> io::Result<()> {
@@ -266,6 +284,10 @@ impl Disk for OsDisk {
 
 const EXT4: i128 = 0xEF53;
 const XFS: i128 = 0x5846_5342;
+const BTRFS: i128 = 0x9123_683E;
+const ZFS: i128 = 0x2FC1_2FC1;
+const TMPFS: i128 = 0x0102_1994;
+const OVERLAY: i128 = 0x794C_7630;
 const NFS: i128 = 0x6969;
 const SMB: [i128; 2] = [0xFF53_4D42, 0xFE53_4D42];
 
@@ -281,6 +303,15 @@ pub fn is_on_network(root: &Path) -> bool {
 
 pub(crate) fn is_on_smb(root: &Path) -> bool {
     OsDisk::existing(root).is_ok_and(|disk| disk.is_smb())
+}
+
+/// Keeps the broker's reclaimer from shortening a segment, from whichever process. Returns whether it still has a name.
+fn lock_as_reader(fd: &OwnedFd) -> io::Result<bool> {
+    if let Err(error) = rustix::fs::flock(fd, FlockOperation::NonBlockingLockShared) {
+        // Another program's lock is no reason to refuse a read.
+        tracing::debug!(%error, "a segment is opened without a lock");
+    }
+    Ok(rustix::fs::fstat(fd)?.st_nlink > 0)
 }
 
 fn file_system(fd: &OwnedFd) -> Option<i128> {
@@ -419,6 +450,16 @@ impl File for OsFile {
 
     fn size(&self) -> io::Result<u64> {
         bytes(rustix::fs::fstat(&self.fd)?.st_size)
+    }
+
+    fn users(&self) -> io::Result<Users> {
+        if rustix::fs::fstat(&self.fd)?.st_nlink > 0 {
+            return Ok(Users::Links);
+        }
+        match rustix::fs::flock(&self.fd, FlockOperation::NonBlockingLockExclusive) {
+            Err(Errno::WOULDBLOCK) => Ok(Users::Readers),
+            locked => Ok(locked.map(|()| Users::None)?),
+        }
     }
 
     fn truncate(&self, size: u64) -> io::Result<()> {

@@ -27,6 +27,8 @@ pub struct Sizes {
     pub threads: usize,
     /// How many logs may have a file open during recovery. A broker with more partitions may run short of files.
     pub open_logs: usize,
+    /// How much of a removed segment is freed at a time. It must be a multiple of the largest folio.
+    pub reclaim_step_bytes: u64,
 }
 
 impl Sizes {
@@ -42,5 +44,6 @@ impl Sizes {
         hidden_scan_bytes: 16 << 20,
         threads: 8,
         open_logs: usize::MAX,
+        reclaim_step_bytes: 4 << 20,
     };
 }

@@ -39,7 +39,8 @@ pub(crate) fn finish(child: Child) -> (i32, String) {
     let said = output_of(child);
     let (text, other) = if said.status.success() { (said.stdout, said.stderr) } else { (said.stderr, said.stdout) };
     let other = String::from_utf8_lossy(&other);
-    let notes = ["not all of these records are committed", "an open transaction hides"];
+    let notes =
+        ["not all of these records are committed", "an open transaction hides", "--new-timestamps", "searching: "];
     assert_eq!(other.lines().find(|line| !notes.iter().any(|note| line.contains(note))), None);
     (said.status.code().unwrap(), String::from_utf8(text).unwrap())
 }

@@ -3,5 +3,6 @@
 pub mod compaction;
 pub mod damage_watcher;
 pub mod disk_space;
+pub mod reclaiming;
 pub mod retention;
 pub mod scrubber;

@@ -14,6 +14,7 @@ use oncelog_engine::log::segments::{FileKind, file_name};
 use oncelog_engine::log::{GapEntry, OffsetEntry, SegmentStats, TimeEntry};
 use oncelog_engine::partition::Aborted;
 
+use crate::reclaim::Held;
 use crate::StoreError;
 use crate::disk::{Disk, File};
 use crate::log::ReadMode;
@@ -415,7 +416,8 @@ impl Segment {
 pub(super) const REBUILD_INTERVAL: u32 = 4096;
 
 pub(super) fn remove_if_there(disk: &dyn Disk, path: &Path) -> Result<(), StoreError> {
-    match disk.remove(path) {
+    let held = Held::open(disk, path);
+    match disk.remove(path).map(|()| held.hand_over()) {
         Ok(()) => Ok(()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(StoreError::from_write(&path_text(path), &error)),

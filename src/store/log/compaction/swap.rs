@@ -30,6 +30,7 @@ use crate::log::segment::{Indexes, LogDir, Segment, WALK_BYTES, path_text, remov
 use crate::log::window::{Walked, as_u64};
 use crate::log::{FileState, Log, LogReader, ReadMode};
 use crate::names::{CLEANED_SUFFIX, SWAP_SUFFIX};
+use crate::reclaim::Held;
 
 /// The files that a pass writes for a segment.
 pub(super) const CLEANED_KINDS: [FileKind; 4] =
@@ -212,6 +213,7 @@ impl Log {
         }
         if progress == *self.shared.progress.lock() { location.sync_dir() } else { self.store_progress(progress) }?;
 
+        let replaced = Held::open(disk, &location.path(base, FileKind::Log));
         rename(FileKind::Log)?;
         let segment = Segment::new(&location, base, new.stats.bytes, &Indexes::Found { aborted: false });
         let segment = segment.of_layout(self.reader().layout());
@@ -223,6 +225,7 @@ impl Log {
         self.unfinished_swap.superseded.extend(new.old.iter().skip(1).map(|old| old.base));
         self.unfinished_swap.txn_index = Some(base);
         location.sync_dir()?;
+        replaced.hand_over();
         INDEX_KINDS.into_iter().try_for_each(rename)
     }
 

@@ -1,0 +1,33 @@
+//! Paces the steps in which the space of removed segments is given back.
+
+use std::time::Duration;
+
+use oncelog_store::disk::Disk;
+use oncelog_store::reclaim::NextStep;
+use oncelog_store::space::{Space, SpaceLevel};
+
+use crate::scheduler::router::Router;
+use crate::waiting::sleeper::Sleeper;
+
+/// Commits have the disk to themselves for this long between two steps.
+const PAUSE: Duration = Duration::from_millis(20);
+
+/// Runs until the broker stops. The disk's reclaimer must wake `sleeper`.
+pub fn run(disk: &dyn Disk, space: &Space, router: &Router, sleeper: &Sleeper) {
+    let Some(reclaimer) = disk.reclaimer() else { return };
+    loop {
+        let wait = match reclaimer.step(disk, sleeper.clock().mono_ms(), space.level() == SpaceLevel::Low) {
+            Ok(NextStep::AtOnce) => Some(Duration::ZERO),
+            Ok(NextStep::AfterPause) => Some(PAUSE),
+            Ok(NextStep::WhenWoken) => None,
+            Err(error) => {
+                router.broken(&error);
+                break;
+            }
+        };
+        if sleeper.pause(wait).is_err() {
+            break;
+        }
+    }
+    reclaimer.stop();
+}

@@ -1,0 +1,110 @@
+use std::io::IoSlice;
+
+use super::*;
+use crate::Sizes;
+use crate::faults::{DiskFault, Operation, Rule};
+use crate::mem_disk::{MemDisk, PowerCut};
+use crate::os_disk::OsDisk;
+
+const SEGMENT: &str = "t-0/0.log";
+const NEW: &str = "t-0/0.log.cleaned";
+
+/// Creates a segment of two and a half steps and its successor, and starts the reclaimer.
+fn fill(disk: &dyn Disk) -> Vec<u8> {
+    let old = vec![7; usize::try_from(disk.sizes().reclaim_step_bytes * 5 / 2).unwrap()];
+    disk.create_dir(Path::new("t-0")).unwrap();
+    for (name, bytes) in [(SEGMENT, &old[..]), (NEW, b"new")] {
+        disk.create(Path::new(name)).unwrap().write_at(&[IoSlice::new(bytes)], 0).unwrap();
+    }
+    disk.sync_all().unwrap();
+    disk.reclaimer().unwrap().start(Box::new(|| {}));
+    old
+}
+
+fn small_disk() -> MemDisk {
+    MemDisk::with_sizes(Sizes { reclaim_step_bytes: 1_024, ..Sizes::REAL })
+}
+
+fn remove(disk: &dyn Disk) -> io::Result<()> {
+    gently(disk, || disk.remove(Path::new(SEGMENT)))
+}
+
+fn gently(disk: &dyn Disk, change: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    let held = Held::open(disk, Path::new(SEGMENT));
+    change().map(|()| held.hand_over())
+}
+
+/// Takes a step, and returns the sizes of the files that are held.
+fn step(disk: &dyn Disk, now_ms: i64) -> (NextStep, Vec<u64>) {
+    let reclaimer = disk.reclaimer().unwrap();
+    let next = reclaimer.step(disk, now_ms, false).unwrap();
+    (next, reclaimer.0.lock().files.iter().map(|removed| removed.file.size().unwrap()).collect())
+}
+
+#[test]
+fn a_power_cut_at_any_step_brings_back_no_shortened_segment() {
+    for is_replaced in [false, true] {
+        let mut has_ended = false;
+        for changes in 0..12 {
+            let disk = small_disk();
+            let old = fill(&disk);
+            disk.power().off_after(changes);
+            let replace = || gently(&disk, || disk.rename(Path::new(NEW), Path::new(SEGMENT)));
+            if (if is_replaced { replace() } else { remove(&disk) }).is_ok() {
+                let mut steps = std::iter::from_fn(|| disk.reclaimer()?.step(&disk, 0, false).ok());
+                has_ended |= steps.any(|next| next == NextStep::WhenWoken);
+            }
+            for cut in (0..20).map(PowerCut::Seed).chain([PowerCut::LoseAll, PowerCut::LoseNothing]) {
+                let found = disk.crash(cut).content(Path::new(SEGMENT)).ok();
+                assert!(
+                    found == Some(old.clone()) || found == is_replaced.then(|| b"new".to_vec()),
+                    "{changes} {cut:?}"
+                );
+            }
+        }
+        assert!(has_ended);
+    }
+}
+
+#[test]
+fn a_segment_is_shortened_only_without_readers_and_other_links() {
+    let dir = tempfile::tempdir().unwrap();
+    let disk = OsDisk::new(dir.path()).unwrap();
+    let whole = vec![fill(&disk).len() as u64];
+    let reader = OsDisk::read_only(dir.path()).unwrap().open(Path::new(SEGMENT)).unwrap();
+    remove(&disk).unwrap();
+    assert!(!disk.exists(Path::new(SEGMENT)).unwrap());
+    assert_eq!(step(&disk, 0), (NextStep::AfterPause, whole.clone()));
+    drop(reader);
+    assert_eq!(step(&disk, 0), (NextStep::AfterPause, vec![8 << 20]));
+    assert_eq!(step(&disk, HURRY_MS), (NextStep::AtOnce, vec![4 << 20]));
+    assert_eq!([step(&disk, 0), step(&disk, 0)], [(NextStep::AfterPause, vec![]), (NextStep::WhenWoken, vec![])]);
+
+    let dir = tempfile::tempdir().unwrap();
+    let disk = OsDisk::new(dir.path()).unwrap();
+    fill(&disk);
+    disk.link(Path::new(SEGMENT), &disk, Path::new("backup")).unwrap();
+    remove(&disk).unwrap();
+    assert_eq!(step(&disk, 0), (NextStep::AfterPause, vec![]));
+    assert_eq!(vec![disk.size(Path::new("backup")).unwrap()], whole);
+}
+
+#[test]
+fn short_space_or_a_long_wait_frees_at_once_and_a_failed_flush_is_reported() {
+    let disk = small_disk();
+    fill(&disk);
+    remove(&disk).unwrap();
+    assert_eq!([step(&disk, 0).1, step(&disk, GIVE_UP_MS).1], [vec![2_048], vec![]]);
+
+    let disk = small_disk();
+    fill(&disk);
+    remove(&disk).unwrap();
+    disk.set_capacity(SHORT_BYTES);
+    assert_eq!(step(&disk, 0), (NextStep::AtOnce, vec![]));
+
+    let disk = small_disk();
+    fill(&disk);
+    remove(&disk).unwrap();
+    disk.faults().add(Rule::once(Operation::Sync, "t-0", DiskFault::Io));
+    assert!(matches!(disk.reclaimer().unwrap().step(&disk, 0, false), Err(StoreError::Broken(_))));
+}
