@@ -142,8 +142,17 @@ def suite(name: str, tier: Tier, load: float, command: str, needs: tuple[str, ..
     return Step(name, tier, load, command, needs, ignores=NOT_OF_SUITES)
 
 
+def selecting(command: str) -> str:
+    """Makes a `cargo test` that chooses tests by name fail if it has run none. Cargo would pass."""
+    has_run = r"/^test result: ok\. [1-9]/ { ran = 1 }"
+    verdict = 'END { if (!ran) print "no test has passed"; exit !ran }'
+    return f"set -o pipefail; {command} | awk '{{ print; fflush() }} {has_run} {verdict}'"
+
+
 def simulation(name: str, tier: Tier, command: str) -> Step:
     is_long = tier > LANDING
+    if "cargo sim-test" in command:
+        command = selecting(command)
     return Step(name, tier, 1, command, SIMULATED, background=is_long, ignores=NOT_OF_SIMULATOR, is_random=tier == SOAK)
 
 
@@ -152,7 +161,8 @@ def fresh(name: str, load: float, command: str, needs: tuple[str, ...] = RELEASE
 
 
 def flips(tries: int, program: str) -> str:
-    return f'FLIP_TRIES={tries} FLIP_PROGRAM="$PWD/{program}" cargo test {ALL} --test it flips -- --nocapture'
+    variables = f'FLIP_TRIES={tries} FLIP_PROGRAM="$PWD/{program}"'
+    return selecting(f"{variables} cargo test {ALL} --test it flips -- --nocapture")
 
 
 # Earlier steps start first: the cheapest checks, the programs, and then the long steps before the short ones. Tests
