@@ -2,7 +2,6 @@
 
 import argparse
 import os
-import re
 import signal
 import sys
 from collections.abc import Callable, Iterable
@@ -16,22 +15,22 @@ from launch import TIMEOUT_S, Process
 from stopped import stopped_applications
 from topics import Topics, expect
 
-MANUAL = Path(__file__).parents[2] / "docs" / "reference" / "backup.md"
 # Each transactional producer when the data is saved: its transaction is open, it has none, or it does not exist.
 OPEN, IDLE, NEW = "open", "idle", "new"
 IDEMPOTENT = "idempotent"
-COLUMNS = {OPEN: 1, IDLE: 1, NEW: 2, IDEMPOTENT: 3}
 PROTOCOLS = {"Java": ["classic", "consumer"], "librdkafka": ["classic", "consumer"], "franz-go": ["classic"]}
-
-
-def promised(client: str, role: str) -> tuple[str | None, bool]:
-    """Returns the manual's error for a producer, and whether that producer can go on."""
-    row = re.search(rf"(?m)^\| {re.escape(client)} \|(.*)\|(.*)\|(.*)\|$", MANUAL.read_text())
-    if row is None:
-        raise CheckFailed(f"{MANUAL} has no row for {client}")
-    cell = row[COLUMNS[role]]
-    error = re.match(r" `(\w+)`", cell)
-    return error and error[1], "goes on" in cell
+JAVA_ERROR, ERROR = "InvalidPidMappingException", "INVALID_PRODUCER_ID_MAPPING"
+# Each producer's error, and whether that producer can go on. docs/reference/backup.md promises these.
+EXPECTED: dict[str, dict[str, tuple[str | None, bool]]] = {
+    "Java": {OPEN: (JAVA_ERROR, False), IDLE: (JAVA_ERROR, False), NEW: (JAVA_ERROR, False), IDEMPOTENT: (None, True)},
+    "librdkafka": {
+        OPEN: (ERROR, False),
+        IDLE: (ERROR, False),
+        NEW: (ERROR, True),
+        IDEMPOTENT: ("OUT_OF_ORDER_SEQUENCE_NUMBER", False),
+    },
+    "franz-go": {OPEN: (ERROR, False), IDLE: (ERROR, False), NEW: (ERROR, True), IDEMPOTENT: (None, True)},
+}
 
 
 class Client:
@@ -105,7 +104,7 @@ class Client:
 
     def compare(self, role: str, error: str | None, goes_on: bool) -> None:
         self.report.append(f"{role}: {error or 'no error'}, {'goes on' if goes_on else 'needs a new producer'}")
-        expect(f"{self.name}, {role}: the error, and whether it goes on", (error, goes_on), promised(self.name, role))
+        expect(f"{self.name}, {role}: the error, and whether it goes on", (error, goes_on), EXPECTED[self.name][role])
 
     def after_restore(self) -> None:
         error = self.driver.error_of("send", "events", self.events, "first")
