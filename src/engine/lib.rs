@@ -31,6 +31,7 @@ pub mod catalog;
 pub mod client_metrics;
 pub mod compaction;
 pub mod coordinator;
+mod counts;
 #[cfg(any(test, feature = "testing"))]
 pub mod dice;
 pub mod fetch;

@@ -22,6 +22,7 @@ pub use principal::Principal;
 
 use crate::Refusal;
 use crate::client_metrics::Subscriptions;
+use crate::counts::without;
 use crate::quota::Quotas;
 use crate::shared_map::SharedMap;
 use host::Host;
@@ -153,7 +154,7 @@ impl Access {
 
     pub(super) fn remove_acl(&mut self, acl: &Arc<Acl>) {
         if self.contains(acl) {
-            self.bytes = self.bytes.saturating_sub(acl.bytes());
+            self.bytes = without(self.bytes, acl.bytes());
             self.acls_with_hosts = self.acls_with_hosts.saturating_sub((acl.host != "*").into());
         }
         self.by_principal.remove(&(Arc::from(acl.principal.as_str()), Arc::clone(acl)));
@@ -168,7 +169,7 @@ impl Access {
     ) {
         let sizes = [self.credential(user, mechanism), credential.as_ref()];
         let [before, after] = sizes.map(|credential| credential.map_or(0, |credential| credential.bytes(user)));
-        self.bytes = self.bytes.saturating_sub(before).saturating_add(after);
+        self.bytes = without(self.bytes, before).saturating_add(after);
         let mut all = self.users.get(user).map(|all| all.to_vec()).unwrap_or_default();
         all.retain(|(stored, _)| *stored != mechanism);
         all.extend(credential.map(|credential| (mechanism, credential)));

@@ -22,6 +22,7 @@ mod tests;
 
 use std::sync::Arc;
 
+use crate::counts::without;
 use crate::shared_map::SharedMap;
 use crate::{PartitionId, Refusal, TopicId, TopicName, history};
 
@@ -190,7 +191,7 @@ impl Catalog {
             self.capitalized.insert(TopicName::from(key), topic.name.clone());
         }
         let replaced = self.by_name.get(&topic.name).map_or(0, |old| text_bytes(old));
-        self.text_bytes = self.text_bytes.saturating_sub(replaced).saturating_add(text_bytes(&topic));
+        self.text_bytes = without(self.text_bytes, replaced).saturating_add(text_bytes(&topic));
         self.by_id.insert(topic.id, Arc::clone(&topic));
         self.by_name.insert(topic.name.clone(), topic);
     }
@@ -204,7 +205,7 @@ impl Catalog {
     }
 
     fn drop_topic(&mut self, topic: &Topic) {
-        self.text_bytes = self.text_bytes.saturating_sub(text_bytes(topic));
+        self.text_bytes = without(self.text_bytes, text_bytes(topic));
         self.by_name.remove(&topic.name);
         self.by_id.remove(&topic.id);
         for part in &topic.parts {

@@ -7,6 +7,7 @@
 use super::offsets::OffsetKey;
 use super::{CoordinatorState, LimitKind, ReachedLimit};
 use crate::catalog::{CatalogError, TopicSettings, name_bytes};
+use crate::counts::without;
 use crate::group::AnyGroup;
 use crate::txn::{ConsumerOffset, Txn};
 use crate::{GroupId, PartitionId, Refusal, TransactionalId};
@@ -62,7 +63,7 @@ impl Usage {
     /// Counts an item that has changed its size.
     pub(super) fn change(&mut self, kind: StateKind, before: usize, after: usize) {
         if let Some(bytes) = self.0.get_mut(kind as usize) {
-            *bytes = bytes.saturating_add(after).saturating_sub(before);
+            *bytes = without(bytes.saturating_add(after), before);
         }
     }
 

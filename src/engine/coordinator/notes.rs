@@ -2,6 +2,7 @@
 //! outcome depends on it.
 
 use crate::SortedMap;
+use crate::counts::without;
 
 const MAX_BYTES: usize = 1 << 20;
 /// An entry without its names.
@@ -41,12 +42,12 @@ impl<K: Ord, V> Notes<K, V> {
             *self = Self::default();
         }
         let replaced = self.entries.insert(key, (value, bytes)).map_or(0, |(_, bytes)| bytes);
-        self.bytes = self.bytes.saturating_add(bytes).saturating_sub(replaced);
+        self.bytes = without(self.bytes.saturating_add(bytes), replaced);
     }
 
     pub(super) fn remove(&mut self, key: &K) {
         if let Some((_, bytes)) = self.entries.remove(key) {
-            self.bytes = self.bytes.saturating_sub(bytes);
+            self.bytes = without(self.bytes, bytes);
         }
     }
 }

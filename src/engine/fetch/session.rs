@@ -4,6 +4,7 @@
 //! error or was recreated is always included (F-712, F-713).
 
 use super::{FetchPosition, ReadBounds};
+use crate::counts::without;
 use crate::{PartitionId, Refusal, SortedMap, TopicKey};
 
 /// One partition of a Fetch request. If its topic is given by name, it outlives the recreation of that topic.
@@ -83,7 +84,7 @@ impl<W: Default> SessionPartitions<W> {
         for name in forgotten {
             if let Some(order) = self.by_key.remove(&name) {
                 self.by_order.remove(&order);
-                self.bytes = self.bytes.saturating_sub(bytes_of(&name.0));
+                self.bytes = without(self.bytes, bytes_of(&name.0));
                 orders.push(order);
             }
         }

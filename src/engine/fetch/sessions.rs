@@ -5,6 +5,7 @@
 
 use super::session::SessionPartitions;
 use crate::access::Principal;
+use crate::counts::without;
 use crate::{Refusal, SortedMap, SortedSet};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -140,7 +141,7 @@ impl<W: Default> FetchSessionCache<W> {
         let partitions = session.len();
         let bytes = session.bytes();
         // The session's old size must not count against its new one, and it must not evict itself.
-        self.bytes = self.bytes.saturating_sub(std::mem::take(&mut cached.bytes));
+        self.bytes = without(self.bytes, std::mem::take(&mut cached.bytes));
         cached.partitions = usize::MAX;
         cached.used_ms = now_ms;
         if session.is_empty() || !self.evict_to_fit(partitions, bytes, 0, now_ms) {
@@ -164,7 +165,7 @@ impl<W: Default> FetchSessionCache<W> {
 
     fn close(&mut self, id: i32) {
         if let Some(cached) = self.sessions.remove(&id) {
-            self.bytes = self.bytes.saturating_sub(cached.bytes);
+            self.bytes = without(self.bytes, cached.bytes);
         }
     }
 

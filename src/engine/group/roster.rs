@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::counts::without;
 use crate::shared_map::SharedMap;
 use crate::{InstanceId, MemberId, SortedMap, SortedSet, TopicName};
 
@@ -154,8 +155,8 @@ impl Roster {
 
     pub(super) fn remove(&mut self, id: &MemberId) {
         let Some(member) = self.members.take(id) else { return };
-        self.bytes = self.bytes.saturating_sub(member.bytes());
-        self.payload_bytes = self.payload_bytes.saturating_sub(member.payload_bytes());
+        self.bytes = without(self.bytes, member.bytes());
+        self.payload_bytes = without(self.payload_bytes, member.payload_bytes());
         if let Some(instance) = &member.instance {
             self.statics.remove(instance);
         }

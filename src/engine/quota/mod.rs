@@ -12,6 +12,7 @@ use std::sync::Arc;
 pub use requests::{EntityFilter, QuotaChange, QuotaError};
 pub use usage::Usage;
 
+use crate::counts::without;
 use crate::shared_map::SharedMap;
 
 /// The most entities that can have quotas.
@@ -173,7 +174,7 @@ impl Quotas {
     pub(super) fn set(&mut self, entity: Entity, rates: Rates) {
         let [before, after] = [self.rates.contains_key(&entity), rates != Rates::default()]
             .map(|exists| if exists { entity.bytes() } else { 0 });
-        self.bytes = self.bytes.saturating_sub(before).saturating_add(after);
+        self.bytes = without(self.bytes, before).saturating_add(after);
         if rates == Rates::default() {
             self.rates.remove(&entity);
         } else {

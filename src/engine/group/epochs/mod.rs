@@ -32,6 +32,7 @@ use super::consumer::ConsumerPolicy;
 use super::describe::are_frequent;
 use super::{AnyGroup, Departure, GroupReply};
 use crate::catalog::Catalog;
+use crate::counts::without;
 use crate::shared_map::SharedMap;
 use crate::{InstanceId, MemberId, Now, Refusal, ReplyTo};
 
@@ -230,8 +231,8 @@ impl<K: Kind> EpochGroup<K> {
     }
 
     fn discount(&mut self, member: &EpochMember<K>) {
-        self.stated_bytes = self.stated_bytes.saturating_sub(K::stated_bytes(member));
-        self.derived_bytes = self.derived_bytes.saturating_sub(K::derived_bytes(member));
+        self.stated_bytes = without(self.stated_bytes, K::stated_bytes(member));
+        self.derived_bytes = without(self.derived_bytes, K::derived_bytes(member));
         self.off_target = self.off_target.saturating_sub(member.is_off_target().into());
     }
 }
