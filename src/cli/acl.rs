@@ -5,14 +5,13 @@ use std::io;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+use oncelog_client::codes::SECURITY_DISABLED;
 use oncelog_client::{ClientError, Cluster};
 use oncelog_config::DeclaredAcl;
 
 use super::broker::BrokerArgs;
 use super::produce::encoding::decoded;
 use super::table;
-
-const SECURITY_DISABLED: i16 = 54;
 
 const RULES: &str = "\
 A rule is: allow|deny PRINCIPAL OPERATIONS topic|group|transactional-id NAME [from ADDRESS], or cluster without a name.

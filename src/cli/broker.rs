@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use tokio::time::timeout;
 
+use oncelog_client::codes::{GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, UNKNOWN_MEMBER_ID, UNKNOWN_TOPIC_OR_PARTITION};
 use oncelog_client::{ClientError, Cluster, PartitionName, Topic};
 use oncelog_engine::SortedMap;
 
@@ -110,11 +111,6 @@ fn connect_error(failure: ClientError) -> String {
     }
     format!("no Kafka broker responds (set its address with --bootstrap HOST:PORT): {failure}")
 }
-
-pub(super) const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
-pub(super) const UNKNOWN_MEMBER_ID: i16 = 25;
-pub(super) const NON_EMPTY_GROUP: i16 = 68;
-pub(super) const GROUP_ID_NOT_FOUND: i16 = 69;
 
 /// Describes a failure on a topic or group in one sentence that includes Kafka's error name.
 pub(super) fn explain(what: &str, name: &str, failure: &ClientError) -> String {

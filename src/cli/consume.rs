@@ -10,6 +10,7 @@ mod whole;
 use clap::Args;
 use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, StringValueParser, TypedValueParser};
 
+use oncelog_client::codes::OFFSET_OUT_OF_RANGE;
 use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, SESSION_TIMEOUT};
 use oncelog_config::{ConfigError, Flags};
 use oncelog_engine::SortedSet;
@@ -24,7 +25,6 @@ use printer::Printer;
 use tail::Tail;
 use whole::WholeReader;
 
-const OFFSET_OUT_OF_RANGE: i16 = 1;
 /// The position in a damaged partition that cannot say where `--from` points.
 const NOWHERE: i64 = -1;
 

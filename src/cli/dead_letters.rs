@@ -1,5 +1,6 @@
 //! Warns of the settings under which a share group loses the records that it gives up.
 
+use oncelog_client::codes::{INVALID_TOPIC, UNKNOWN_TOPIC_OR_PARTITION};
 use oncelog_client::{Cluster, Setting};
 use oncelog_engine::group::share::letters::{COPY_CONFIG, ENABLE_CONFIG, NoTopic, TOPIC_CONFIG};
 
@@ -8,9 +9,6 @@ use super::table::warn;
 const PREFIX_CONFIG: &str = "errors.deadletterqueue.topic.name.prefix";
 const AUTO_CREATE_CONFIG: &str = "errors.deadletterqueue.auto.create.topics.enable";
 const DEFAULT_PREFIX: &str = "dlq.";
-
-const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
-const INVALID_TOPIC: i16 = 17;
 
 fn value<'a>(all: &'a [Setting], name: &str) -> &'a str {
     all.iter().find(|setting| setting.name == name).and_then(|setting| setting.value.as_deref()).unwrap_or_default()

@@ -5,6 +5,7 @@ use super::names::{self, GroupName};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
+use oncelog_client::codes::{NON_EMPTY_GROUP, UNKNOWN_MEMBER_ID};
 use oncelog_client::{
     ClientError, Cluster, Configured, HeldTask, Isolation, OffsetSpec, PartitionName, Setting, SettingOrigin,
 };
@@ -14,7 +15,7 @@ use oncelog_engine::group::share::letters::TOPIC_CONFIG;
 use oncelog_engine::group::streams::Role;
 use oncelog_engine::{SortedMap, SortedSet};
 
-use super::broker::{BrokerArgs, NON_EMPTY_GROUP, UNKNOWN_MEMBER_ID, explain};
+use super::broker::{BrokerArgs, explain};
 use super::configure::Changes;
 use super::redrive::Redrive;
 use super::reset::Reset;

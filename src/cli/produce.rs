@@ -11,6 +11,10 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 
+use oncelog_client::codes::{
+    CLUSTER_AUTHORIZATION_FAILED, INVALID_PRODUCER_EPOCH, INVALID_RECORD, MESSAGE_TOO_LARGE,
+    NOT_ENOUGH_REPLICAS_AFTER_APPEND, PRODUCER_FENCED, RECORD_LIST_TOO_LARGE, REQUEST_TIMED_OUT,
+};
 use oncelog_client::{ClientError, PartitionName, Producer, Record, Setting, partition_for};
 use oncelog_clock::Clock;
 use oncelog_config::{ConfigError, Flags};
@@ -29,15 +33,6 @@ use oncelog_engine::catalog::ISOLATION_CONFIG;
 
 /// How often a wait for input looks for a signal.
 const SIGNAL_CHECK: Duration = Duration::from_millis(100);
-
-const REQUEST_TIMED_OUT: i16 = 7;
-const MESSAGE_TOO_LARGE: i16 = 10;
-const RECORD_LIST_TOO_LARGE: i16 = 18;
-const NOT_ENOUGH_REPLICAS_AFTER_APPEND: i16 = 20;
-const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;
-const INVALID_PRODUCER_EPOCH: i16 = 47;
-const INVALID_RECORD: i16 = 87;
-const PRODUCER_FENCED: i16 = 90;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]

@@ -4,13 +4,14 @@ use super::names::GroupName;
 use clap::{Args, arg};
 use serde::Serialize;
 
+use oncelog_client::codes::{GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP};
 use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Topic};
 use oncelog_clock::Clock;
 use oncelog_config::units::duration_ms;
 use oncelog_engine::group::GroupType;
 use oncelog_engine::{SortedMap, SortedSet};
 
-use super::broker::{GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, explain, offset_in_each, select_partitions};
+use super::broker::{explain, offset_in_each, select_partitions};
 use super::group::explain_with_absences;
 use super::table::{escape, json, or_dash, with_header};
 use super::{skipped, values};

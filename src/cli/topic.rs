@@ -4,6 +4,7 @@ use super::names::{self, TopicName};
 use clap::{Arg, ArgGroup, Args, Subcommand};
 use serde::Serialize;
 
+use oncelog_client::codes::{OFFSET_OUT_OF_RANGE, POLICY_VIOLATION, TOPIC_AUTHORIZATION_FAILED};
 use oncelog_client::{
     ClientError, Cluster, Configured, Isolation, OffsetSpec, Partition, PartitionName, Setting, SettingOrigin,
 };
@@ -12,10 +13,6 @@ use super::broker::{BrokerArgs, explain, select_partitions};
 use super::configure::Changes;
 use super::table::{done, escape, json, or_dash, with_header};
 use super::{size, values};
-
-const OFFSET_OUT_OF_RANGE: i16 = 1;
-const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
-const POLICY_VIOLATION: i16 = 44;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Topic {

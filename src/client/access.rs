@@ -16,9 +16,8 @@ use oncelog_config::Secret;
 use oncelog_engine::access::{ANY, Acl, Operation, PatternType, Permission, ResourceType, ScramMechanism};
 
 use super::cluster::text;
+use super::codes::RESOURCE_NOT_FOUND;
 use super::{ClientError, Cluster, Recipient};
-
-const RESOURCE_NOT_FOUND: i16 = 91;
 
 impl Cluster {
     /// The user, mechanism and iterations of every SCRAM credential, sorted.

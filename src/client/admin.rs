@@ -13,10 +13,8 @@ use kafka_protocol::messages::{
 use oncelog_engine::quota::QuotaChange;
 
 use super::cluster::{Recipient, text};
+use super::codes::{NOT_CONTROLLER, TOPIC_ALREADY_EXISTS};
 use super::{ClientError, Cluster, Configured, PartitionName};
-
-const TOPIC_ALREADY_EXISTS: i16 = 36;
-const NOT_CONTROLLER: i16 = 41;
 
 const SET: i8 = 0;
 const DELETE: i8 = 1;

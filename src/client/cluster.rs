@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 use oncelog_config::HostPort;
 use oncelog_engine::SortedMap;
 
+use super::codes::{LEADER_NOT_AVAILABLE, UNKNOWN_TOPIC_OR_PARTITION};
 use super::connection::{Boxed, Connection, Stream, named};
 use super::{ClientError, Security, dial};
 
@@ -319,9 +320,6 @@ impl Cluster {
         Ok(connection)
     }
 }
-
-pub(super) const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
-const LEADER_NOT_AVAILABLE: i16 = 5;
 
 /// Returns whether an error is temporary: a leader or coordinator is moving or loading, the request timed out, too
 /// few replicas are in sync, an earlier transaction's markers are pending, offsets wait for those markers, or

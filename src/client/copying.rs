@@ -13,14 +13,13 @@ use oncelog_engine::quota::QuotaChange;
 use oncelog_engine::txn::ConsumerOffset;
 use oncelog_engine::{Producer, SortedMap, TopicId};
 
-use super::cluster::{Recipient, UNKNOWN_TOPIC_OR_PARTITION, is_retriable, text};
+use super::cluster::{Recipient, is_retriable, text};
+use super::codes::{OFFSET_OUT_OF_RANGE, TRANSACTIONAL_ID_NOT_FOUND, UNKNOWN_TOPIC_OR_PARTITION};
 use super::{ClientError, Cluster, Configured, PartitionName, Topic, topics};
 
 /// The limit for one response. A larger first batch comes whole.
 const FETCH_BYTES: i32 = 8 << 20;
 const IDS_PER_REQUEST: usize = 500;
-const OFFSET_OUT_OF_RANGE: i16 = 1;
-const TRANSACTIONAL_ID_NOT_FOUND: i16 = 105;
 
 /// A transactional id as its coordinator describes it.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -11,11 +11,9 @@ use oncelog_engine::group::GroupType;
 
 use super::StreamsDetails;
 use super::cluster::{Recipient, text};
+use super::codes::{GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION};
 use super::membership::assigned;
 use super::{ClientError, Cluster, PartitionName};
-
-pub(super) const UNSUPPORTED_VERSION: i16 = 35;
-pub(super) const GROUP_ID_NOT_FOUND: i16 = 69;
 
 /// One entry of a ListGroups response.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,6 +8,7 @@
 mod access;
 mod admin;
 pub mod cluster;
+pub mod codes;
 pub mod connection;
 mod copying;
 pub mod dial;

@@ -20,12 +20,8 @@ use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 use oncelog_engine::SortedMap;
 
 use super::cluster::{Recipient, text};
+use super::codes::{ILLEGAL_GENERATION, MEMBER_ID_REQUIRED, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ID};
 use super::{ClientError, Cluster, PartitionName};
-
-const ILLEGAL_GENERATION: i16 = 22;
-const UNKNOWN_MEMBER_ID: i16 = 25;
-const REBALANCE_IN_PROGRESS: i16 = 27;
-const MEMBER_ID_REQUIRED: i16 = 79;
 
 /// The only supported assignor.
 const PROTOCOL: &str = "roundrobin";

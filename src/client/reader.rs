@@ -14,6 +14,7 @@ use oncelog_engine::log::outline::BatchHead;
 use oncelog_engine::{Outcome, SortedMap, SortedSet};
 
 use super::cluster::{RETRY_BACKOFF, Recipient, text};
+use super::codes::{FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH, NOT_LEADER_OR_FOLLOWER};
 use super::{ClientError, Cluster, PartitionName, records};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -134,9 +135,6 @@ impl ReadSessions {
 
 /// The session id and epoch of a full fetch without a session.
 const NO_SESSION: SessionEpoch = (0, -1);
-const NOT_LEADER_OR_FOLLOWER: i16 = 6;
-const FETCH_SESSION_ID_NOT_FOUND: i16 = 70;
-const INVALID_FETCH_SESSION_EPOCH: i16 = 71;
 
 /// From the next version of Fetch on, a leader may name a follower instead of sending records.
 pub(super) const LAST_VERSION: i16 = 10;

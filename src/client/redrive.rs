@@ -17,6 +17,7 @@ use oncelog_engine::group::share::letters::{
     stand_in_key,
 };
 
+use super::codes::{MESSAGE_TOO_LARGE, OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC_OR_PARTITION};
 use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, PartitionRead, Producer, Record, decompress};
 
 /// Records are sent in batches of about this size.
@@ -29,9 +30,6 @@ const QUICK_PASS: Duration = Duration::from_millis(250);
 const FIRST_PASS: usize = 8;
 /// Where a letter has no topic id, a record that is this much newer is another one, in a topic that was created again.
 const CLOCK_SKEW_MS: i64 = 60_000;
-const OFFSET_OUT_OF_RANGE: i16 = 1;
-const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
-const MESSAGE_TOO_LARGE: i16 = 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {

@@ -16,10 +16,8 @@ use oncelog_engine::access::ScramMechanism;
 
 use super::ClientError;
 use super::cluster::text;
+use super::codes::{ILLEGAL_SASL_STATE, UNSUPPORTED_SASL_MECHANISM};
 use super::connection::{Connection, Stream};
-
-const UNSUPPORTED_SASL_MECHANISM: i16 = 33;
-const ILLEGAL_SASL_STATE: i16 = 34;
 
 /// How connections are secured. The default is PLAINTEXT.
 #[derive(Clone, Default)]

@@ -14,8 +14,9 @@ use oncelog_engine::group::GroupType;
 use oncelog_wire::share::read_start_offsets;
 
 use super::cluster::{Recipient, text};
+use super::codes::{GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION};
 use super::connection::unreadable;
-use super::groups::{GROUP_ID_NOT_FOUND, GroupDetails, MemberDetails, UNSUPPORTED_VERSION};
+use super::groups::{GroupDetails, MemberDetails};
 use super::{ClientError, Cluster, PartitionName};
 
 /// A share group's position in one partition.

@@ -5,7 +5,7 @@ use oncelog_engine::group::GroupType;
 use oncelog_engine::group::streams::{ASSIGNOR, Role, changelog_lag};
 use oncelog_wire::streams::{DescribedMember, DescribedSubtopology, StreamsGroupDescribeRequest, TaskOffset};
 
-use super::groups::{GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION};
+use super::codes::{GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION};
 use super::{ClientError, Cluster, GroupDetails, MemberDetails, PartitionName, Recipient, Topic};
 
 /// What a streams group has besides its members.

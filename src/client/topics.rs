@@ -20,6 +20,7 @@ use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
 
 use super::cluster::{Recipient, text};
+use super::codes::{KAFKA_STORAGE_ERROR, TOPIC_AUTHORIZATION_FAILED};
 use super::{ClientError, Cluster, Configured, Isolation, OffsetSpec, PartitionName};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,8 +61,6 @@ pub enum SettingOrigin {
     Default,
 }
 
-const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
-const KAFKA_STORAGE_ERROR: i16 = 56;
 const BROKER_RESOURCE: i8 = 4;
 
 /// Kafka reports a topic that it is creating like one that it will not create, so only time tells them apart.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use tokio::time::{Instant, sleep, timeout};
 
+use oncelog_client::codes::KAFKA_STORAGE_ERROR;
 use oncelog_client::{ClientError, Cluster, Isolation, PartitionName, PartitionRead};
 use oncelog_engine::batch::Header;
 use oncelog_engine::log::outline::BatchHead;
@@ -25,7 +26,6 @@ pub(super) const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// A search that takes longer shows its progress: in a terminal, and in a log.
 const QUIET_TIME: Duration = Duration::from_secs(1);
 const QUIET_TIME_OF_LOGS: Duration = Duration::from_secs(5);
-pub(super) const KAFKA_STORAGE_ERROR: i16 = 56;
 
 pub(super) struct Printer<'a> {
     args: &'a Consume,

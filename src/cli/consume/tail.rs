@@ -6,10 +6,11 @@ use std::collections::{BinaryHeap, VecDeque};
 use std::ops::Range;
 use std::time::Duration;
 
+use oncelog_client::codes::KAFKA_STORAGE_ERROR;
 use oncelog_client::{ClientError, Cluster, Isolation, PartitionName, PartitionRead};
 
 use super::Offsets;
-use super::printer::{FETCH_WAIT, KAFKA_STORAGE_ERROR};
+use super::printer::FETCH_WAIT;
 use crate::cli::streaming::retrying;
 
 /// A record, ordered by its time.

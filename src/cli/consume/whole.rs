@@ -9,6 +9,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
+use oncelog_client::codes::{OFFSET_OUT_OF_RANGE, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION};
 use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, PartitionRead};
 use oncelog_engine::batch::Header;
 use oncelog_engine::history::{self, Ended, Entry, Gap, Record, Span};
@@ -17,14 +18,13 @@ use oncelog_engine::{Producer, SortedMap};
 
 use super::output::{Grouping, MAX_LINE_BYTES, Output, Piece, Stop};
 use super::printer::{FETCH_WAIT, is_output_closed};
-use super::{Consume, OFFSET_OUT_OF_RANGE, Offsets, Start};
-use crate::cli::broker::{UNKNOWN_TOPIC_OR_PARTITION, explain};
+use super::{Consume, Offsets, Start};
+use crate::cli::broker::explain;
 use crate::cli::streaming::retrying;
 use crate::cli::table::warn;
 
 /// The latest fetch of this many partitions is kept, because the next transaction is mostly in it too.
 const KEPT_FETCHES: usize = 32;
-const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 
 /// Why a transaction is not printed.
 enum Unprintable {

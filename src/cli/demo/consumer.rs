@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
+use oncelog_client::codes::OFFSET_OUT_OF_RANGE;
 use oncelog_client::{
     ClientError, Cluster, Isolation, Membership, OffsetSpec, PartitionName, PartitionRead, ReadSessions, must_rejoin,
 };
@@ -12,7 +13,6 @@ use oncelog_engine::SortedMap;
 use super::workload::Workload;
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
-const OFFSET_OUT_OF_RANGE: i16 = 1;
 
 pub(super) struct GroupConsumer {
     cluster: Cluster,

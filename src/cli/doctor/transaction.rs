@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use oncelog_client::codes::{GROUP_ID_NOT_FOUND, UNKNOWN_TOPIC_OR_PARTITION};
 use oncelog_client::{Bootstrap, ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Producer};
 use oncelog_engine::SortedMap;
 
 use super::report::Report;
-use crate::cli::broker::{GROUP_ID_NOT_FOUND, UNKNOWN_TOPIC_OR_PARTITION};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The broker aborts a transaction that this command leaves open after this time.

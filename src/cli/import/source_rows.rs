@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use oncelog_client::codes::{INVALID_REQUEST, SECURITY_DISABLED};
 use oncelog_client::{
     ClientError, Cluster, GroupOverview, PartitionName, SettingOrigin, ShareStart, TransactionDetails,
 };
@@ -22,8 +23,6 @@ use super::listing::require_coordinators;
 use super::queues;
 use super::selection::{Optional, Selection};
 
-const INVALID_REQUEST: i16 = 42;
-const SECURITY_DISABLED: i16 = 54;
 const SHARE: &str = "share";
 /// The states of a group without members. A broker that is too old to report one gives the empty text.
 const IDLE_STATES: [&str; 3] = ["Empty", "Dead", ""];

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use oncelog_client::codes::OFFSET_OUT_OF_RANGE;
 use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName};
 use oncelog_engine::SortedMap;
 
@@ -13,7 +14,6 @@ use super::shared::SharedState;
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// The maximum time without progress. The transactions of dead writers time out well before that.
 const STALL_TIMEOUT: Duration = Duration::from_secs(90);
-const OFFSET_OUT_OF_RANGE: i16 = 1;
 
 /// Compares the commits acknowledged so far with the readable records.
 pub(super) async fn check(shared: &SharedState) -> Result<Findings, ClientError> {
