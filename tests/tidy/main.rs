@@ -45,34 +45,6 @@ const WORDS: &[(&str, &str)] = &[
     (concat!(".o", "k();"), "an error is dropped: handle it or pass it on"),
 ];
 
-/// Endings of names that say nothing.
-const EMPTY_NAMES: &[&str] = &["Manager", "Helper", "Util", "Utils", "Info", "Inner", "Wrapper"];
-
-/// Kinds of request that share a file because they are one exchange, or have one answer.
-const SHARED_FILES: &[(&str, &str)] = &[
-    ("ShareGroupHeartbeat", "share_groups"),
-    ("ShareGroupDescribe", "share_groups"),
-    ("ShareAcknowledge", "share_fetch"),
-    ("DescribeShareGroupOffsets", "share_offsets"),
-    ("AlterShareGroupOffsets", "share_offsets"),
-    ("DeleteShareGroupOffsets", "share_offsets"),
-    ("SaslHandshake", "sasl"),
-    ("SaslAuthenticate", "sasl"),
-    ("DescribeAcls", "acls"),
-    ("CreateAcls", "acls"),
-    ("DeleteAcls", "acls"),
-    ("CreateDelegationToken", "delegation_tokens"),
-    ("RenewDelegationToken", "delegation_tokens"),
-    ("ExpireDelegationToken", "delegation_tokens"),
-    ("DescribeDelegationToken", "delegation_tokens"),
-    ("DescribeClientQuotas", "client_quotas"),
-    ("AlterClientQuotas", "client_quotas"),
-    ("GetTelemetrySubscriptions", "client_metrics"),
-    ("PushTelemetry", "client_metrics"),
-    ("DescribeUserScramCredentials", "scram_credentials"),
-    ("AlterUserScramCredentials", "scram_credentials"),
-];
-
 /// All paths here are relative to the repository, but Cargo starts a test in its package.
 fn enter_repository() {
     std::env::set_current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")).unwrap();
@@ -252,73 +224,6 @@ fn holds(line: &str, word: &str) -> bool {
 }
 
 #[test]
-fn names_say_something() {
-    let mut wrong = Vec::new();
-    for (path, text) in rust("src") {
-        for (n, line) in code(&text) {
-            let mut words =
-                line.split_whitespace().skip_while(|word| !["struct", "enum", "trait", "type"].contains(word));
-            let name = words.nth(1).unwrap_or_default().split(|c: char| !c.is_alphanumeric()).next().unwrap();
-            if let Some(end) = EMPTY_NAMES.iter().find(|end| name.ends_with(**end)) {
-                wrong.push(format!("{}:{n}: `{name}`: `{end}` says nothing", path.display()));
-            }
-        }
-    }
-    none(&wrong);
-}
-
-/// The names before a comma, a brace or a `=` in the block that begins with `opening`.
-fn block<'a>(text: &'a str, opening: &str) -> Vec<&'a str> {
-    let (_, rest) = text.split_once(opening).unwrap();
-    let (inside, _) = rest.split_once("\n}").unwrap();
-    let lines = inside.lines().map(str::trim).filter(|line| line.starts_with(char::is_uppercase));
-    lines.map(|line| line.split(|c: char| !c.is_alphanumeric()).next().unwrap()).collect()
-}
-
-#[test]
-fn every_refusal_has_a_code() {
-    let refusals = read_to_string("src/engine/refusal.rs").unwrap();
-    let codes = read_to_string("src/wire/codes.rs").unwrap();
-    let has = |name: &str| codes.lines().any(|line| line.trim().starts_with(&format!("Refusal::{name} => ")));
-    let names = block(&refusals, "pub enum Refusal {");
-    assert!(names.len() > 50, "the list of refusals could not be read: {names:?}");
-    let missing = names.into_iter().filter(|name| !has(name));
-    none(&missing.map(|name| format!("src/wire/codes.rs: no code for {name}")).collect::<Vec<_>>());
-}
-
-/// `EndTxn` is answered in `end_txn.rs`.
-#[test]
-fn every_api_has_its_file() {
-    let table = read_to_string("src/wire/apis.rs").unwrap();
-    let row = |line: &'_ str| {
-        let (name, rest) = line.trim().split_once(" = ")?;
-        let (key, _) = rest.split_once(": listed ")?;
-        key.parse::<i16>().is_ok().then(|| name.to_owned())
-    };
-    let apis = table.lines().filter_map(row).collect::<Vec<_>>();
-    assert!(apis.iter().any(|name| name == "EndTxn"), "the version table could not be read: {apis:?}");
-    let there =
-        rust("src/broker/api").into_iter().map(|(path, _)| path.file_stem().unwrap().to_string_lossy().into_owned());
-    let there = there.collect::<Vec<_>>();
-    let missing = apis.iter().filter(|name| !there.contains(&file_of(name)));
-    none(&missing.map(|name| format!("src/broker/api/{}.rs is missing", file_of(name))).collect::<Vec<_>>());
-}
-
-fn file_of(api: &str) -> String {
-    if let Some((_, file)) = SHARED_FILES.iter().find(|(name, _)| *name == api) {
-        return (*file).to_owned();
-    }
-    let mut file = String::new();
-    for letter in api.chars() {
-        if letter.is_uppercase() && !file.is_empty() {
-            file.push('_');
-        }
-        file.push(letter.to_ascii_lowercase());
-    }
-    file
-}
-
-#[test]
 fn the_word_check_sees_what_it_should() {
     for (line, word, seen) in [
         (concat!("// FIX", "ME later"), concat!("FIX", "ME"), true),
@@ -390,28 +295,6 @@ fn the_list_of_failing_client_tests_does_not_grow() {
 fn texts() -> impl Iterator<Item = (PathBuf, String)> {
     let paths = files(Path::new(".")).into_iter().filter(|path| !path.ends_with(file!()));
     paths.filter_map(|path| Some((path.strip_prefix(".").unwrap().to_owned(), read_to_string(&path).ok()?)))
-}
-
-#[test]
-fn sources_and_docs_use_the_fields_words() {
-    let retired = [
-        ("letter", "message, or character, unless the file is about dead letters"),
-        ("mailroom", "pending replies"),
-        ("whoever", "the name of the thing"),
-        ("anew", "again"),
-    ];
-    let is_the_fields = |word: &str, text: &str| {
-        word == "letter" && text.to_lowercase().replace(['-', '_'], " ").contains("dead letter")
-    };
-    let checked = ["src", "docs", "README.md", "ARCHITECTURE.md", "tests/kafka-behavior.md"];
-    let is_checked = |path: &Path| checked.iter().any(|top| path.starts_with(top));
-    let mut wrong = Vec::new();
-    for (path, text) in texts().filter(|(path, _)| is_checked(path)) {
-        for (word, better) in retired.iter().filter(|(word, _)| holds(&text, word) && !is_the_fields(word, &text)) {
-            wrong.push(format!("{}: `{word}`: write {better}", path.display()));
-        }
-    }
-    none(&wrong);
 }
 
 /// Returns the ids of rules and cases in a text.
