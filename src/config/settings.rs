@@ -1,4 +1,4 @@
-//! Declares every setting, in the order that `oncelog config` prints. The top of `mod.rs` explains a row.
+//! Declares every setting, in the order that `oncelog config` prints. The top of `lib.rs` explains a row.
 
 use std::path::PathBuf;
 
