@@ -12,6 +12,7 @@ use oncelog_engine::batch::build::Record;
 
 use super::json::checksum;
 use super::json_line::State;
+use super::node::Node;
 
 type Json = Box<RawValue>;
 
@@ -35,21 +36,21 @@ pub struct Decoded {
 #[derive(Deserialize)]
 struct Described {
     id: i32,
-    #[serde(default, deserialize_with = "present")]
-    decoded: Option<Json>,
+    decoded: Json,
     checksum: Option<u32>,
 }
 
-/// `null` is a decoded value too.
-fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Json>, D::Error> {
-    Json::deserialize(from).map(Some)
-}
-
-impl Described {
-    fn decoded(self) -> Option<Decoded> {
-        let json = self.decoded?.get().to_owned();
-        Some(Decoded { schema_id: self.id, is_edited: self.checksum.map(|sum| Some(sum) != checksum(&json)), json })
-    }
+/// Reads `key_schema` or `value_schema`. Without `decoded`, it only explains the bytes, and may be anything.
+fn decoded(described: Option<&RawValue>) -> Result<Option<Decoded>, String> {
+    let has_decoded = |json: &&RawValue| {
+        matches!(Node::read(json.get()), Ok(Node::Object(fields)) if fields.iter().any(|(name, _)| name == "decoded"))
+    };
+    let Some(described) = described.filter(has_decoded) else { return Ok(None) };
+    let described: Described = serde_json::from_str(described.get())
+        .map_err(|_| "`decoded` needs the whole numbers `id` and `checksum` as they were exported")?;
+    let json = described.decoded.get().to_owned();
+    let is_edited = described.checksum.map(|sum| Some(sum) != checksum(&json));
+    Ok(Some(Decoded { schema_id: described.id, json, is_edited }))
 }
 
 /// The fields of one object.
@@ -65,8 +66,8 @@ pub struct Fields {
     timestamp_unix_ms: Option<i64>,
     partition: Option<i32>,
     transaction: Option<Transaction>,
-    key_schema: Option<Described>,
-    value_schema: Option<Described>,
+    key_schema: Option<Json>,
+    value_schema: Option<Json>,
     // These say where the record was read.
     #[serde(default, rename = "topic")]
     _topic: IgnoredAny,
@@ -154,7 +155,7 @@ impl Fields {
             timestamp_ms: self.timestamp_unix_ms,
         };
         let state = self.transaction.and_then(|transaction| transaction.state).unwrap_or(State::Committed);
-        let decoded = [self.key_schema, self.value_schema].map(|described| described?.decoded());
+        let decoded = [decoded(self.key_schema.as_deref())?, decoded(self.value_schema.as_deref())?];
         Ok(Parsed { record, partition: self.partition, state, decoded })
     }
 }
