@@ -42,9 +42,7 @@ struct Described {
 
 /// Reads `key_schema` or `value_schema`. Without `decoded`, it only explains the bytes, and may be anything.
 fn decoded(described: Option<&RawValue>) -> Result<Option<Decoded>, String> {
-    let has_decoded = |json: &&RawValue| {
-        matches!(Node::read(json.get()), Ok(Node::Object(fields)) if fields.iter().any(|(name, _)| name == "decoded"))
-    };
+    let has_decoded = |json: &&RawValue| matches!(Node::read(json.get()), Ok(Node::Object(fields)) if fields.iter().any(|(name, _)| name == "decoded"));
     let Some(described) = described.filter(has_decoded) else { return Ok(None) };
     let described: Described = serde_json::from_str(described.get())
         .map_err(|_| "`decoded` needs the whole numbers `id` and `checksum` as they were exported")?;

@@ -64,7 +64,8 @@ impl<'a> Held<'a> {
             state.wake.is_some() && state.files.len() < MAX_FILES
         };
         let is_large = || disk.size(path).is_ok_and(|bytes| bytes > disk.sizes().reclaim_step_bytes);
-        let reclaimer = disk.reclaimer().filter(|it| is_segment(path) && has_room(it) && is_large() && !is_short_of_space(disk));
+        let reclaimer =
+            disk.reclaimer().filter(|it| is_segment(path) && has_room(it) && is_large() && !is_short_of_space(disk));
         Self(reclaimer.and_then(|reclaimer| {
             let dir = path.parent()?.to_path_buf();
             Some((reclaimer, Removed { file: disk.open(path).ok()?, dir, flushed_ms: None }))

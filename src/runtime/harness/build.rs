@@ -228,6 +228,9 @@ impl Harness {
         .run(&partitions)?;
         self.commits().confirm_sent()?;
         self.part_settings.this_boot.record_reconciled()?;
+        if let Some(reclaimer) = disk.reclaimer() {
+            reclaimer.start(Box::new(|| {}));
+        }
         self.written = store.written();
         let events = self.part_settings.events.clone();
         Ok((partitions, Coordinator::new(coordinator, store, settings, events)))

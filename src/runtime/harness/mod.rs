@@ -24,6 +24,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_engine::pauses::{COUNTED_MS, PauseCause, Stall};
 use oncelog_engine::{Now, Offset, PartitionId, ReplyTo, SortedMap};
+use oncelog_store::disk::Disk;
 use oncelog_store::journal::{Frame, Settlement};
 use oncelog_store::mem_disk::{MemDisk, PowerCut};
 use oncelog_store::meta::{CoordinatorStore, WalFile};
@@ -194,10 +195,11 @@ impl Harness {
         }
     }
 
-    /// Runs the coordinator's idle work.
+    /// Runs the coordinator's idle work, and one step of freeing removed segments.
     pub fn tidy(&mut self) {
         let Some(owner) = self.owner.as_mut().filter(|_| self.broken.is_none()) else { return };
-        if let Err(error) = owner.maintain(true) {
+        let reclaim = |_| self.disk.reclaimer().map(|it| it.step(&self.disk, self.now.mono_ms, false)).transpose();
+        if let Err(error) = owner.maintain(true).and_then(reclaim) {
             return self.fail(&error.to_string());
         }
         self.lost_power();

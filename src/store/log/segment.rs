@@ -14,13 +14,13 @@ use oncelog_engine::log::segments::{FileKind, file_name};
 use oncelog_engine::log::{GapEntry, OffsetEntry, SegmentStats, TimeEntry};
 use oncelog_engine::partition::Aborted;
 
-use crate::reclaim::Held;
 use crate::StoreError;
 use crate::disk::{Disk, File};
 use crate::log::ReadMode;
 use crate::log::checked::Checked;
 use crate::log::index_file::{IndexFile, Lookup};
 use crate::log::window::{Walked, Window, as_u64};
+use crate::reclaim::Held;
 
 /// The buffer size for scans of whole files.
 pub(super) const WALK_BYTES: usize = 256 * 1024;

@@ -17,7 +17,7 @@ pub const STORE: oncelog_store::Sizes = oncelog_store::Sizes {
     hidden_scan_bytes: 200,
     threads: 1,
     open_logs: 2,
-    reclaim_step_bytes: 512,
+    reclaim_step_bytes: 128,
 };
 
 pub const CLUSTER: oncelog_cluster::Sizes = oncelog_cluster::Sizes {
