@@ -55,11 +55,10 @@ fn a_power_cut_at_any_step_brings_back_no_shortened_segment() {
                 has_ended |= steps.any(|next| next == NextStep::WhenWoken);
             }
             for cut in (0..20).map(PowerCut::Seed).chain([PowerCut::LoseAll, PowerCut::LoseNothing]) {
-                let found = disk.crash(cut).content(Path::new(SEGMENT)).ok();
-                assert!(
-                    found == Some(old.clone()) || found == is_replaced.then(|| b"new".to_vec()),
-                    "{changes} {cut:?}"
-                );
+                match disk.crash(cut).content(Path::new(SEGMENT)) {
+                    Ok(found) => assert!(found == old || is_replaced && found == b"new", "{changes} {cut:?}"),
+                    Err(error) => assert!(!is_replaced, "{changes} {cut:?}: {error}"),
+                }
             }
         }
         assert!(has_ended);
