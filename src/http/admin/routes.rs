@@ -253,7 +253,7 @@ mod tests {
             (&[KafkaTxnState::Ongoing, KafkaTxnState::PrepareCommit][..], "a b c")
         );
         assert_eq!((some.open_longer_than_ms, some.limit), (Some(5), 10_000));
-        for wrong in ["state=open", "limit=x", "age=5", "prefix=%FF"] {
+        for wrong in ["state=shut", "limit=x", "age=5", "prefix=%FF"] {
             assert!(filter(wrong).is_err(), "{wrong}");
         }
     }
