@@ -136,6 +136,16 @@ impl Wanted {
         Ok(false)
     }
 
+    /// Whether the text is there, and is not just a part of a longer word or number.
+    fn stands_in(&self, json: &[u8]) -> bool {
+        let text = self.text.needle();
+        let goes_on = |at: Option<usize>| at.and_then(|at| json.get(at)).is_some_and(u8::is_ascii_alphanumeric);
+        // Only text with quotes can overlap its own match, which would then not be found.
+        let is_whole =
+            |at: usize| !goes_on(at.checked_sub(1)) && !goes_on(Some(at + text.len())) || text.contains(&b'"');
+        self.text.find_iter(json).any(is_whole)
+    }
+
     fn judge_field(&self, path: &str, Shown { record, value, .. }: &Shown<'_>) -> Verdict {
         let bytes = match value.as_ref().map(Framed::json) {
             Some(None) => return Verdict::Unsearched(Obstacle::Undecoded),
@@ -147,7 +157,7 @@ impl Wanted {
             return Verdict::Miss;
         } else if is_too_deep(bytes) {
             return Verdict::Unsearched(Obstacle::Unparsed);
-        } else if self.is_verbatim && self.text.find(bytes).is_none() && memchr(b'\\', bytes).is_none() {
+        } else if self.is_verbatim && !self.stands_in(bytes) && memchr(b'\\', bytes).is_none() {
             return Verdict::Miss;
         }
         let found = str::from_utf8(bytes).ok().and_then(|json| self.is_at(Some(path), json).ok());

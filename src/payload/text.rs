@@ -26,8 +26,8 @@ pub(super) struct Text {
     literal: Finder<'static>,
     /// The text may begin in a string or between two, and each reading that differs from the literal one is here.
     as_json: Vec<Finder<'static>>,
-    /// For each of those, a word that ASCII without escapes has if it matches.
-    words: Vec<Finder<'static>>,
+    /// For each of those, the words that ASCII without escapes has if it matches.
+    words: Vec<Vec<Finder<'static>>>,
     spelled: Vec<u8>,
 }
 
@@ -41,13 +41,13 @@ impl Text {
         let mut readings = vec![between, within];
         readings.retain(|reading| *reading != literal);
         let finder = |bytes: &[u8]| Finder::new(bytes).into_owned();
-        let longest_word = |reading: &Vec<u8>| {
-            finder(reading.split(|byte| *byte >= FIRST_MARK).max_by_key(|word| word.len()).unwrap_or_default())
+        let words = |reading: &Vec<u8>| {
+            reading.split(|byte| *byte >= FIRST_MARK).filter(|word| !word.is_empty()).map(finder).collect()
         };
         Self {
             literal: finder(&literal),
             as_json: readings.iter().map(|reading| finder(reading)).collect(),
-            words: readings.iter().map(longest_word).collect(),
+            words: readings.iter().map(words).collect(),
             spelled: Vec::new(),
         }
     }
@@ -65,8 +65,9 @@ impl Text {
         }
         let is_ascii = bytes.is_ascii();
         let has_escape = memchr(b'\\', bytes).is_some();
-        let has_word = self.words.iter().any(|word| !is_ascii || word.find(&self.spelled).is_some());
-        for (context, may_match) in [(Context::Plain, !is_ascii), (Context::BetweenStrings, has_escape || has_word)] {
+        let is_there = |word: &Finder<'_>| word.find(&self.spelled).is_some();
+        let has_words = self.words.iter().any(|words| !is_ascii || words.iter().all(is_there));
+        for (context, may_match) in [(Context::Plain, !is_ascii), (Context::BetweenStrings, has_escape || has_words)] {
             if may_match {
                 respell(bytes, context, usize::MAX, &mut self.spelled);
                 if let Some(at) = self.as_json.iter().chain([&self.literal]).find_map(|it| it.find(&self.spelled)) {
