@@ -4,6 +4,10 @@ SATURATED = {
     "tx-1": "-producers 1 tx",
     "tx-16": "-producers 16 tx",
     "tx-64": "-producers 64 tx",
+    "light-1": "-producers 1 light",
+    "light-256": "-producers 256 light",
+    "light-readers": "-producers 256 -readers 2 light",
+    "light-tls": "-producers 256 light",
     "etl-10": "-producers 2 -records 10 etl",
     "etl-500": "-producers 2 -records 500 etl",
     "visible": "visible",
@@ -11,6 +15,8 @@ SATURATED = {
     "small-records": "-producers 4 -size 100 produce",
 }
 OF_FLOOR = ("tx-1", "tx-16", "tx-64")
+# Only oncelog takes these, because it makes its own certificates.
+WITH_TLS = ("light-tls",)
 
 _ORDERS = "-producers 16 -rate 200 -records 4 -size 500 -span 2 -readers 1"
 STEADY = {

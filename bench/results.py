@@ -9,12 +9,25 @@ from loads import SATURATED, STEADY
 Figures = dict[str, float]
 
 _PRODUCERS = {"tx-1": "1 producer", "tx-16": "16 producers", "tx-64": "64 producers"}
+_LIGHT = {
+    "light-1": "1 producer",
+    "light-256": "256 producers",
+    "light-readers": "256 producers and 2 consumers",
+    "light-tls": "256 producers with TLS",
+}
+_OF_LIGHT = {
+    "tx_per_s": "transactions/s",
+    "cpu_per_tx_us": "CPU per transaction, µs",
+    "thread_cpu_per_tx_us": "of that in the busiest thread, µs",
+    "client_cpu_per_tx_us": "the client's CPU per transaction, µs",
+}
 # Each row has a title, a load and a figure.
 SATURATED_ROWS = [
     *((f"transactions/s, {who}", load, "tx_per_s") for load, who in _PRODUCERS.items()),
     ("p50 of a commit, 1 producer, ms", "tx-1", "commit_p50_ms"),
     *((f"p99 of a commit, {who}, ms", load, "commit_p99_ms") for load, who in _PRODUCERS.items()),
     *((f"CPU per transaction, {who}, µs", load, "cpu_per_tx_us") for load, who in _PRODUCERS.items()),
+    *((f"light, {who}: {what}", load, figure) for load, who in _LIGHT.items() for figure, what in _OF_LIGHT.items()),
     ("consume-process-produce, 10 records per transaction, records/s", "etl-10", "records_per_s"),
     ("consume-process-produce, 500 records per transaction, records/s", "etl-500", "records_per_s"),
     ("p50 from a commit until a consumer has it, ms", "visible", "seen_p50_ms"),

@@ -26,6 +26,7 @@ else:
     from launch import Broker, Process, reserve_port
 
 SHORT_BACKOFF = "add.partitions.to.txn.retry.backoff.ms=1"
+TLS = ("listeners.external.protocol=SSL", "tls.dev_certs=true")
 # Otherwise Kafka would remove the files of one load a minute later, in the measured time of another.
 PROMPT_DELETION = ("log.segment.delete.delay.ms=500", "log.initial.task.delay.ms=500")
 
@@ -35,6 +36,8 @@ class Server:
     port: int
     pid: int
     data: Path
+    # The certificate that its clients must trust, if it has TLS.
+    authority: Path | None = None
 
     def reset_peak(self) -> None:
         Path(f"/proc/{self.pid}/clear_refs").write_text("5")
@@ -106,25 +109,27 @@ def scratch(parent: str | None = None) -> Iterator[Path]:
 
 
 @contextlib.contextmanager
-def oncelog(program: Path, settings: Sequence[str], log: Path, parent: str | None = None) -> Iterator[Server]:
+def oncelog(
+    program: Path, settings: Sequence[str], log: Path, has_tls: bool, parent: str | None = None
+) -> Iterator[Server]:
     with scratch(parent) as folder:
-        broker = Broker([program, "serve"], folder / "data", log, settings)
+        broker = Broker([program, "serve"], folder / "data", log, [*settings, *(TLS if has_tls else [])])
         # The broker would load an oncelog.toml of the caller's folder.
         broker.cwd = folder
         try:
             broker.start()
-            yield Server(broker.port, broker.pid, broker.data)
+            yield Server(broker.port, broker.pid, broker.data, broker.data / "certs/ca.crt" if has_tls else None)
         finally:
             broker.end()
 
 
 @contextlib.contextmanager
-def cluster(program: Path, settings: Sequence[str], log: Path) -> Iterator[Server]:
+def cluster(program: Path, settings: Sequence[str], log: Path, has_tls: bool) -> Iterator[Server]:
     """Runs one broker. Its cache and bucket are in memory, so that PostgreSQL has the disk to itself."""
     with (
         scratch("/dev/shm") as bucket,
         Database(log.with_name("postgres.log")) as database,
-        oncelog(program, [*database.settings(bucket), *settings], log, "/dev/shm") as server,
+        oncelog(program, [*database.settings(bucket), *settings], log, has_tls, "/dev/shm") as server,
     ):
         yield server
 

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"log"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,24 +38,23 @@ func (w window) isOver() bool {
 // spent waits until the window is over, and returns what the broker has spent in it.
 func (w window) spent() figures {
 	time.Sleep(time.Until(w.begin))
-	before := counters()
+	before, threadsBefore := counters(), threadTimes()
 	time.Sleep(time.Until(w.end))
 	out := figures{}
 	for name, count := range counters() {
 		out[name] = (count - before[name]) / float64(*seconds)
+	}
+	for thread, used := range threadTimes() {
+		out["thread_cpu_percent"] = max(out["thread_cpu_percent"], (used-threadsBefore[thread])/float64(*seconds))
 	}
 	return out
 }
 
 // counters reads the counters whose growth in a second is the named figure.
 func counters() figures {
-	out := figures{}
-	number := func(text string) float64 { return must(strconv.ParseFloat(text, 64)) }
+	out := figures{"client_cpu_percent": cpuTime(must(os.ReadFile("/proc/self/stat")))}
 	if *pid != 0 {
-		stat := string(must(os.ReadFile(fmt.Sprintf("/proc/%d/stat", *pid))))
-		afterName := strings.Fields(stat[strings.LastIndex(stat, ")")+1:])
-		// These are the user and system times, in hundredths of a second.
-		out["cpu_percent"] = number(afterName[11]) + number(afterName[12])
+		out["cpu_percent"] = cpuTime(must(os.ReadFile(fmt.Sprintf("/proc/%d/stat", *pid))))
 	}
 	if *device != "" {
 		stat := strings.Fields(string(must(os.ReadFile(*device))))
@@ -61,6 +62,27 @@ func counters() figures {
 		out["disk_mb_per_s"] = number(stat[6]) * 512 / 1e6
 	}
 	return out
+}
+
+// threadTimes returns the CPU time of each of the broker's threads, except those that have just ended.
+func threadTimes() figures {
+	out := figures{}
+	for _, path := range must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", *pid))) {
+		if stat, err := os.ReadFile(path); err == nil {
+			out[path] = cpuTime(stat)
+		}
+	}
+	return out
+}
+
+// cpuTime adds the user and system times of a stat file in /proc, which are in hundredths of a second.
+func cpuTime(stat []byte) float64 {
+	afterName := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	return number(afterName[11]) + number(afterName[12])
+}
+
+func number(text string) float64 {
+	return must(strconv.ParseFloat(text, 64))
 }
 
 type latencies struct {

@@ -4,12 +4,15 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"log"
 	"math/rand/v2"
+	"net"
 	"os"
 	"sync"
 	"time"
@@ -22,6 +25,7 @@ import (
 const usage = `usage: txbench -b HOST:PORT [FLAG...] MODE
 
   tx       producers commit one transaction after another
+  light    the same from prepared frames, which costs the client little
   etl      members of a group copy a topic exactly once
   visible  one transaction at a time, from its commit until a consumer has it
   produce  idempotent producers write as fast as they can; with -readers 1, a consumer then reads it all
@@ -39,10 +43,11 @@ const (
 
 var (
 	bootstrap  = flag.String("b", "", "the broker's address")
+	authority  = flag.String("ca", "", "connects with TLS, and trusts the certificate in this file")
 	topic      = flag.String("topic", "bench", "the topic, which must be new unless the mode is tx")
 	partitions = flag.Int("partitions", 6, "partitions of the topic")
 	producers  = flag.Int("producers", 1, "producers, each with its own client")
-	readers    = flag.Int("readers", 0, "tx, steady: read_committed consumers, each of the whole topic")
+	readers    = flag.Int("readers", 0, "tx, light, steady: read_committed consumers, each of the whole topic")
 	records    = flag.Int("records", 10, "records of a transaction")
 	span       = flag.Int("span", 2, "partitions of a transaction")
 	size       = flag.Int("size", 1024, "bytes of a record's value")
@@ -64,7 +69,7 @@ func main() {
 	}
 	flag.Parse()
 	modes := map[string]func() figures{
-		"tx": tx, "etl": etl, "visible": visible, "produce": produce,
+		"tx": tx, "light": light, "etl": etl, "visible": visible, "produce": produce,
 		"steady": steady, "flow": flow, "train": train, "delete": deleteTopics,
 	}
 	run := modes[flag.Arg(0)]
@@ -105,8 +110,19 @@ var commonOptions = []kgo.Opt{
 }
 
 func options(more ...kgo.Opt) []kgo.Opt {
-	all := append([]kgo.Opt{kgo.SeedBrokers(*bootstrap)}, commonOptions...)
+	all := append([]kgo.Opt{kgo.SeedBrokers(*bootstrap), kgo.Dialer(dial)}, commonOptions...)
 	return append(all, more...)
+}
+
+func dial(limited context.Context, network string, address string) (net.Conn, error) {
+	plain := &net.Dialer{Timeout: 10 * time.Second}
+	if *authority == "" {
+		return plain.DialContext(limited, network, address)
+	}
+	trusted := x509.NewCertPool()
+	trusted.AppendCertsFromPEM(must(os.ReadFile(*authority)))
+	secured := tls.Dialer{NetDialer: plain, Config: &tls.Config{RootCAs: trusted}}
+	return secured.DialContext(limited, network, address)
 }
 
 func newClient(more ...kgo.Opt) *kgo.Client {

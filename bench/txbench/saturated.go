@@ -11,30 +11,39 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// transaction commits one transaction from this partition on, and returns the time at which its commit began.
+type transaction func(lowest int) time.Time
+
 func tx() figures {
 	createTopic(*topic, *partitions)
+	value := payload()
+	return saturate(func(number int) transaction {
+		client := newClient(transactionalID(*topic, number))
+		return func(lowest int) time.Time {
+			check(client.BeginTransaction())
+			for index := range *records {
+				client.Produce(ctx, recordOfTransaction(lowest, index, value), checkRecord)
+			}
+			check(client.Flush(ctx))
+			flushed := time.Now()
+			check(client.EndTransaction(ctx, kgo.TryCommit))
+			return flushed
+		}
+	})
+}
+
+// saturate lets each producer commit one transaction after another.
+func saturate(newProducer func(number int) transaction) figures {
 	start(*readers, func(int) {
 		client := newClient(kgo.ConsumeTopics(*topic))
 		for {
 			poll(client)
 		}
 	})
-	value := payload()
-	// transact returns the time at which the commit began.
-	transact := func(client *kgo.Client, lowest int) time.Time {
-		check(client.BeginTransaction())
-		for index := range *records {
-			client.Produce(ctx, recordOfTransaction(lowest, index, value), checkRecord)
-		}
-		check(client.Flush(ctx))
-		flushed := time.Now()
-		check(client.EndTransaction(ctx, kgo.TryCommit))
-		return flushed
-	}
-	clients := make([]*kgo.Client, *producers)
+	transact := make([]transaction, *producers)
 	start(*producers, func(number int) {
-		clients[number] = newClient(transactionalID(*topic, number))
-		transact(clients[number], number)
+		transact[number] = newProducer(number)
+		transact[number](number)
 	}).Wait()
 
 	var commits, transactions latencies
@@ -42,7 +51,7 @@ func tx() figures {
 	running := start(*producers, func(number int) {
 		for lowest := number + 1; !measured.isOver(); lowest++ {
 			began := time.Now()
-			flushed := transact(clients[number], lowest)
+			flushed := transact[number](lowest)
 			if now := time.Now(); measured.has(now) {
 				commits.add(now.Sub(flushed))
 				transactions.add(now.Sub(began))
@@ -54,8 +63,10 @@ func tx() figures {
 	commits.report(out, "commit")
 	transactions.report(out, "tx")
 	out["tx_per_s"] = float64(transactions.count()) / float64(*seconds)
-	if *pid != 0 {
-		out["cpu_per_tx_us"] = out["cpu_percent"] * 1e4 / out["tx_per_s"]
+	for _, name := range []string{"cpu", "thread_cpu", "client_cpu"} {
+		if percent, isMeasured := out[name+"_percent"]; isMeasured {
+			out[name+"_per_tx_us"] = percent * 1e4 / out["tx_per_s"]
+		}
 	}
 	return out
 }
