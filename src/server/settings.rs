@@ -10,16 +10,12 @@ use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::coordinator::{CoordinatorLimits, Portions};
 use oncelog_engine::log::segments::jittered_segment_ms;
 use oncelog_engine::log::segments::partition_dir;
-use oncelog_engine::log::{Incarnations, Retention, SegmentSettings};
-use oncelog_runtime::events::Events;
+use oncelog_engine::log::{Retention, SegmentSettings};
 use oncelog_runtime::messages::{CatalogUpdate, PartitionConfig};
-use oncelog_runtime::owners::group_commit::GroupCommit;
 use oncelog_runtime::owners::partition::load::PartitionSource;
-use oncelog_runtime::owners::partition::{PartitionSettings, RECOVERY_POINT_BYTES};
 use oncelog_runtime::scheduler::partitions::Partitions;
 use oncelog_store::disk::Disk;
-use oncelog_store::space::{Space, SpaceLimits};
-use oncelog_store::this_boot::ThisBoot;
+use oncelog_store::space::SpaceLimits;
 
 pub(super) fn defaults(config: &Config, case: Case) -> Defaults {
     Defaults {
@@ -62,29 +58,6 @@ pub(super) fn coordinator_limits(config: &Config) -> CoordinatorLimits {
         // It applies once the declarations are stored, so that a full state never keeps the broker from starting.
         state_bytes: 0,
         classic_group_bytes: config.cluster.is_enabled.then(|| entry_bytes(config.cluster.lease_ms)),
-    }
-}
-
-pub(super) fn partition_settings(
-    config: &Config,
-    starts: &Incarnations,
-    commits: GroupCommit,
-    events: Events,
-    space: Arc<Space>,
-    this_boot: Arc<ThisBoot>,
-) -> PartitionSettings {
-    PartitionSettings {
-        incarnation: starts.current(),
-        starts: starts.clone(),
-        config: Arc::new(config.clone()),
-        recovery_point_bytes: RECOVERY_POINT_BYTES,
-        unverified: Arc::default(),
-        producers: Arc::default(),
-        commits: Arc::new(commits),
-        events,
-        space,
-        backups: Arc::default(),
-        this_boot,
     }
 }
 

@@ -42,6 +42,8 @@ use oncelog_runtime::broker::{Broker, Identity};
 use oncelog_runtime::cluster::Leadership;
 use oncelog_runtime::owners::coordinator::Coordinator;
 use oncelog_runtime::owners::faults::Faults;
+use oncelog_runtime::owners::partition::PartitionSettings;
+use oncelog_runtime::recovery::startup;
 use oncelog_runtime::scheduler::inbox::Inbox;
 use oncelog_runtime::scheduler::rounds::Rounds;
 use oncelog_runtime::scheduler::router::{OnBroken, Router, RouterParts};
@@ -266,7 +268,9 @@ fn start_owners(
     leadership: Option<Arc<Leadership>>,
     on_broken: OnBroken,
 ) -> Result<(Threads, Broker), StartError> {
-    let Recovered { state, store, settings, catalog, partitions, sources, space, events, boot } = recovered;
+    let Recovered { owners, sources } = recovered;
+    let startup::Recovered { state, store, settings, partitions, part_settings, boot } = owners;
+    let PartitionSettings { space, events, .. } = part_settings;
     let connected = events.connected();
     let defaults = sources.defaults.clone();
     let faults = faults(config, events.metrics());
@@ -275,13 +279,13 @@ fn start_owners(
     let sources = PartitionSources { clean: true, ..sources };
     let router_parts = RouterParts {
         coordinator: Inbox::new(clock.clone(), StallWatch::new(leadership.as_ref().map(|it| Arc::clone(&it.writer)))),
-        catalog: watch::Sender::new(catalog),
+        catalog: watch::Sender::new(Arc::clone(state.stored_catalog())),
         access: Arc::clone(state.access()),
         metrics: Arc::clone(events.metrics()),
         add_partitions: Box::new(move |update, partitions| sources.add(update, partitions)),
         on_broken,
     };
-    let router = Arc::new(Router::new(partitions, router_parts).with_rounds(rounds));
+    let router = Arc::new(Router::new(Arc::new(partitions), router_parts).with_rounds(rounds));
     let coordinator = Coordinator::new(state, store, settings, events).with_faults(faults.clone());
     let mut threads = Threads::spawn(coordinator, config, &clock, &router)?;
     let mirror = leadership.as_ref().map(|leadership| Arc::clone(leadership.writer.mirror()));

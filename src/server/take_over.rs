@@ -19,7 +19,7 @@
 use super::cluster::{BackEnds, open_bucket, open_database};
 use super::following::{Member, NoLead};
 use super::leader::Leader;
-use super::recovery::{DataDir, Inputs, Recovered, RowStore, recover};
+use super::recovery::{Inputs, Recovered, recover};
 use super::settings::space_limits;
 use super::threads::on_thread;
 use super::threads::thread;
@@ -29,6 +29,7 @@ use oncelog_cluster::{Follower, Limits, Mirror, Traces};
 use oncelog_config::Config;
 use oncelog_runtime::cluster::{Candidacy, Candidate, Opened, Opening, read_traces, transfers};
 use oncelog_runtime::owners::partition::{UnverifiedTotal, recovery_point_bytes_within};
+use oncelog_runtime::recovery::startup::{DataDir, RowStore};
 use oncelog_runtime::scheduler::router::OnBroken;
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;

@@ -1,27 +1,28 @@
-//! Startup and shutdown of the harness, in the same order as in `server`.
+//! Startup of the harness, which runs the broker's own recovery, and its shutdown, in the same order as in `server`.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use oncelog_clock::Clock;
 use oncelog_cluster::{ClusterDisk, ClusterRows};
 use oncelog_config::{Config, Durability};
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::catalog::{BrokerLevels, Case, Catalog, Defaults, Replication, Topic};
+use oncelog_engine::catalog::{BrokerLevels, Case, Catalog, Defaults, Replication};
+use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::coordinator::rows::PartitionRow;
-use oncelog_engine::coordinator::{CoordinatorLimits, CoordinatorState, Portions};
+use oncelog_engine::coordinator::{CoordinatorLimits, Portions};
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_engine::log::{Incarnations, Retention, SegmentSettings};
 use oncelog_engine::partition::TxnProtocol;
-use oncelog_engine::{Now, PartitionId, SortedMap, TopicId};
+use oncelog_engine::{Now, PartitionId, SortedMap};
 use oncelog_metrics::Metrics;
 use oncelog_store::Sizes;
 use oncelog_store::StoreError;
 use oncelog_store::disk::Disk;
-use oncelog_store::journal::{self, Journal, JournaledRows, OpenedJournal};
-use oncelog_store::log::remove_leftovers;
+use oncelog_store::journal::{self, Journal};
 use oncelog_store::mem_disk::MemDisk;
 use oncelog_store::meta::{Boot, CacheTrust, CoordinatorStore, DirContents, Meta, WalFile};
 
@@ -32,8 +33,8 @@ use crate::messages::{CoordinatorMessage, Outgoing, PartitionConfig, PartitionMe
 use crate::owners::coordinator::{Coordinator, CoordinatorSettings};
 use crate::owners::group_commit::{CommitStorage, FlushRows, GroupCommit};
 use crate::owners::partition::load::PartitionSource;
-use crate::owners::partition::{PartitionSettings, RECOVERY_POINT_BYTES};
-use crate::recovery::PartitionRecovery;
+use crate::owners::partition::{PartitionSettings, RECOVERY_POINT_BYTES, UnverifiedTotal};
+use crate::recovery::startup::{DataDir, Recovered, Recovery, RowStore, replay_journal};
 use crate::scheduler::partitions::Partitions;
 use oncelog_store::os_disk::OsDisk;
 use oncelog_store::space::{Space, SpaceLimits};
@@ -134,8 +135,6 @@ impl Harness {
     /// Starts from the contents of the store and the disk. A failure sets `broken`.
     pub fn start(&mut self, clean: bool) {
         self.incarnation += 1;
-        // The monotonic clock's zero is the process's start.
-        self.now.mono_ms = 0;
         self.broken = None;
         self.owner = None;
         self.inbox.clear();
@@ -168,6 +167,8 @@ impl Harness {
 
     /// Runs recovery, and returns the owners to a caller that schedules them. The harness must have none.
     pub fn recover(&mut self, clean: bool) -> Result<(Partitions, Coordinator), StoreError> {
+        // The monotonic clock's zero is the process's start.
+        self.now.mono_ms = 0;
         if let Db::Cluster { take_over, writer } = &mut self.db {
             let (leader, cache) = take_over(self.now);
             *writer = Some(leader);
@@ -177,104 +178,83 @@ impl Harness {
             this_boot::forget(&self.disk)?;
             self.unrecorded_failure = None;
         }
-        let disk = self.log_disk();
-        let space = Arc::new(Space::new(Arc::clone(&disk), self.options.limits));
-        let (mut store, OpenedJournal { journal, rows, logs, this_boot }, boot) = self.open_store(clean, &space)?;
-        if let Some(wrap) = &self.wrap_store {
-            store = wrap(store, &rows, self.options.history);
-        }
-        let starts = boot.starts;
-        let clean = boot.clean;
-        self.incarnation = starts.current();
-        let settings = coordinator_settings(&self.options, self.incarnation);
-        let limits = CoordinatorLimits { portions: self.options.portions, ..CoordinatorLimits::default() };
-        let mut coordinator = CoordinatorState::load(rows, &settings.groups, self.now).with_limits(limits);
-        let durability = self.options.durability;
-        let is_replicated = self.options.is_cluster;
-        let storage = CommitStorage {
-            disk: Arc::clone(&disk),
-            space,
-            flush_rows: self.rows_flusher(),
-            durability,
-            is_replicated,
-        };
-        self.part_settings = PartitionSettings { this_boot, ..settings_with(&self.options, &starts, journal, storage) };
-        self.catalog = Arc::clone(coordinator.stored_catalog());
-        let dirs = |topic: &Arc<Topic>| {
-            let name = topic.name.clone();
-            let id = topic.id;
-            let count = topic.partition_count();
-            (0..count).map(move |index| (partition_dir(name.as_str(), index), id))
-        };
-        let known: SortedMap<String, TopicId> = self.catalog.iter().flat_map(dirs).collect();
-        remove_leftovers(&*disk, &starts, &known)?;
-        let partitions = Partitions::new(self.part_settings.clone(), Clock::manual(self.now.wall_ms));
+        let data_dir = self.open_data_dir(clean)?;
+        self.incarnation = data_dir.boot.starts.current();
+        let clean = data_dir.boot.clean;
+        let disk = Arc::clone(&data_dir.disk);
         let options = self.options;
-        let catalog = Arc::clone(&self.catalog);
-        let of = |_: PartitionId, row: &PartitionRow| {
-            source(&disk, &options, &catalog, row).map(|source| PartitionSource { clean, ..source })
+        let recovery = Recovery {
+            config: Arc::new(config(&options)),
+            clock: Clock::manual(self.now.wall_ms),
+            events: Events::new(METRICS.with(Arc::clone)),
+            defaults: coordinator_settings(&options, self.incarnation).topics,
+            limits: CoordinatorLimits { portions: options.portions, ..CoordinatorLimits::default() },
+            wrap_store: Box::new(|store, rows| self.wrapped(store, rows)),
+            source: &|catalog, row| Some(PartitionSource { clean, ..source(&disk, &options, catalog, row)? }),
+            busy_pause: Duration::ZERO,
         };
-        let flush_rows = self.rows_flusher();
-        PartitionRecovery {
-            coordinator: &mut coordinator,
-            store: &mut |rows| store.commit(rows).and_then(|_| flush_rows()),
-            disk: &*disk,
-            settings: &self.part_settings,
-            clean,
-            source: &of,
-            replayed: &logs,
-            now: self.now,
-        }
-        .run(&partitions)?;
+        let Recovered { state, store, settings, partitions, part_settings, .. } = recovery.run(data_dir)?;
+        self.part_settings = part_settings;
+        self.catalog = Arc::clone(state.stored_catalog());
         self.commits().confirm_sent()?;
-        self.part_settings.this_boot.record_reconciled()?;
         if let Some(reclaimer) = disk.reclaimer() {
             reclaimer.start(Box::new(|| {}));
         }
         self.written = store.written();
-        let events = self.part_settings.events.clone();
-        Ok((partitions, Coordinator::new(coordinator, store, settings, events)))
+        Ok((partitions, Coordinator::new(state, store, settings, self.part_settings.events.clone())))
     }
 
-    /// Opens the coordinator's store and replays the journal.
-    fn open_store(
-        &mut self,
-        clean: bool,
-        space: &Space,
-    ) -> Result<(Box<dyn CoordinatorStore>, OpenedJournal, Boot), StoreError> {
+    fn wrapped(&self, store: Box<dyn CoordinatorStore>, rows: &LoadedRows) -> Box<dyn CoordinatorStore> {
+        let store = if matches!(self.db, Db::Simulated { .. }) { Buggy::or_sound(store) } else { store };
+        match &self.wrap_store {
+            Some(wrap) => wrap(store, rows, self.options.history),
+            None => store,
+        }
+    }
+
+    /// Opens the coordinator's store.
+    fn open_data_dir(&mut self, clean: bool) -> Result<DataDir, StoreError> {
+        let disk = self.log_disk();
+        let space = Arc::new(Space::new(Arc::clone(&disk), self.options.limits));
         let starts = Incarnations::up_to(self.incarnation);
         let boot =
             Boot { starts, clean, found: DirContents::Data, cluster_id: String::new(), cache: CacheTrust::Verified };
         let wall_ms = self.now.wall_ms;
-        let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
-        let bytes = if self.options.durability == Durability::Strict { self.options.journal_bytes } else { 0 };
-        let replay = |store: &mut dyn JournaledRows| journal::start(&disk, space, store, new_journal_id(), bytes);
-        Ok(match &mut self.db {
-            Db::Fake(db) => (Box::new(db.clone()), replay(db)?, boot),
+        let local = |store| RowStore::Local { store, journal_id: new_journal_id() };
+        let (rows, boot) = match &mut self.db {
+            Db::Fake(db) => (local(Box::new(db.clone())), boot),
             Db::Real { root, wal } => {
-                let (mut meta, _, fresh) = open_meta(OsDisk::new(root.path()).unwrap(), root.path(), wall_ms)?;
+                let (meta, _, fresh) = open_meta(OsDisk::new(root.path()).unwrap(), root.path(), wall_ms)?;
                 *wal = fresh;
-                let started = replay(&mut meta)?;
-                (Box::new(meta), started, boot)
+                (local(Box::new(meta)), boot)
             }
             Db::Simulated { mount, wal } => {
                 let root = mount(&self.disk);
-                let (mut meta, boot, fresh) = open_meta(self.disk.clone(), &root, wall_ms)?;
+                let (meta, boot, fresh) = open_meta(self.disk.clone(), &root, wall_ms)?;
                 *wal = Some(fresh);
-                let started = replay(&mut meta)?;
-                (Buggy::or_sound(Box::new(meta)), started, boot)
+                (local(Box::new(meta)), boot)
             }
             Db::Cluster { writer, .. } => {
                 let (store, rows, starts) = ClusterRows::open(writer.as_ref().expect("a leader"))?;
-                (Box::new(store), OpenedJournal::without_files(rows), Boot { starts, clean: false, ..boot })
+                (RowStore::Cluster(store, Box::new(rows)), Boot { starts, clean: false, ..boot })
             }
+        };
+        Ok(DataDir {
+            disk,
+            space,
+            rows,
+            boot,
+            flush_rows: self.rows_flusher(),
+            recovery_point_bytes: self.options.recovery_point_bytes,
+            unverified: UnverifiedTotal::default(),
         })
     }
 
     /// Counts the stored decisions with pending markers. The harness must be stopped.
     pub fn stored_decisions(&mut self) -> Result<usize, StoreError> {
-        let (_, started, _) = self.open_store(true, &Arc::clone(&self.part_settings.space))?;
-        Ok(started.rows.pending_markers.len())
+        let DataDir { disk, space, rows, .. } = self.open_data_dir(true)?;
+        let (_, replayed) = replay_journal(&config(&self.options), &disk, &space, rows)?;
+        Ok(replayed.rows.pending_markers.len())
     }
 
     /// Flushes the store's own files without releasing any waiter.
@@ -385,21 +365,11 @@ pub fn part_settings(options: &HarnessOptions, starts: &Incarnations, disk: &Mem
     let space = Arc::new(Space::new(Arc::clone(&disk), options.limits));
     let storage = CommitStorage {
         disk,
-        space,
+        space: Arc::clone(&space),
         flush_rows: Arc::new(|| Ok(())),
         durability: options.durability,
         is_replicated: false,
     };
-    settings_with(options, starts, Journal::default(), storage)
-}
-
-fn settings_with(
-    options: &HarnessOptions,
-    starts: &Incarnations,
-    journal: Journal,
-    storage: CommitStorage,
-) -> PartitionSettings {
-    let space = Arc::clone(&storage.space);
     PartitionSettings {
         incarnation: starts.current(),
         starts: starts.clone(),
@@ -407,7 +377,7 @@ fn settings_with(
         recovery_point_bytes: options.recovery_point_bytes,
         unverified: Arc::default(),
         producers: Arc::default(),
-        commits: Arc::new(GroupCommit::new(journal, storage, Clock::manual(0), METRICS.with(Arc::clone))),
+        commits: Arc::new(GroupCommit::new(Journal::default(), storage, Clock::manual(0), METRICS.with(Arc::clone))),
         events: Events::new(METRICS.with(Arc::clone)),
         space,
         backups: Arc::default(),
@@ -423,6 +393,7 @@ thread_local! {
 fn config(options: &HarnessOptions) -> Config {
     let mut config = Config::builtin();
     config.durability = options.durability;
+    config.storage.journal_bytes = options.journal_bytes.try_into().unwrap();
     config.cluster.is_enabled = options.is_cluster;
     config.transactions.history = options.history == HistorySetting::On;
     config.transactions.id_expiration_ms = options.id_expiration_ms;

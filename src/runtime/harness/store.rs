@@ -212,6 +212,10 @@ impl CoordinatorStore for Buggy {
         self.store.request_erasure();
     }
 
+    fn reuse_wal(&mut self) -> Result<bool, StoreError> {
+        self.store.reuse_wal()
+    }
+
     fn take_redo(&mut self) -> Option<Vec<u8>> {
         self.store.take_redo()
     }

@@ -1,10 +1,11 @@
-//! Partition recovery, a step of `server::startup` that runs before any request is read.
+//! Partition recovery, the last step of [`startup`], which runs before any request is read.
 //!
 //! After a restore it first fences all clients (`restored.rs`), and has the logs leave their gaps (`losses.rs`). It writes pending
 //! markers, compares the open transactions of the logs with the coordinator's, and restores grants. The ordinary partition owners do the writing.
 
 mod losses;
 pub mod restored;
+pub mod startup;
 
 use std::sync::Arc;
 
