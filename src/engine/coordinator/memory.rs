@@ -122,6 +122,28 @@ impl CoordinatorState {
         }
     }
 
+    /// Counts the memory anew, and panics if a running count has drifted from that. Call it between two turns.
+    #[cfg(any(test, feature = "testing"))]
+    pub fn check_state_bytes(&self) {
+        let mut fresh = Usage::default();
+        for (id, txn) in self.txns.iter() {
+            fresh.change_txn(id, None, Some(txn));
+        }
+        for (id, group) in self.groups.iter() {
+            fresh.change(StateKind::Groups, 0, group_bytes(id, group.bytes()));
+        }
+        for (id, _) in self.group_configs.iter() {
+            fresh.change(StateKind::Groups, 0, group_bytes(id, 0));
+        }
+        for (key, stored) in self.offsets.iter() {
+            fresh.change(StateKind::Offsets, 0, offset_bytes(&key.group, &stored.position));
+        }
+        for (key, _) in self.windows.iter() {
+            fresh.change(StateKind::Offsets, 0, window_bytes(&key.group));
+        }
+        assert_eq!(self.usage.0, fresh.0, "the counts of {:?} have drifted", StateKind::ALL);
+    }
+
     /// 0 means no limit.
     pub fn limit_state(&mut self, bytes: usize) {
         self.limits.state_bytes = bytes;

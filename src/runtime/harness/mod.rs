@@ -147,6 +147,7 @@ impl Harness {
             Ok(turn) => turn,
             Err(error) => return self.fail(&error.to_string()),
         };
+        owner.state.check_state_bytes();
         if self.lost_power() {
             return;
         }
