@@ -124,6 +124,7 @@ impl Writer {
             return false;
         }
         let new_bytes = content.size.saturating_sub(content.metered.max(content.sent));
+        let new_bytes = new_bytes + std::mem::take(&mut content.uploaded_unmetered);
         content.metered = content.size;
         drop(content);
         let rate = self.mirror.limits().database_bytes_per_second;
@@ -176,8 +177,12 @@ impl Pack {
         let mut files = Vec::new();
         let mut ranges: Vec<Range<u64>> = Vec::new();
         for replicated in offered.iter().filter_map(|file| writer.file(*file)) {
-            let content = replicated.content.lock();
+            let mut content = replicated.content.lock();
             let range = content.sent..content.size.min(content.sent + max_bytes - bytes.len() as u64);
+            // An upload also takes what was appended after its offer. Without those bytes, a load would seem to fall below
+            // the database's rate as soon as it goes to the bucket.
+            content.uploaded_unmetered += range.end.saturating_sub(content.metered.max(range.start));
+            content.metered = content.metered.max(range.end);
             let local = content.local.part(&range);
             let truncations = content.truncations;
             drop(content);

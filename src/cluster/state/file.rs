@@ -34,6 +34,8 @@ pub(crate) struct Content {
     pub(crate) truncations: u64,
     /// The length up to which its appends count towards the database's rate.
     pub(crate) metered: u64,
+    /// What uploads have taken beyond that length, and the next append still has to count.
+    pub(crate) uploaded_unmetered: u64,
     /// That of the last append that went to the bucket.
     pub(crate) lifetime: Lifetime,
     pub(crate) modified_ms: i64,

@@ -18,7 +18,7 @@ use oncelog_cluster::{
 };
 use oncelog_engine::Now;
 use oncelog_store::StoreError;
-use oncelog_store::disk::{Disk, read_file};
+use oncelog_store::disk::{Appends, Disk, FlushRoute, read_file};
 
 use super::{Cluster, Did, ID, Rates};
 use crate::vfs;
@@ -64,6 +64,29 @@ pub fn run(seed: u64) -> usize {
     let tried = world.check_losses();
     world.check_lost_layers();
     tried
+}
+
+/// Appends a fifth more than the database's rate for six seconds, most of it while uploads wait for further offers.
+/// Returns whether each offer went to the bucket.
+#[must_use]
+pub fn routes_just_above_the_rate() -> Vec<bool> {
+    vfs::begin_again();
+    let mut cluster = Cluster::new(1, Rates::default());
+    cluster.limits.database_bytes_per_second = 1_000;
+    let (writer, _) = cluster.take_over();
+    let disk = ClusterDisk::new(Arc::clone(&writer));
+    disk.create_dir(Path::new("t-0")).unwrap();
+    let file = disk.create(Path::new("t-0/0.log")).unwrap();
+    let append = |bytes| file.write_at(&[IoSlice::new(&vec![7; bytes])], file.size().unwrap()).unwrap();
+    let mut routes = Vec::new();
+    for step in 0..60 {
+        cluster.set_time(Now { mono_ms: step * 100, wall_ms: step * 100 });
+        append(40);
+        routes.push(matches!(file.flush_route(file.size().unwrap(), Appends::Plain), FlushRoute::Upload(_)));
+        append(80);
+        Pack::of(&writer, &writer.bulk_files()).unwrap().unwrap().upload().unwrap();
+    }
+    routes
 }
 
 impl World {

@@ -3,6 +3,7 @@
 mod first_start;
 mod full_meta;
 mod repeats;
+mod routes;
 
 /// The test plays one kept seed in this many.
 const KEPT_EVERY: usize = 13;
