@@ -21,6 +21,7 @@ pub(super) struct Storage {
     unverified_bytes: IntGauge,
     disk_total_bytes: IntGauge,
     disk_free_bytes: IntGauge,
+    disk_reclaiming_bytes: IntGauge,
     disk_low_free_bytes: IntGauge,
     disk_space_low: IntGauge,
     disk_reserve_spent: IntCounter,
@@ -85,6 +86,7 @@ impl Storage {
             )?,
             disk_total_bytes: registrar.int_gauge("disk_total_bytes", "Size of the file system that holds data_dir")?,
             disk_free_bytes: registrar.int_gauge("disk_free_bytes", "Free disk space for data_dir")?,
+            disk_reclaiming_bytes: registrar.int_gauge("disk_reclaiming_bytes", "Disk space of removed files that is still being freed in small steps")?,
             disk_low_free_bytes: registrar.int_gauge(
                 "disk_low_free_bytes",
                 "Free disk space below which records are refused (storage.low_free_bytes)",
@@ -148,6 +150,10 @@ impl Metrics {
         self.storage.disk_free_bytes.set(count(disk.free_bytes));
         self.storage.disk_low_free_bytes.set(count(disk.low_free_bytes));
         self.storage.disk_space_low.set(i64::from(disk.is_low));
+    }
+
+    pub fn set_reclaiming_bytes(&self, bytes: u64) {
+        self.storage.disk_reclaiming_bytes.set(count(bytes));
     }
 
     /// Counts a release of the reserved space for a write that hit a full disk.

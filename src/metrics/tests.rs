@@ -211,6 +211,7 @@ fn each_measurement_updates_its_series() {
         (|m| m.set_disk(&DiskGauges { free_bytes: 1, ..DiskGauges::default() }), "oncelog_disk_free_bytes"),
         (|m| m.set_disk(&DiskGauges { low_free_bytes: 1, ..DiskGauges::default() }), "oncelog_disk_low_free_bytes"),
         (|m| m.set_disk(&DiskGauges { is_low: true, ..DiskGauges::default() }), "oncelog_disk_space_low"),
+        (|m| m.set_reclaiming_bytes(1), "oncelog_disk_reclaiming_bytes"),
         (Metrics::disk_reserve_spent, "oncelog_disk_reserve_spent_total"),
         (|m| m.trace_spans_dropped(1), "oncelog_trace_spans_dropped_total"),
         (|m| m.set_transactions(&[(TransactionState::Ongoing, 1)]), "oncelog_transactions{state=\"ongoing\"}"),

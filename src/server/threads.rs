@@ -122,11 +122,12 @@ impl Threads {
         let began_mono_ms = clock.now().mono_ms;
         let cleaner = Cleaner::new(config, Arc::clone(&self.router), waits);
         self.sleepers.push((sender, thread("cleaner", move || cleaner.run(began_mono_ms))?));
-        if let Some(reclaimer) = disk.reclaimer() {
+        let local = Arc::clone(mirror.as_ref().map_or(&disk, |mirror| mirror.cache_disk()));
+        if let Some(reclaimer) = local.reclaimer() {
             let (sender, waits) = sleeper();
             let woken = sender.clone();
             reclaimer.start(Box::new(move || drop(woken.send(SweepMessage::Wake))));
-            let disk = Arc::clone(&disk);
+            let disk = Arc::clone(&local);
             let router = Arc::clone(&self.router);
             self.sleepers
                 .push((sender, thread("reclaimer", move || reclaiming::run(&*disk, &space, &router, &waits))?));

@@ -12,7 +12,7 @@ use rustix::process::{Resource, getrlimit};
 
 use crate::Sizes;
 use crate::disk::{Disk, File, SyncAll, Users, write_and_sync};
-use crate::reclaim::{Reclaimer, is_segment};
+use crate::reclaim::{Reclaimer, is_reclaimed};
 
 /// The limit on slices per system call (`IOV_MAX`).
 const MAX_SLICES: usize = 1024;
@@ -129,7 +129,7 @@ impl OsDisk {
         };
         let mut fd = open()?;
         // A segment that has lost its name before it was locked may be shortened already.
-        if is_segment(path) && self.is_local() && !lock_as_reader(&fd)? {
+        if is_reclaimed(path) && self.is_local() && !lock_as_reader(&fd)? {
             fd = open()?;
             lock_as_reader(&fd)?;
         }

@@ -1,4 +1,4 @@
-//! Gives the space of removed segments back in small steps.
+//! Gives the space of removed segments, and of the chunks of a cluster's cache, back in small steps.
 //!
 //! A file system frees a file's blocks when its last name and its last handle are gone. For a large file that takes most
 //! of a second, during which every flush waits. So a handle outlives the name, and shortens the file from its end.
@@ -11,11 +11,15 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::StoreError;
 use crate::disk::{Disk, File, Users};
+use crate::names::CHUNKS;
+use crate::{Sizes, StoreError};
 
-/// Each takes a descriptor. Further files are freed at once.
-const MAX_FILES: usize = 64;
+/// Each waiting file takes a descriptor, so their number grows with the limit of open files. Further ones are freed at once.
+const LEAST_FILES: usize = 64;
+const MOST_FILES: usize = 1_024;
+/// Files of a step divided by this wait too, because many of them may be removed together.
+const SMALL_DIVISOR: u64 = 4;
 /// With less free space than this, files are freed at once.
 const SHORT_BYTES: u64 = 1 << 30;
 /// A file that has waited this long gets its steps without pauses.
@@ -36,6 +40,7 @@ struct State {
 struct Removed {
     file: Arc<dyn File>,
     dir: PathBuf,
+    bytes: u64,
     /// When its removal was flushed. Before that, a power cut can bring its name back.
     flushed_ms: Option<i64>,
 }
@@ -48,33 +53,35 @@ pub enum NextStep {
     WhenWoken,
 }
 
-/// Whether the path is a segment's. Only the handles of those tell that they are in use.
-pub(crate) fn is_segment(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "log")
+/// Whether the path is a segment's or a chunk's. Only the handles of those tell that they are in use.
+pub(crate) fn is_reclaimed(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "log") || path.starts_with(CHUNKS)
 }
 
-/// A handle that is to outlive a large segment's name.
-pub(crate) struct Held<'a>(Option<(&'a Reclaimer, Removed)>);
+/// A handle that is to outlive a large file's name.
+pub struct Held<'a>(Option<(&'a Reclaimer, Removed)>);
 
 impl<'a> Held<'a> {
     /// Call this before the file is removed or replaced. After any error here, the file is only freed at once.
-    pub(crate) fn open(disk: &'a dyn Disk, path: &Path) -> Self {
+    pub fn open(disk: &'a dyn Disk, path: &Path) -> Self {
+        let Sizes { open_logs, reclaim_step_bytes, .. } = disk.sizes();
         let has_room = |reclaimer: &&Reclaimer| {
             let state = reclaimer.0.lock();
-            state.wake.is_some() && state.files.len() < MAX_FILES
+            state.wake.is_some() && state.files.len() < (open_logs / 8).clamp(LEAST_FILES, MOST_FILES)
         };
-        let is_large = || disk.size(path).is_ok_and(|bytes| bytes > disk.sizes().reclaim_step_bytes);
-        let reclaimer =
-            disk.reclaimer().filter(|it| is_segment(path) && has_room(it) && is_large() && !is_short_of_space(disk));
-        Self(reclaimer.and_then(|reclaimer| {
+        Self(disk.reclaimer().filter(|it| is_reclaimed(path) && has_room(it)).and_then(|reclaimer| {
+            let bytes = disk.size(path).ok()?;
+            if bytes < reclaim_step_bytes / SMALL_DIVISOR || is_short_of_space(disk) {
+                return None;
+            }
             let dir = path.parent()?.to_path_buf();
-            Some((reclaimer, Removed { file: disk.open(path).ok()?, dir, flushed_ms: None }))
+            Some((reclaimer, Removed { file: disk.open(path).ok()?, dir, bytes, flushed_ms: None }))
         }))
     }
 
     /// Call this once the file has lost its name. A caller that depends on flushing that must have done so, because only
     /// one of two flushes might learn of a failure.
-    pub(crate) fn hand_over(self) {
+    pub fn hand_over(self) {
         let Some((reclaimer, removed)) = self.0 else { return };
         let mut state = reclaimer.0.lock();
         state.files.push_back(removed);
@@ -99,6 +106,11 @@ impl Reclaimer {
         self.0.lock().wake = None;
     }
 
+    /// The space that is still to be given back.
+    pub fn waiting_bytes(&self) -> u64 {
+        self.0.lock().files.iter().map(|removed| removed.bytes).sum()
+    }
+
     /// Shortens one file by one step. `is_urgent` says that records are refused for lack of space.
     ///
     /// # Errors
@@ -119,6 +131,7 @@ impl Reclaimer {
         match shorten(&*removed.file, disk.sizes().reclaim_step_bytes) {
             Ok(Some(0)) => Ok(next),
             Ok(left) => {
+                removed.bytes = left.unwrap_or(removed.bytes);
                 self.0.lock().files.push_back(removed);
                 Ok(left.map_or(NextStep::AfterPause, |_| next))
             }

@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use oncelog_store::StoreError;
 use oncelog_store::disk::{Disk, File};
 use oncelog_store::names::CHUNKS;
+use oncelog_store::reclaim::Held;
 
 use crate::Sizes;
 
@@ -150,8 +151,10 @@ impl Cache {
     pub(crate) fn sweep(&self) {
         let unused = std::mem::take(&mut *self.unused.lock());
         for number in unused {
-            if self.disk.remove(&path_of(number)).map_err(|error| self.failed(error)).is_err() {
-                self.unused.lock().push(number);
+            let held = Held::open(&*self.disk, &path_of(number));
+            match self.disk.remove(&path_of(number)).map_err(|error| self.failed(error)) {
+                Ok(()) => held.hand_over(),
+                Err(_) => self.unused.lock().push(number),
             }
         }
     }

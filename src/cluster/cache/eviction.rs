@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
+use oncelog_store::disk::Disk;
 
 use crate::cache::chunks::Local;
 use crate::state::file::{Content, ReplicatedFile};
@@ -49,6 +50,11 @@ impl Content {
 }
 
 impl Mirror {
+    /// The local disk, which holds the cache.
+    pub fn cache_disk(&self) -> &Arc<dyn Disk> {
+        &self.cache.disk
+    }
+
     pub(crate) fn evict(&self) {
         let limit = self.setup.limits.cache_bytes;
         let logs = self.state.lock().directory.dirs().len() as u64;

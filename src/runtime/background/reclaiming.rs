@@ -25,6 +25,7 @@ pub fn run(disk: &dyn Disk, space: &Space, router: &Router, sleeper: &Sleeper) {
                 break;
             }
         };
+        router.metrics().set_reclaiming_bytes(reclaimer.waiting_bytes());
         if sleeper.pause(wait).is_err() {
             break;
         }

@@ -197,7 +197,7 @@ impl Harness {
         self.part_settings = part_settings;
         self.catalog = Arc::clone(state.stored_catalog());
         self.commits().confirm_sent()?;
-        if let Some(reclaimer) = disk.reclaimer() {
+        if let Some(reclaimer) = self.disk.reclaimer() {
             reclaimer.start(Box::new(|| {}));
         }
         self.written = store.written();

@@ -38,7 +38,9 @@ fn gently(disk: &dyn Disk, change: impl FnOnce() -> io::Result<()>) -> io::Resul
 fn step(disk: &dyn Disk, now_ms: i64) -> (NextStep, Vec<u64>) {
     let reclaimer = disk.reclaimer().unwrap();
     let next = reclaimer.step(disk, now_ms, false).unwrap();
-    (next, reclaimer.0.lock().files.iter().map(|removed| removed.file.size().unwrap()).collect())
+    let sizes: Vec<u64> = reclaimer.0.lock().files.iter().map(|removed| removed.file.size().unwrap()).collect();
+    assert_eq!(reclaimer.waiting_bytes(), sizes.iter().sum::<u64>());
+    (next, sizes)
 }
 
 #[test]
@@ -106,4 +108,20 @@ fn short_space_or_a_long_wait_frees_at_once_and_a_failed_flush_is_reported() {
     remove(&disk).unwrap();
     disk.faults().add(Rule::once(Operation::Sync, "t-0", DiskFault::Io));
     assert!(matches!(disk.reclaimer().unwrap().step(&disk, 0, false), Err(StoreError::Broken(_))));
+}
+
+#[test]
+fn segments_and_chunks_wait_from_a_quarter_of_a_step_on() {
+    for (name, bytes, waits) in
+        [("t-0/1.log", 256, true), ("t-0/1.log", 255, false), ("chunks/1", 2_048, true), ("t-0/1.index", 2_048, false)]
+    {
+        let disk = small_disk();
+        fill(&disk);
+        disk.create_dir(Path::new(CHUNKS)).unwrap();
+        disk.create(Path::new(name)).unwrap().write_at(&[IoSlice::new(&vec![7; bytes])], 0).unwrap();
+        let held = Held::open(&disk, Path::new(name));
+        disk.remove(Path::new(name)).unwrap();
+        held.hand_over();
+        assert_eq!(disk.reclaimer().unwrap().waiting_bytes() > 0, waits, "{name} of {bytes} bytes");
+    }
 }

@@ -280,6 +280,7 @@ STORAGE = [
         "left in the journal or the cache.",
         [
             ("min by (instance) (oncelog_disk_free_bytes{@})", "{{instance}} free"),
+            ("max by (instance) (oncelog_disk_reclaiming_bytes{@})", "{{instance}} being freed"),
             ("max by (instance) (oncelog_disk_total_bytes{@})", "{{instance}} total"),
             ("max by (instance) (oncelog_disk_low_free_bytes{@})", "{{instance}} refuses records below"),
         ],
