@@ -122,6 +122,7 @@ TESTS_IN_CLUSTER = f"{THREADS} ONCELOG_TEST_CLUSTER=1 cargo test {ALL} --test it
 # These take long, and what they check hardly depends on where the data is stored.
 MOSTLY_STATELESS = "--skip security:: --skip cases:: --skip limits:: --skip console:: --skip import::"
 OF_COMMANDS = "--skip security:: commands:: demo doctor:: produce_consume:: operators:: import:: dead_letters::"
+OFFLOADED = "ONCELOG_NET__OFFLOAD=always"
 SHORT_CLUSTER = f"{SUITE} cluster --debug --short --jobs 2"
 IN_CLUSTER = f"{SUITE} replay --debug --cluster && {SUITE} in-cluster --debug clients"
 OF_CONTRACTS = "memory folder standby database s3 s3-restart mocks slow-s3"
@@ -221,6 +222,8 @@ STEPS = [
     Step("chart", LANDING, 1, f"{SUITE} chart", ignores=SOURCES),
     Step("fuzz-seeds", LANDING, 1, "tests/fuzz/run --seeds", ignores=PAGES),
     replace(suite("short-console", LANDING, 1, "tests/console/run groups send topics", CONSOLE), part_of="console"),
+    Step("offloaded-tests", FULL, 1.25, f"{OFFLOADED} {THREADS} cargo test {ALL} --test it", TESTS),
+    suite("offloaded-kill9", FULL, 1, f"{OFFLOADED} {SUITE} kill9 --debug --rounds 20 --seconds-a-round 1.5"),
     Step("spread-commands", FULL, 1, f"ONCELOG_TEST_CLUSTER=spread cargo test {ALL} --test it -- {OF_COMMANDS}", TESTS),
     suite("three-brokers", FULL, 0.75, f"{SUITE} clients --debug --cluster {MAIN_CLIENTS}", SERVERS),
     suite("cluster-clients", FULL, 0.75, f"{IN_CLUSTER} {MAIN_CLIENTS}", SERVERS),

@@ -447,6 +447,8 @@ settings! {
             "overrides net.max_connections_per_ip for given addresses; a limit of 0 refuses the address; host names are resolved at startup";
         max_connections_per_second: i64, count("connections", 1, INT), kafka "max.connection.creation.rate",
             "rate at which all listeners together accept connections";
+        offload: Offload = "auto", Choice(Offload::WORDS),
+            "whether other cores take over work from the thread that runs small requests; auto does so on four or more cores while that thread is busy";
         quota_windows: i64, count("windows", 1, 1_000), kafka "quota.window.num",
             "number of quota windows; with 11 windows of one second, a client that was idle may use 10 seconds of its quota at once";
         quota_window_seconds: i64, count("seconds", 1, 3_600), kafka "quota.window.size.seconds",
@@ -604,6 +606,13 @@ choices! {
     /// Which clients are offered the versions of requests that have topic ids.
     OfferIds {
         /// All except those that stop for good when the id of a topic changes.
+        Auto = "auto",
+        Always = "always",
+        Never = "never",
+    }
+
+    /// When the thread of the rounds leaves the connections and the coordinator to other threads.
+    Offload {
         Auto = "auto",
         Always = "always",
         Never = "never",

@@ -1,6 +1,6 @@
 //! How often the owners run, which shows how many requests share a commit, and how often they cannot.
 
-use prometheus::{Error, IntCounter};
+use prometheus::{Error, IntCounter, IntGauge};
 
 use oncelog_engine::pauses::PauseCause;
 
@@ -11,6 +11,7 @@ use super::series::{Counters, Registrar};
 pub(super) struct Rounds {
     rounds: IntCounter,
     stalls: IntCounter,
+    is_offloaded: IntGauge,
     coordinator_turns: IntCounter,
     pauses: Counters<PauseCause>,
 }
@@ -25,6 +26,10 @@ impl Rounds {
             stalls: registrar.counter(
                 "round_stalls_total",
                 "Rounds that took 50 ms or longer; after a stall, writes move off the network thread for a while",
+            )?,
+            is_offloaded: registrar.int_gauge(
+                "rounds_offloaded",
+                "1 while other cores take over work from the thread that runs small requests (net.offload)",
             )?,
             coordinator_turns: registrar
                 .counter("coordinator_turns_total", "Times the coordinator handled its waiting requests and timers")?,
@@ -44,6 +49,10 @@ impl Metrics {
 
     pub fn round_stalled(&self) {
         self.rounds.stalls.inc();
+    }
+
+    pub fn set_rounds_offloaded(&self, is_offloaded: bool) {
+        self.rounds.is_offloaded.set(is_offloaded.into());
     }
 
     pub fn paused(&self, cause: PauseCause) {

@@ -118,6 +118,7 @@ fn each_event_updates_its_series() {
         (Metrics::history_entry_dropped, "oncelog_history_entries_dropped_total"),
         (|m| m.set_waiting_history_bytes(1), "oncelog_history_waiting_bytes"),
         (Metrics::round_ran, "oncelog_rounds_total"),
+        (|m| m.set_rounds_offloaded(true), "oncelog_rounds_offloaded"),
         (Metrics::round_stalled, "oncelog_round_stalls_total"),
         (|m| m.paused(oncelog_engine::pauses::PauseCause::Disk), "oncelog_pauses_total{cause=\"disk\"}"),
         (Metrics::coordinator_turned, "oncelog_coordinator_turns_total"),

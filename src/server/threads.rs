@@ -5,13 +5,15 @@ use std::sync::mpsc::{RecvTimeoutError, TryRecvError, channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use nix::sys::resource::{UsageWho, getrusage};
+use nix::sys::time::TimeValLike;
 use oncelog_runtime::scheduler::journal_writer;
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 
 use oncelog_clock::Clock;
 use oncelog_cluster::Mirror;
-use oncelog_config::Config;
+use oncelog_config::{Config, Offload};
 use oncelog_runtime::background::compaction::cleaner::Cleaner;
 use oncelog_runtime::background::damage_watcher::DamageWatcher;
 use oncelog_runtime::background::disk_space::SpaceMonitor;
@@ -50,7 +52,7 @@ impl Threads {
         clock: &Clock,
         router: &Arc<Router>,
     ) -> Result<Self, StartError> {
-        let rounds = spawn_rounds(router, clock)?;
+        let rounds = spawn_rounds(router, clock, config.net.offload)?;
         let store = Arc::new(Mutex::new(None));
         let coordinator = {
             let router = Arc::clone(router);
@@ -163,22 +165,31 @@ impl Threads {
 }
 
 /// Returns when the rounds accept work.
-fn spawn_rounds(router: &Arc<Router>, clock: &Clock) -> Result<JoinHandle<()>, StartError> {
+fn spawn_rounds(router: &Arc<Router>, clock: &Clock, offload: Offload) -> Result<JoinHandle<()>, StartError> {
     let router = Arc::clone(router);
     let clock = clock.clone();
     let workers = Handle::current();
+    rounds::set_offloaded(&router, offload == Offload::Always);
+    let is_watched = offload == Offload::Auto && workers.metrics().num_workers() >= rounds::offload::LEAST_CORES;
     let (opened, is_open) = channel();
     // The runtime is built on its thread, because async code must not drop one.
     let thread = thread("rounds", move || match Builder::new_current_thread().enable_io().build() {
         Ok(runtime) => {
             router.rounds.open(&runtime, workers);
             drop(opened);
-            rounds::run(&runtime, router, clock);
+            rounds::run(&runtime, router, clock, is_watched.then_some(thread_cpu));
         }
         // The send fails only if startup has panicked.
         Err(error) => drop(opened.send(error)),
     })?;
     is_open.recv().map_or(Ok(thread), |error| Err(StartError(format!("thread rounds cannot start: {error}"))))
+}
+
+/// A thread whose time cannot be read never looks busy.
+fn thread_cpu() -> Duration {
+    let used_us =
+        getrusage(UsageWho::RUSAGE_THREAD).map(|used| (used.user_time() + used.system_time()).num_microseconds());
+    Duration::from_micros(used_us.map_or(0, i64::unsigned_abs))
 }
 
 /// Runs blocking work on a thread that the process does not wait for when it exits.

@@ -49,6 +49,9 @@ pub(crate) fn config(dir: &TempDir) -> Config {
     config.admin.bind = HostPort::new("127.0.0.1", 0);
     config.console.bind = ConsoleBind::Required(HostPort::new("127.0.0.1", 0));
     config.storage.reserve_bytes = 0;
+    if std::env::var(oncelog_test_support::child::OFFLOAD).is_ok_and(|value| value == "always") {
+        config.net.offload = oncelog_config::Offload::Always;
+    }
     config
 }
 

@@ -27,8 +27,8 @@ pub struct CommitWaiters {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Counts {
     /// Those that have such a request.
-    connections: usize,
-    arrived: u64,
+    pub(super) connections: usize,
+    pub(super) arrived: u64,
     answered: u64,
 }
 

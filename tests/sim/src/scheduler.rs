@@ -22,7 +22,7 @@ use oncelog_runtime::owners::coordinator::Coordinator;
 use oncelog_runtime::scheduler::inbox::{Inbox, ThreadTurn};
 use oncelog_runtime::scheduler::journal_writer::JournalWriter;
 use oncelog_runtime::scheduler::partitions::Pool;
-use oncelog_runtime::scheduler::rounds::{Placement, Runner};
+use oncelog_runtime::scheduler::rounds::{Placement, Runner, set_offloaded};
 use oncelog_runtime::scheduler::router::{Router, RouterParts};
 use oncelog_runtime::scheduler::stalls::StallWatch;
 use oncelog_store::journal::Frame;
@@ -273,11 +273,15 @@ pub fn run(seed: u64) -> u64 {
     };
 
     let has_stalls = dice.once_in(3);
+    let offloads = dice.once_in(2);
     let mut steps = 0;
     let mut power_cut = None;
     while threads.tasks.iter().any(|task| task.future.is_some()) {
         if has_stalls && dice.once_in(STEPS_BETWEEN_STALLS) {
             router.rounds.set_stalled(dice.once_in(2));
+        }
+        if offloads && dice.once_in(STEPS_BETWEEN_STALLS) {
+            set_offloaded(router, dice.once_in(2));
         }
         let first = dice.index(lots.len());
         let has_stepped = lots.iter().cycle().skip(first).take(lots.len()).any(|thread| threads.step(*thread));

@@ -120,11 +120,14 @@ pub fn connect(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-/// Builds a command that picks up no settings from the environment or from a configuration file.
+/// The only setting that tests take from their environment, so that all of them can run with either placement of threads.
+pub const OFFLOAD: &str = "ONCELOG_NET__OFFLOAD";
+
+/// Builds a command that picks up no other settings from the environment or from a configuration file.
 pub fn quiet(program: &Path, dir: &Path) -> Command {
     let mut command = Command::new(program);
     let means_something = |name: &str| ["ONCELOG_", "KAFKA_", "OTEL_"].iter().any(|front| name.starts_with(front));
-    for (name, _) in std::env::vars().filter(|(name, _)| means_something(name)) {
+    for (name, _) in std::env::vars().filter(|(name, _)| means_something(name) && name != OFFLOAD) {
         command.env_remove(name);
     }
     command.current_dir(dir).stdin(Stdio::null());

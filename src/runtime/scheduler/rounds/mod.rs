@@ -17,14 +17,16 @@
 //!
 //! A round only takes work that is short and waits for no disk. All other work, and whatever exceeds the size of a
 //! round, runs where it would without rounds: a connection on its own task, a partition in the pool, and the coordinator
-//! on its thread. That is how more cores are used.
+//! on its thread. That is how more cores are used. When the thread is the limit, it [gives more away](offload).
 
 mod member;
+pub mod offload;
 
 use std::future::poll_fn;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Poll, Waker};
+use std::time::Duration;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
 use parking_lot::{Mutex, MutexGuard};
@@ -33,12 +35,13 @@ use tokio::runtime::{Handle, Runtime};
 
 use oncelog_clock::Clock;
 
-use crate::scheduler::gathering::CommitWaiters;
+use crate::scheduler::gathering::{CommitWaiters, Counts};
 use crate::scheduler::partitions::Slot;
 use crate::scheduler::router::Router;
 use crate::waiting::progress::Progress;
 use member::Member;
 pub use member::Placement;
+use offload::{LoadWatch, Reading};
 
 /// A round takes at most this many connections, and twice as many partitions.
 const MAX_CONNECTIONS: usize = 64;
@@ -54,6 +57,8 @@ pub struct Rounds {
     runtimes: OnceLock<Runtimes>,
     /// Until then, turns are left to the other threads. See [`STALL_MS`].
     stalled_mono_ms: AtomicI64,
+    /// Whether rounds take no connections and no turns of the coordinator. See [`offload`].
+    is_offloaded: AtomicBool,
     /// No socket is read while a turn of a round waits for the disk.
     pub(crate) running_turns: Progress,
 }
@@ -140,10 +145,11 @@ impl Rounds {
     }
 
     pub(crate) fn offer_coordinator(&self, urgency: Urgency) -> bool {
-        self.offer(|queue| {
-            queue.coordinator_due = queue.coordinator_due.max(Some(urgency));
-            true
-        })
+        !self.is_offloaded.load(Ordering::Relaxed)
+            && self.offer(|queue| {
+                queue.coordinator_due = queue.coordinator_due.max(Some(urgency));
+                true
+            })
     }
 
     /// Keeps the partitions that are queued from waiting for a flush, because one may have got an urgent message.
@@ -167,7 +173,8 @@ impl Rounds {
     }
 
     fn offer_connection(&self, member: &Arc<Member>) -> bool {
-        self.offer(|queue| push_below(&mut queue.connections, member, MAX_CONNECTIONS))
+        !self.is_offloaded.load(Ordering::Relaxed)
+            && self.offer(|queue| push_below(&mut queue.connections, member, MAX_CONNECTIONS))
     }
 
     fn offer(&self, add: impl FnOnce(&mut Queue) -> bool) -> bool {
@@ -255,15 +262,29 @@ impl Rounds {
     }
 }
 
-/// Runs rounds until [`Rounds::close`].
-pub fn run(runtime: &Runtime, router: Arc<Router>, clock: Clock) {
+/// It may be called at any time, because what is queued still runs in its round.
+pub fn set_offloaded(router: &Router, is_offloaded: bool) {
+    router.rounds.is_offloaded.store(is_offloaded, Ordering::Relaxed);
+    router.metrics().set_rounds_offloaded(is_offloaded);
+}
+
+/// Runs rounds until [`Rounds::close`]. Given the CPU time of the calling thread, it offloads that thread while it is busy.
+pub fn run(runtime: &Runtime, router: Arc<Router>, clock: Clock, thread_cpu: Option<fn() -> Duration>) {
     let rounds = Arc::clone(&router.rounds);
     // This is a task, because waking the future of `block_on` takes a system call even on its own thread. It has no
     // budget, which would run out in the middle of a round.
     let task = runtime.spawn(tokio::task::coop::unconstrained(async move {
         let mut runner = Runner::new(&router, &clock);
+        let mut watch = LoadWatch::default();
         while poll_fn(|context| router.rounds.poll_work(context)).await {
             runner.round();
+            if let Some(thread_cpu) = thread_cpu
+                && let mono_ms = clock.mono_ms()
+                && watch.is_due(mono_ms)
+            {
+                let Counts { connections, arrived: requests, .. } = router.rounds.commit_waiters.counts();
+                set_offloaded(&router, watch.judge(Reading { mono_ms, cpu: thread_cpu(), requests, connections }));
+            }
             if !router.rounds.queue.lock().is_empty() {
                 // The requests that have arrived meanwhile join the next round.
                 tokio::task::yield_now().await;

@@ -89,6 +89,17 @@ fn a_round_handles_a_light_request_and_leaves_a_heavy_one_to_the_task() {
 }
 
 #[test]
+fn offloaded_rounds_take_neither_connections_nor_the_coordinator() {
+    let rounds = open();
+    let connection = Connection::placed(&rounds);
+    rounds.is_offloaded.store(true, Ordering::Relaxed);
+    connection.requests.send(Request::Light).unwrap();
+    poll_connections(&rounds);
+    assert_eq!(connection.seen(), (vec![], 1));
+    assert!(!rounds.offer_coordinator(Urgency::Now));
+}
+
+#[test]
 fn a_placement_that_avoids_rounds_cannot_join_them_again() {
     let (rounds, placement, (send, receive)) =
         (open(), Arc::new(Placement::default()), tokio::sync::oneshot::channel());

@@ -465,8 +465,11 @@ STORAGE = [
 MACHINE = [
     series(
         "CPU",
-        "CPU cores in use.",
-        [("sum by (instance) (rate(process_cpu_seconds_total{@}[~]))", "{{instance}}")],
+        "CPU cores in use. Offloaded is 1 while the thread that runs small requests gives work to other cores.",
+        [
+            ("sum by (instance) (rate(process_cpu_seconds_total{@}[~]))", "{{instance}}"),
+            ("max by (instance) (oncelog_rounds_offloaded{@})", "{{instance}} offloaded"),
+        ],
         width=6,
     ),
     series(
