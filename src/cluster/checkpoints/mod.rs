@@ -1,10 +1,10 @@
 //! Copies the state to the bucket, chooses the copies to retain, and deletes the objects that none of them needs.
 
-pub(crate) mod census;
 pub(crate) mod checkpoint;
 pub(crate) mod cut;
 pub(crate) mod garbage;
 pub(crate) mod history;
+pub(crate) mod inventory;
 pub(crate) mod layers;
 pub(crate) mod lifetime;
 pub(crate) mod manifest;

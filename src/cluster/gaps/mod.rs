@@ -26,8 +26,8 @@ use oncelog_store::meta::encode_commit;
 use oncelog_store::{StoreError, damage_notes};
 
 use crate::cache::view::is_segment;
-use crate::checkpoints::census::Census;
 use crate::checkpoints::cut::{unreadable, upload_state};
+use crate::checkpoints::inventory::Inventory;
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::tails::empty_cache;
 use crate::journal::format::{Entry, ObjectName};
@@ -70,7 +70,7 @@ pub(crate) fn give_up(
     progress: &dyn Fn(Progress<'_>),
 ) -> Result<(Manifest, Vec<LogRepair>), StoreError> {
     let files: Vec<_> = manifest.files.iter().map(|file| Arc::clone(&file.pieces)).collect();
-    let missing = Census::of(&files).unlisted(bucket)?;
+    let missing = Inventory::of(&files).unlisted(bucket)?;
     empty_cache(setup)?;
     let mirror = Mirror::load(setup.clone(), bucket.clone().passing_unreadable(), Some(manifest))?;
     // The list of that time may name checkpoints that are gone.
@@ -86,7 +86,7 @@ pub(crate) fn foresee(
     chosen: &[Chosen],
     progress: &dyn Fn(Progress<'_>),
 ) -> Result<Vec<LogRepair>, StoreError> {
-    let missing = Census::begin(&mirror).unlisted(&mirror.bucket)?;
+    let missing = Inventory::begin(&mirror).unlisted(&mirror.bucket)?;
     repair_logs(&RepairDisk::new(mirror, ObjectName::default()), &missing, chosen, Mode::DryRun, progress)
 }
 

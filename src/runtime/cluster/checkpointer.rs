@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use oncelog_cluster::backend::Position;
-use oncelog_cluster::{Census, Checkpoint, Collection, Finished};
+use oncelog_cluster::{Checkpoint, Collection, Finished, Inventory};
 use oncelog_engine::Now;
 use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
@@ -23,7 +23,7 @@ const URGENT_MS: i64 = 5_000;
 const IDLE_CHECKPOINTS: u32 = 3;
 const IDLE_MS: i64 = 3_600_000;
 const COLLECT_MS: i64 = 600_000;
-const CENSUS_MS: i64 = 86_400_000;
+const INVENTORY_MS: i64 = 86_400_000;
 /// A collection runs this many steps between two looks at what else is due.
 const COLLECTION_STEPS: usize = 8;
 /// The bucket is checked once in each interval, and at least this often, also while no checkpoint is due.
@@ -71,8 +71,8 @@ pub struct Checkpointer {
     /// As the last collection has found. Until then, the usual age of one and a half histories is assumed.
     erasing_since_mono_ms: i64,
     /// It runs after the collection with which it has begun.
-    census: Option<Census>,
-    census_mono_ms: i64,
+    inventory: Option<Inventory>,
+    inventory_mono_ms: i64,
     listed_unreadable: Vec<String>,
     check_mono_ms: i64,
     save_mono_ms: i64,
@@ -99,8 +99,8 @@ impl Checkpointer {
             collect_mono_ms: now.mono_ms,
             purger: Purger::new(schedule.history_ms),
             erasing_since_mono_ms: now.mono_ms - schedule.history_ms * 3 / 2,
-            census: None,
-            census_mono_ms: now.mono_ms,
+            inventory: None,
+            inventory_mono_ms: now.mono_ms,
             listed_unreadable: Vec::new(),
             check_mono_ms: now.mono_ms,
             save_mono_ms: now.mono_ms,
@@ -195,7 +195,7 @@ impl Checkpointer {
                 self.untrimmed = Some(finished.at);
                 self.trim_mono_ms = now.mono_ms + self.schedule.interval_ms;
             }
-            let is_collecting = self.collecting.is_some() || self.census.is_some();
+            let is_collecting = self.collecting.is_some() || self.inventory.is_some();
             self.uncollected = (now.mono_ms >= self.collect_mono_ms && !is_collecting).then_some(finished);
             return Ok(0);
         }
@@ -243,9 +243,9 @@ impl Checkpointer {
         if let Some(finished) = self.uncollected.take_if(|_| !self.purger.is_reading_pages()) {
             self.collect_mono_ms = now.mono_ms + COLLECT_MS.min(self.schedule.history_ms / 10);
             self.collecting = Collection::begin(writer, &finished).inspect_err(warn).into_iter().next();
-            if now.mono_ms >= self.census_mono_ms {
-                self.census_mono_ms = now.mono_ms + CENSUS_MS;
-                self.census = Some(Census::begin(writer.mirror()));
+            if now.mono_ms >= self.inventory_mono_ms {
+                self.inventory_mono_ms = now.mono_ms + INVENTORY_MS;
+                self.inventory = Some(Inventory::begin(writer.mirror()));
             }
         }
         let Some(collection) = &mut self.collecting else { return self.count_objects() };
@@ -274,18 +274,18 @@ impl Checkpointer {
         self.count_objects()
     }
 
-    /// Runs a few steps of the census if one is under way, and returns the pause before the next.
+    /// Runs a few steps of the inventory if one is under way, and returns the pause before the next.
     fn count_objects(&mut self) -> u64 {
-        let Some(census) = &mut self.census else { return POLL_MS };
+        let Some(inventory) = &mut self.inventory else { return POLL_MS };
         let mirror = self.leadership.writer.mirror();
-        match (0..COLLECTION_STEPS).map(|_| census.step(mirror)).find(|stepped| !matches!(stepped, Ok(false))) {
+        match (0..COLLECTION_STEPS).map(|_| inventory.step(mirror)).find(|stepped| !matches!(stepped, Ok(false))) {
             None => return 0,
             Some(Ok(_)) => {}
             // The next checkpoint reports a bucket that is away.
             Some(Err(StoreError::Busy(_))) => return RETRY_MS,
             Some(Err(error)) => tracing::warn!(%error, "the search for missing objects has ended early"),
         }
-        self.census = None;
+        self.inventory = None;
         POLL_MS
     }
 

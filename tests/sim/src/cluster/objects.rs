@@ -2,7 +2,7 @@
 //!
 //! - Checkpoints and take-overs go on, and a reader gets the committed records or an error, but never fewer.
 //! - An unreadable object is named, and nothing is lost when it can be read again, not even after a forced restore.
-//! - What the leader has cached of a faulty object is uploaded again, once the scrub or the daily census has noticed it.
+//! - What the leader has cached of a faulty object is uploaded again, once the scrub or the daily inventory has noticed it.
 //! - A forced restore gives up only the lost records. No commit is torn unless the report names it or its range, and every
 //!   partition takes records again.
 

@@ -1,6 +1,6 @@
 //! Finds the objects that a state names and the bucket lacks, without downloading any records.
 //!
-//! A *census* lists a window of objects, reads the pages that may name them, and goes on with the next window. No garbage
+//! An *inventory* lists a window of objects, reads the pages that may name them, and goes on with the next window. No garbage
 //! collection may begin meanwhile, because it could delete what the state has given up since.
 
 use std::ops::Range;
@@ -18,7 +18,7 @@ use crate::state::spans::{Span, Spans};
 /// One step asks for this many objects that were not listed.
 const CONFIRMED_AT_ONCE: usize = 8;
 
-pub struct Census {
+pub struct Inventory {
     /// The objects of the pieces that are in no page, and those of the pages.
     named: SortedSet<ObjectName>,
     pages: Vec<Span<Arc<PiecePage>>>,
@@ -36,7 +36,7 @@ enum Stage {
     Done,
 }
 
-impl Census {
+impl Inventory {
     pub fn begin(mirror: &Mirror) -> Self {
         Self::of(&mirror.places())
     }
@@ -58,7 +58,7 @@ impl Census {
         Self { named, pages, names, listed: SortedSet::new(), stage, unlisted: SortedSet::new() }
     }
 
-    /// Notes the missing objects as faulty, and returns whether the census has ended. After `Busy` it can be repeated.
+    /// Notes the missing objects as faulty, and returns whether the inventory has ended. After `Busy` it can be repeated.
     pub fn step(&mut self, mirror: &Mirror) -> Result<bool, StoreError> {
         let bucket = &mirror.bucket;
         if self.unlisted.is_empty() {
