@@ -11,7 +11,7 @@ use oncelog_cluster::{Lifetime, Pace, Writer};
 use oncelog_config::{Cluster, Config};
 use oncelog_metrics::Metrics;
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::cluster::{Checkpointer, IdleLogs, Leadership, Rescuer, Schedule, Signing, Succession, Upkeep};
+use oncelog_runtime::cluster::{Checkpointer, IdleLogs, Leadership, NextLeader, Rescuer, Schedule, Signing, Upkeep};
 use oncelog_runtime::scheduler::partitions::Partitions;
 use oncelog_runtime::scheduler::router::{OnBroken, Router};
 use oncelog_store::StoreError;
@@ -306,13 +306,13 @@ impl Leader {
         for poll in 1_u32.. {
             let leadership = Arc::clone(&self.leadership);
             let renews = poll.is_multiple_of(POLLS_PER_RENEWAL);
-            match on_thread("successor", move || leadership.succession(renews)).await {
-                Ok(Ok(Succession::Pending)) => tokio::time::sleep(SUCCESSOR_POLL).await,
-                Ok(Ok(Succession::Serves(successor))) => {
+            match on_thread("successor", move || leadership.next_leader(renews)).await {
+                Ok(Ok(NextLeader::Pending)) => tokio::time::sleep(SUCCESSOR_POLL).await,
+                Ok(Ok(NextLeader::Serves(successor))) => {
                     self.leadership.membership.follow_successor(*successor);
                     return true;
                 }
-                Ok(Ok(Succession::Nobody) | Err(_)) | Err(_) => break,
+                Ok(Ok(NextLeader::Nobody) | Err(_)) | Err(_) => break,
             }
         }
         tracing::debug!("clients are left to find the next leader themselves");

@@ -28,7 +28,7 @@ use oncelog_config::{
 };
 use oncelog_engine::access::{CredentialChange, ScramMechanism};
 use oncelog_runtime::audit::Author;
-use oncelog_runtime::cluster::{Contact, Description, Standing, Succession};
+use oncelog_runtime::cluster::{Contact, Description, NextLeader, Standing};
 use oncelog_server::{BackEnds, Dependencies, Running, StartError, start};
 use oncelog_test_support::child::{eventually, free_port, page, series};
 use oncelog_test_support::error_codes::{
@@ -291,9 +291,9 @@ fn a_leader_that_has_resigned_forwards_to_its_successor() {
     let leader = leader(|_| {});
     let _follower = follower(&leader, 2);
     let (mut client, leadership) = (leader.connect(), leader.running().broker.leadership().unwrap());
-    let successor = || match leadership.succession(false).unwrap() {
-        Succession::Serves(successor) => Some(*successor),
-        Succession::Pending | Succession::Nobody => None,
+    let successor = || match leadership.next_leader(false).unwrap() {
+        NextLeader::Serves(successor) => Some(*successor),
+        NextLeader::Pending | NextLeader::Nobody => None,
     };
     assert_eq!((find_coordinator(&mut client), successor()), ((0, 1), None));
     leadership.membership.begin_resigning();

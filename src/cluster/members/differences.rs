@@ -2,7 +2,7 @@
 
 use oncelog_engine::{SortedMap, SortedSet};
 
-use crate::members::{Description, Fitness};
+use crate::members::{Description, Eligibility};
 
 /// Returns one sentence for each setting in which the members differ, and for each address that two of them advertise.
 /// The members of a release that publishes no settings are left out.
@@ -28,9 +28,9 @@ pub fn differences(members: &[Description]) -> Vec<String> {
 
 /// Returns one sentence for each member that must not lead, or could not.
 pub fn unfit_members(members: &[Description]) -> Vec<String> {
-    let unfit = members.iter().filter(|member| member.condition.fitness != Fitness::Fit);
-    unfit
-        .map(|member| format!("node {} is not ready, because {}", member.node, member.condition.fitness.as_str()))
+    let ineligible = members.iter().filter(|member| member.condition.eligibility != Eligibility::Eligible);
+    ineligible
+        .map(|member| format!("node {} is not ready, because {}", member.node, member.condition.eligibility.as_str()))
         .collect()
 }
 

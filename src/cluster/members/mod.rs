@@ -65,7 +65,7 @@ pub struct Condition {
     pub lag_ms: i64,
     /// `None` for a leader, and for a release whose followers serve no records.
     pub served: Option<Served>,
-    pub fitness: Fitness,
+    pub eligibility: Eligibility,
     /// Whether a leader is appending a frame so large that the journal may be silent for longer than a lease.
     pub is_sending: bool,
     pub bucket: BucketAccess,
@@ -96,17 +96,17 @@ impl BucketAccess {
 
 /// Whether a follower's settings let it lead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Fitness {
+pub enum Eligibility {
     #[default]
-    Fit,
+    Eligible,
     LaxAcls,
     SharedAddress,
     /// It leads only if no other can, and then skips what it cannot store.
     Declarations,
 }
 
-impl Fitness {
-    const ALL: [Self; 4] = [Self::Fit, Self::LaxAcls, Self::SharedAddress, Self::Declarations];
+impl Eligibility {
+    const ALL: [Self; 4] = [Self::Eligible, Self::LaxAcls, Self::SharedAddress, Self::Declarations];
 
     /// Whether it neither serves clients nor claims the lead.
     pub fn is_refused(self) -> bool {
@@ -115,7 +115,7 @@ impl Fitness {
 
     pub fn as_str(self) -> &'static str {
         match self {
-            Self::Fit => "it can lead",
+            Self::Eligible => "it can lead",
             Self::LaxAcls => "it enforces ACLs less strictly than the cluster",
             Self::SharedAddress => "another member advertises its address",
             Self::Declarations => "its declared users or ACLs exceed its limits",
@@ -157,7 +157,7 @@ impl Standing {
 impl Condition {
     /// One word for an operator.
     pub fn as_str(self) -> &'static str {
-        if self.fitness.is_refused() {
+        if self.eligibility.is_refused() {
             "refused"
         } else if self.is_isolated && self.standing > Standing::Joining {
             "isolated"
@@ -237,7 +237,8 @@ impl Description {
                     bytes: u64::from_be_bytes(bytes),
                 });
                 let settings = Settings::decode(from).map(Arc::new);
-                let fitness = from.u8().and_then(|at| Fitness::ALL.get(usize::from(at)).copied()).unwrap_or_default();
+                let eligibility =
+                    from.u8().and_then(|at| Eligibility::ALL.get(usize::from(at)).copied()).unwrap_or_default();
                 let is_sending = from.u8().is_some_and(|byte| byte != 0);
                 let bucket =
                     from.u8().and_then(|at| BucketAccess::ALL.get(usize::from(at)).copied()).unwrap_or_default();
@@ -253,7 +254,7 @@ impl Description {
                     is_isolated,
                     lag_ms,
                     served,
-                    fitness,
+                    eligibility,
                     is_sending,
                     bucket,
                     round_trip_us,
@@ -309,7 +310,7 @@ pub(crate) fn announce(
         body.raw(&partitions.to_be_bytes()).raw(&bytes.to_be_bytes());
         if let Some(settings) = &contact.settings {
             settings.encode(&mut body);
-            body.u8(condition.fitness as u8).u8(condition.is_sending.into()).u8(condition.bucket as u8);
+            body.u8(condition.eligibility as u8).u8(condition.is_sending.into()).u8(condition.bucket as u8);
             body.i64(condition.round_trip_us.unwrap_or(-1)).i32(condition.successor.unwrap_or(-1));
             let loss = condition.possible_loss.unwrap_or(PossibleLoss { since_wall_ms: -1, found_wall_ms: -1 });
             body.i64(loss.since_wall_ms).i64(loss.found_wall_ms).u8(condition.is_recovering.into());

@@ -11,9 +11,9 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
 
-use super::fitness::assess;
-use super::scrutiny::{ReadTraces, Scrutiny};
-use super::succession::{First, who_claims_first};
+use super::election_check::{ElectionCheck, ReadTraces};
+use super::election_order::{First, who_claims_first};
+use super::eligibility::assess;
 use super::{KnownMembers, Lead, LogFollower, Membership, Opened, Opening, Served, announce_ms, report};
 
 const BUSY_POLL_MS: u64 = 2;
@@ -50,7 +50,7 @@ pub struct Candidate {
     activity: Activity,
     /// What keeps it from claiming or from serving.
     obstacle: Option<Obstacle>,
-    scrutiny: Scrutiny,
+    election_check: ElectionCheck,
     /// The frame that its last claim was to follow.
     predecessor: Position,
 }
@@ -76,7 +76,7 @@ enum Obstacle {
     Halted(String),
     /// Another process has this node id.
     Namesake(String),
-    /// The [`Scrutiny`] holds its claim back.
+    /// The [`ElectionCheck`] holds its claim back.
     Held(String),
 }
 
@@ -95,7 +95,7 @@ impl Candidate {
     ) -> Box<Self> {
         let now = follower.mirror().now();
         let lease_ms = config.cluster.lease_ms;
-        let scrutiny = Scrutiny::new(&config.cluster);
+        let election_check = ElectionCheck::new(&config.cluster);
         Box::new(Self {
             follower: Box::new(follower),
             logs: LogFollower::new(Arc::clone(&membership)),
@@ -114,14 +114,14 @@ impl Candidate {
             metrics,
             activity: Activity::Reading,
             obstacle: None,
-            scrutiny,
+            election_check,
             predecessor: Position::default(),
         })
     }
 
     /// Replaces the way in which it reads the bucket before a claim, which waits for every answer.
     pub fn read_traces_with(&mut self, read: ReadTraces) {
-        self.scrutiny.read = read;
+        self.election_check.read = read;
     }
 
     /// What this broker is doing, for an operator.
@@ -164,7 +164,7 @@ impl Candidate {
         (self.follower, why) = match self.follower.claim()? {
             Claimed::NotYet(follower, why) => (follower, why),
             Claimed::Won(writer) => {
-                self.scrutiny.conclude(&writer)?;
+                self.election_check.conclude(&writer)?;
                 writer.note_predecessor(self.predecessor)?;
                 self.metrics.claimed();
                 self.membership.set_lead(Lead::Recovering);
@@ -195,7 +195,7 @@ impl Candidate {
         self.activity = Activity::Retrying(why);
         self.obstacle = None;
         self.renewal = None;
-        self.scrutiny.end_watch();
+        self.election_check.end_watch();
         self.announce_mono_ms = now.mono_ms;
         Candidacy::Follows(self, RETRY_MS)
     }
@@ -222,7 +222,7 @@ impl Candidate {
             }
         }
         let is_due = polled.frames == 0 && self.is_due(now);
-        if (is_due || self.scrutiny.behind().is_some()) && self.is_held(now)? {
+        if (is_due || self.election_check.behind().is_some()) && self.is_held(now)? {
             return Ok(Some(RETRY_MS));
         }
         self.predecessor = self.follower.last_read();
@@ -236,15 +236,15 @@ impl Candidate {
     }
 
     fn is_held(&mut self, now: Now) -> Result<bool, StoreError> {
-        let why = self.scrutiny.check(&mut self.follower, now)?;
-        let behind = self.scrutiny.behind();
+        let why = self.election_check.check(&mut self.follower, now)?;
+        let behind = self.election_check.behind();
         self.metrics.set_database_behind(behind.is_some(), behind.and_then(Behind::rescue));
         self.obstacle = why.map(Obstacle::Held);
         Ok(self.obstacle.is_some())
     }
 
     fn note_frame(&mut self) {
-        self.scrutiny.end_watch();
+        self.election_check.end_watch();
         self.last_frame_mono_ms = self.follower.mirror().now().mono_ms;
         self.claim_mono_ms = self.last_frame_mono_ms + self.lease_ms;
         self.step_mono_ms = Some(self.last_frame_mono_ms);
@@ -264,7 +264,7 @@ impl Candidate {
     fn is_due(&self, now: Now) -> bool {
         let is_vacant = self.follower.is_vacant();
         let first_mono_ms = if is_vacant { self.last_frame_mono_ms } else { self.claim_mono_ms };
-        if self.membership.fitness().is_refused() || !is_vacant && now.mono_ms < first_mono_ms {
+        if self.membership.eligibility().is_refused() || !is_vacant && now.mono_ms < first_mono_ms {
             return false;
         }
         let view = self.membership.view();
@@ -304,7 +304,7 @@ impl Candidate {
         let writer = self.follower.mirror().writer_id();
         let own = view.members.iter().find(|member| member.writer == writer);
         // Two rows show that the leader has another node id, so clients can tell the two apart.
-        let is_admitted = own.is_some() && !self.membership.fitness().is_refused();
+        let is_admitted = own.is_some() && !self.membership.eligibility().is_refused();
         if is_admitted && view.leader().is_some() && self.membership.has_lease() {
             self.membership.open();
         }
@@ -319,7 +319,7 @@ impl Candidate {
             is_isolated,
             lag_ms: self.lag_ms(),
             served: Some(self.membership.logs.served()),
-            fitness: self.membership.fitness(),
+            eligibility: self.membership.eligibility(),
             is_sending: false,
             bucket: self.membership.bucket_access(),
             round_trip_us: self.round_trip_us,
@@ -336,11 +336,16 @@ impl Candidate {
         let catalog = self.membership.logs.catalog();
         self.metrics.keep_topics(|name| catalog.topic(name.as_str()).is_some());
         let roster = self.follower.announce(self.condition())?;
-        self.scrutiny.timeline = roster.timeline;
+        self.election_check.timeline = roster.timeline;
         report(self.follower.mirror(), Some(&roster), &self.membership, &self.metrics);
         // An announcement precedes every claim, so the claim follows the very frame that was assessed.
         let access = self.membership.rules().map(|rules| Arc::clone(&rules.access));
-        self.membership.set_unfit(assess(&self.config, &self.follower, &self.membership.view(), access.as_deref()));
+        self.membership.set_ineligible(assess(
+            &self.config,
+            &self.follower,
+            &self.membership.view(),
+            access.as_deref(),
+        ));
         let node = self.follower.mirror().node_id();
         let writer = self.follower.mirror().writer_id();
         let has_row = roster.members.iter().any(|member| member.writer == writer);
@@ -352,7 +357,7 @@ impl Candidate {
             (!has_row && matches!(self.activity, Activity::Following)).then_some(Obstacle::Namesake(why))
         };
         self.obstacle = roster.halted.as_ref().map(|halt| Obstacle::Halted(halt.advice())).or_else(namesake);
-        if self.renewal.is_none() && roster.halted.is_none() && self.scrutiny.behind().is_none() {
+        if self.renewal.is_none() && roster.halted.is_none() && self.election_check.behind().is_none() {
             let end_mono_ms = now.mono_ms + self.lease_ms.min(MEMBER_MS);
             let began_us = self.membership.timing().mono_us();
             let last = self.follower.journal_end()?;
@@ -372,7 +377,7 @@ fn is_news(announced: &Condition, current: &Condition) -> bool {
     let has_readers = |condition: &Condition| condition.served.map(|Served { partitions, .. }| partitions > 0);
     announced.standing != current.standing
         || announced.is_isolated != current.is_isolated
-        || announced.fitness != current.fitness
+        || announced.eligibility != current.eligibility
         || announced.bucket != current.bucket
         || has_readers(announced) != has_readers(current)
 }

@@ -51,7 +51,7 @@ impl Upkeep {
 }
 
 /// What has become of the lead after a resignation.
-pub enum Succession {
+pub enum NextLeader {
     /// A follower may still claim it, or has claimed it and recovers.
     Pending,
     Serves(Box<Description>),
@@ -391,15 +391,15 @@ impl Leadership {
     }
 
     /// Reads the roster after a resignation, and renews this broker's row if asked to. This blocks.
-    pub fn succession(&self, renews: bool) -> Result<Succession, Unavailable> {
+    pub fn next_leader(&self, renews: bool) -> Result<NextLeader, Unavailable> {
         let renewal = renews.then(|| Condition { successor: *self.successor.lock(), ..Condition::default() });
         let members = self.writer.remaining_members(renewal)?;
         let serves =
             |it: &&Description| it.leads && it.position > self.writer.position() && !it.condition.is_recovering;
         Ok(match members.iter().find(serves) {
-            Some(successor) => Succession::Serves(Box::new(successor.clone())),
-            None if members.iter().any(|member| member.condition.standing > Standing::Joining) => Succession::Pending,
-            None => Succession::Nobody,
+            Some(successor) => NextLeader::Serves(Box::new(successor.clone())),
+            None if members.iter().any(|member| member.condition.standing > Standing::Joining) => NextLeader::Pending,
+            None => NextLeader::Nobody,
         })
     }
 

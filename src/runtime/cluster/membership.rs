@@ -14,13 +14,13 @@ use oncelog_cluster::Timing;
 use oncelog_cluster::backend::Roster;
 use oncelog_cluster::members::differences::{differences, unfit_members};
 use oncelog_cluster::members::settings::{Settings, Strictness};
-use oncelog_cluster::members::{Contact, Description, Fitness, Standing};
+use oncelog_cluster::members::{Contact, Description, Eligibility, Standing};
 use oncelog_engine::SortedMap;
 use oncelog_metrics::Metrics;
 use oncelog_store::meta::ClientRules;
 
 use super::bucket_watch::BucketOutage;
-use super::fitness::Unfit;
+use super::eligibility::Ineligible;
 use super::outage::OutageWatch;
 use super::{BucketAccess, FollowedLogs};
 use crate::events::readiness::Readiness;
@@ -80,7 +80,7 @@ pub struct Membership {
     timing: Arc<dyn Timing>,
     /// Those of this broker.
     settings: Arc<Settings>,
-    unfit: Mutex<Option<Unfit>>,
+    ineligible: Mutex<Option<Ineligible>>,
     view: watch::Sender<KnownMembers>,
     pub logs: FollowedLogs,
     /// Since when each broker with a row has not served.
@@ -119,7 +119,7 @@ impl Membership {
         Self {
             timing,
             settings,
-            unfit: Mutex::new(None),
+            ineligible: Mutex::new(None),
             view: watch::Sender::default(),
             logs: FollowedLogs::default(),
             away: Mutex::default(),
@@ -271,18 +271,18 @@ impl Membership {
         }
     }
 
-    pub(super) fn set_unfit(&self, unfit: Option<Unfit>) {
-        let mut known = self.unfit.lock();
-        match &unfit {
-            _ if *known == unfit => {}
-            Some(Unfit { why, .. }) => tracing::error!("{why}"),
+    pub(super) fn set_ineligible(&self, ineligible: Option<Ineligible>) {
+        let mut known = self.ineligible.lock();
+        match &ineligible {
+            _ if *known == ineligible => {}
+            Some(Ineligible { why, .. }) => tracing::error!("{why}"),
             None => tracing::info!("this broker can lead now"),
         }
-        *known = unfit;
+        *known = ineligible;
     }
 
-    pub(super) fn fitness(&self) -> Fitness {
-        self.unfit.lock().as_ref().map_or(Fitness::Fit, |unfit| unfit.fitness)
+    pub(super) fn eligibility(&self) -> Eligibility {
+        self.ineligible.lock().as_ref().map_or(Eligibility::Eligible, |ineligible| ineligible.eligibility)
     }
 
     pub(super) fn open(&self) {
@@ -327,7 +327,13 @@ impl Membership {
 
     /// Why the broker serves no client now.
     pub fn outage(&self) -> Option<String> {
-        let refusal = || self.unfit.lock().clone().filter(|unfit| unfit.fitness.is_refused()).map(|unfit| unfit.why);
+        let refusal = || {
+            self.ineligible
+                .lock()
+                .clone()
+                .filter(|ineligible| ineligible.eligibility.is_refused())
+                .map(|ineligible| ineligible.why)
+        };
         self.lapse().or_else(refusal)
     }
 
@@ -387,12 +393,12 @@ impl Membership {
 
     /// Whether it would lead without downloads, with the bucket, and with all that it declares.
     pub(super) fn can_lead_at_once(&self) -> bool {
-        self.is_warm() && self.fitness() == Fitness::Fit && self.bucket_access() != BucketAccess::Fails
+        self.is_warm() && self.eligibility() == Eligibility::Eligible && self.bucket_access() != BucketAccess::Fails
     }
 
     pub(super) fn standing(&self) -> Standing {
         let is_open = self.view.borrow().is_open;
-        match (is_open && self.has_lease() && !self.fitness().is_refused(), self.can_lead_at_once()) {
+        match (is_open && self.has_lease() && !self.eligibility().is_refused(), self.can_lead_at_once()) {
             (false, _) => Standing::Joining,
             (true, false) => Standing::Cold,
             (true, true) => Standing::Warm,
@@ -439,7 +445,7 @@ impl Membership {
     /// For a broker that does not lead yet.
     pub fn readiness(&self) -> Readiness {
         let view = self.view();
-        if let Some(Unfit { why, .. }) = self.unfit.lock().clone().filter(|_| view.lead != Lead::Recovering) {
+        if let Some(Ineligible { why, .. }) = self.ineligible.lock().clone().filter(|_| view.lead != Lead::Recovering) {
             return Readiness { ready: false, reasons: vec![why] };
         }
         if !view.is_open {

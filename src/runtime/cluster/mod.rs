@@ -2,7 +2,7 @@
 //! thread themselves.
 //!
 //! - [`Candidate`] follows the journal, and claims the lead after a lease of silence.
-//!   `fitness.rs` says whether its settings allow that, and `scrutiny.rs` whether the database does.
+//!   `eligibility.rs` says whether its settings allow that, and `election_check.rs` whether the database does.
 //! - [`Warming`] keeps a follower's cache ready for that, and [`LogFollower`] the [`FollowedLogs`] that consumers read there.
 //! - [`Membership`] is what the ports know about the cluster, and [`Leadership`] what the running broker knows about its lead.
 //!   `outage.rs` says what both do with clients while they have no lease.
@@ -15,7 +15,9 @@ mod applied_rules;
 mod bucket_watch;
 mod candidate;
 mod checkpointer;
-mod fitness;
+mod election_check;
+mod election_order;
+mod eligibility;
 mod followed;
 mod idle_logs;
 mod leadership;
@@ -25,9 +27,7 @@ mod metered;
 mod outage;
 mod purger;
 mod rescuer;
-mod scrutiny;
 mod signing;
-mod succession;
 mod warming;
 
 use std::time::Duration;
@@ -35,19 +35,19 @@ use std::time::Duration;
 pub use bucket_watch::BucketProbe;
 pub use candidate::{Candidacy, Candidate};
 pub use checkpointer::{Checkpointer, Schedule};
+pub use election_check::{ReadTraces, read_traces};
 pub use followed::FollowedLogs;
 pub use idle_logs::IdleLogs;
-pub use leadership::{Leadership, REGISTERED_MS, Succession, Upkeep};
+pub use leadership::{Leadership, NextLeader, REGISTERED_MS, Upkeep};
 pub use log_follower::{LogFollower, Opened, Opening};
 pub use membership::{HOLD_MS, KnownMembers, LINGER_MS, Lead, Membership, RESIGNING};
 pub use metered::{metered_journal, metered_objects};
 pub use rescuer::Rescuer;
-pub use scrutiny::{ReadTraces, read_traces};
 pub use signing::Signing;
 pub use warming::{PASS_MS, Warming};
 
 pub use oncelog_cluster::members::settings::{Login, Settings, Strictness};
-pub use oncelog_cluster::members::{Address, BucketAccess, Contact, Description, Fitness, Served, Standing};
+pub use oncelog_cluster::members::{Address, BucketAccess, Contact, Description, Eligibility, Served, Standing};
 pub use oncelog_store::meta::ClientRules;
 
 use oncelog_clock::Clock;

@@ -5,12 +5,12 @@ use oncelog_config::Config;
 use oncelog_engine::SortedSet;
 use oncelog_engine::access::{Access, Acl};
 
-use super::{Contact, Description, Fitness, KnownMembers, Standing, Strictness};
+use super::{Contact, Description, Eligibility, KnownMembers, Standing, Strictness};
 
 /// Why a follower is not ready.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Unfit {
-    pub(super) fitness: Fitness,
+pub(super) struct Ineligible {
+    pub(super) eligibility: Eligibility,
     /// One sentence for the operator, with the remedy.
     pub(super) why: String,
 }
@@ -20,14 +20,14 @@ pub(super) fn assess(
     follower: &Follower,
     view: &KnownMembers,
     access: Option<&Access>,
-) -> Option<Unfit> {
+) -> Option<Ineligible> {
     let contact = follower.mirror().contact()?;
     let lax =
         lax_acls(contact.settings.as_ref()?.strictness, follower.strictness()).filter(|_| !config.cluster.relax_acls);
     lax.or_else(|| shared_address(follower.mirror().node_id(), contact, view)).or_else(|| declarations(config, access?))
 }
 
-fn declarations(config: &Config, access: &Access) -> Option<Unfit> {
+fn declarations(config: &Config, access: &Access) -> Option<Ineligible> {
     let users: SortedSet<&str> = config.users.iter().map(|user| user.name.as_str()).collect();
     let acls: SortedSet<&Acl> = config.acls.iter().map(|acl| &acl.0).collect();
     let new_users = users.iter().filter(|user| access.credentials(user).next().is_none()).count();
@@ -44,11 +44,11 @@ fn declarations(config: &Config, access: &Access) -> Option<Unfit> {
                  {key} is {most}: raise it, or delete some"
             )
         };
-        (new > 0 && total > most).then(|| Unfit { fitness: Fitness::Declarations, why: why() })
+        (new > 0 && total > most).then(|| Ineligible { eligibility: Eligibility::Declarations, why: why() })
     })
 }
 
-fn lax_acls(own: Strictness, cluster: Strictness) -> Option<Unfit> {
+fn lax_acls(own: Strictness, cluster: Strictness) -> Option<Ineligible> {
     let why = || {
         format!(
             "this broker has {}, and the cluster enforces ACLs more strictly, so it neither serves nor leads: give it the acl. \
@@ -56,16 +56,16 @@ fn lax_acls(own: Strictness, cluster: Strictness) -> Option<Unfit> {
             own.as_str()
         )
     };
-    (own < cluster).then(|| Unfit { fitness: Fitness::LaxAcls, why: why() })
+    (own < cluster).then(|| Ineligible { eligibility: Eligibility::LaxAcls, why: why() })
 }
 
-fn shared_address(node: i32, contact: &Contact, view: &KnownMembers) -> Option<Unfit> {
+fn shared_address(node: i32, contact: &Contact, view: &KnownMembers) -> Option<Ineligible> {
     // The address stays with the broker that has served it first. Between equals, the lower node id decides.
     let goes_first = |other: &&Description| match (other.condition.standing > Standing::Joining, view.is_open) {
         _ if other.leads => true,
         (true, false) => true,
         (false, true) => false,
-        (true, true) | (false, false) => other.node < node && !other.condition.fitness.is_refused(),
+        (true, true) | (false, false) => other.node < node && !other.condition.eligibility.is_refused(),
     };
     view.members.iter().filter(|other| other.node != node).filter(goes_first).find_map(|other| {
         let (name, address) = contact.clash_with(other.contact.as_ref()?)?;
@@ -73,6 +73,6 @@ fn shared_address(node: i32, contact: &Contact, view: &KnownMembers) -> Option<U
             "node {} advertises {address} too, so this broker neither serves nor leads: give it its own listeners.{name}.advertised",
             other.node
         );
-        Some(Unfit { fitness: Fitness::SharedAddress, why })
+        Some(Ineligible { eligibility: Eligibility::SharedAddress, why })
     })
 }

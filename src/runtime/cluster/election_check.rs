@@ -35,7 +35,7 @@ pub fn read_traces(mirror: &Arc<Mirror>) -> Option<Traces> {
     mirror.read_traces().inspect_err(failed).into_iter().next()
 }
 
-pub(super) struct Scrutiny {
+pub(super) struct ElectionCheck {
     pub(super) read: ReadTraces,
     fence_in_doubt: bool,
     replication: DatabaseReplication,
@@ -67,7 +67,7 @@ struct Watch {
     until_mono_ms: i64,
 }
 
-impl Scrutiny {
+impl ElectionCheck {
     pub(super) fn new(settings: &Cluster) -> Self {
         Self {
             read: Box::new(read_traces),
