@@ -25,9 +25,9 @@ use super::threads::on_thread;
 use super::threads::thread;
 use super::{StartError, Wrap, service_watch};
 use oncelog_cluster::{ClusterDisk, ClusterRows, Writer};
-use oncelog_cluster::{Follower, Limits, Mirror, Traces};
+use oncelog_cluster::{Evidence, Follower, Limits, Mirror};
 use oncelog_config::Config;
-use oncelog_runtime::cluster::{Candidacy, Candidate, Opened, Opening, read_traces, transfers};
+use oncelog_runtime::cluster::{Candidacy, Candidate, Opened, Opening, read_evidence, transfers};
 use oncelog_runtime::owners::partition::{UnverifiedTotal, recovery_point_bytes_within};
 use oncelog_runtime::recovery::startup::{DataDir, RowStore};
 use oncelog_runtime::scheduler::router::OnBroken;
@@ -134,10 +134,10 @@ fn start_openers(threads: usize, to_finish: &Sender<Opened>) -> Result<Sender<Op
 }
 
 /// A thread that is too late ends with its requests, whose time is bounded.
-fn read_traces_in_time(mirror: &Arc<Mirror>) -> Option<Traces> {
+fn read_evidence_in_time(mirror: &Arc<Mirror>) -> Option<Evidence> {
     let (answer, answered) = channel();
     let mirror = Arc::clone(mirror);
-    match thread("traces", move || drop(answer.send(read_traces(&mirror)))) {
+    match thread("evidence", move || drop(answer.send(read_evidence(&mirror)))) {
         Ok(_) => answered.recv_timeout(BUCKET_PATIENCE).unwrap_or(None),
         Err(error) => {
             tracing::warn!(%error, "the bucket is compared with the database later");
@@ -151,7 +151,7 @@ fn follow_until_claimed(member: &Member, follower: Follower) -> Result<Arc<Write
     let Member { config, metrics, membership, is_leaving, .. } = member;
     let timing = membership.timing();
     let mut candidate = Candidate::new(follower, Arc::clone(membership), Arc::clone(config), Arc::clone(metrics));
-    candidate.read_traces_with(Box::new(read_traces_in_time));
+    candidate.read_evidence_with(Box::new(read_evidence_in_time));
     let (to_finish, opened) = channel();
     let to_open = start_openers(1, &to_finish)?;
     let to_open_cold = start_openers(transfers(config).download_threads / 2, &to_finish)?;

@@ -1,7 +1,7 @@
 //! Finds out whether the database or the bucket lacks what the other has, for `cluster status` and the doctor.
 
 use oncelog_cluster::backend::SharedJournal;
-use oncelog_cluster::{Bucket, RescueFate, Traces, passed_rescues};
+use oncelog_cluster::{Bucket, Evidence, RescueFate, passed_rescues};
 use oncelog_store::StoreError;
 
 const LACKS_CHECKPOINT: &str = "the bucket lacks the last checkpoint: check that its volume is mounted, and that cluster.bucket \
@@ -19,12 +19,12 @@ pub(super) enum Disagreement {
 pub(super) fn disagreements(bucket: &Bucket, journal: &mut dyn SharedJournal) -> Result<Vec<Disagreement>, StoreError> {
     let is_halted = journal.identity()?.is_some_and(|identity| identity.halted.is_some());
     let bounds = journal.bounds()?;
-    let traces = Traces::read(bucket)?;
-    match traces.compare(journal)? {
+    let evidence = Evidence::read(bucket)?;
+    match evidence.compare(journal)? {
         // As for a broker, the reason of the halt explains it.
         Some(_) if is_halted => return Ok(Vec::new()),
         Some(behind) => return Ok(vec![Disagreement::DatabaseBehind(behind.to_string())]),
-        None if traces.lack_checkpoint_of(bounds) => {
+        None if evidence.lack_checkpoint_of(bounds) => {
             return Ok(vec![Disagreement::BucketBehind(LACKS_CHECKPOINT.to_owned())]);
         }
         None => {}

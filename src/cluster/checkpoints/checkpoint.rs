@@ -25,8 +25,8 @@ use crate::checkpoints::layers::{Layers, NewLayer};
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::pages::{Run, due_runs, upload_next_runs};
 use crate::checkpoints::tails::reaches;
+use crate::journal::evidence::Evidence;
 use crate::journal::format::{Entry, FileNumber, ObjectName, PAGED, Page, Piece, Retained};
-use crate::journal::traces::Traces;
 use crate::journal::writer::Writer;
 use crate::services::backend::{Position, Unavailable};
 use crate::state::mirror::{Mirror, State};
@@ -97,7 +97,7 @@ impl Checkpoint {
         let mirror = &writer.mirror;
         let manifests = mirror.bucket.manifests()?;
         // Going on would delete the objects of a history that this journal does not lead to.
-        writer.halt_if_behind(&Traces::of_checkpoint(manifests.last().copied()))?;
+        writer.halt_if_behind(&Evidence::of_checkpoint(manifests.last().copied()))?;
         check_last_checkpoint(mirror, &manifests)?;
         let mut last = writer.last_checkpoint.lock();
         if last.is_none() && mirror.format() >= PAGED {

@@ -22,8 +22,8 @@ use crate::checkpoints::named::Named;
 use crate::checkpoints::packing::{NameRanges, Usage};
 use crate::checkpoints::rescues::{Lineage, RescueFate};
 use crate::checkpoints::tails::TailName;
+use crate::journal::evidence::Evidence;
 use crate::journal::format::{ObjectName, PiecePage, Retained};
-use crate::journal::traces::Traces;
 use crate::journal::writer::Writer;
 use crate::services::backend::Position;
 use crate::services::bucket::{Bucket, PAGES_AT_ONCE};
@@ -245,7 +245,7 @@ fn delete_rescues(
     let is_passed = |at: &Position| at.number <= finished.at.number || is_in(Bug::LatestRescueCollected);
     let (passed, later): (Vec<Position>, Vec<Position>) = bucket.rescues()?.into_iter().partition(is_passed);
     // A deposed leader may have uploaded one since the claim.
-    writer.halt_if_behind(&Traces::of_rescues(later))?;
+    writer.halt_if_behind(&Evidence::of_rescues(later))?;
     let terms = writer.mirror.state.lock().directory.terms();
     let lineage = Lineage { checkpoints: &finished.checkpoints, terms: &terms, manifests };
     let mut needless = Vec::new();

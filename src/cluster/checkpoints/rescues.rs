@@ -6,8 +6,8 @@
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
+use crate::journal::evidence::BEHIND;
 use crate::journal::format::Retained;
-use crate::journal::traces::BEHIND;
 use crate::services::backend::{Position, SharedJournal, Unavailable};
 use crate::services::bucket::Bucket;
 use crate::state::notes::Term;

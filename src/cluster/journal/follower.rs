@@ -12,9 +12,9 @@ use crate::Setup;
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::tails::Deletion;
 use crate::journal::chain::{Chain, Resync};
+use crate::journal::evidence::{Behind, Evidence};
 use crate::journal::format::{Entry, Frame};
 use crate::journal::queue::is_change;
-use crate::journal::traces::{Behind, Traces};
 use crate::journal::writer::Writer;
 use crate::members::settings::Strictness;
 use crate::members::{Condition, announce};
@@ -101,7 +101,7 @@ impl Follower {
     pub fn join(setup: &Setup) -> Result<Self, JoinError> {
         let mut journal = (setup.connect)();
         let bucket = find_cluster(setup, &mut *journal)?;
-        match Traces::read(&bucket)?.compare(&mut *journal)? {
+        match Evidence::read(&bucket)?.compare(&mut *journal)? {
             Some(behind) => Err(refusal(&mut *journal, behind)?),
             None => Self::load(setup, journal, bucket),
         }
@@ -240,9 +240,9 @@ impl Follower {
         Ok(self.chain.journal.bounds()?.last.number)
     }
 
-    /// Returns the trace that the journal does not lead to, if there is one.
-    pub fn compare(&mut self, traces: &Traces) -> Result<Option<Behind>, Unavailable> {
-        let behind = traces.compare(&mut *self.chain.journal)?;
+    /// Returns the evidence that the journal does not lead to, if there is one.
+    pub fn compare(&mut self, evidence: &Evidence) -> Result<Option<Behind>, Unavailable> {
+        let behind = evidence.compare(&mut *self.chain.journal)?;
         if behind.is_some() {
             self.chain.journal.look_for_primary();
         }

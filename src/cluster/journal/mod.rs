@@ -3,9 +3,9 @@
 pub(crate) mod bulk;
 pub(crate) mod chain;
 pub(crate) mod disk;
+pub(crate) mod evidence;
 pub(crate) mod follower;
 pub(crate) mod format;
 pub(crate) mod queue;
 pub(crate) mod rows;
-pub(crate) mod traces;
 pub(crate) mod writer;

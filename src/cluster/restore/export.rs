@@ -15,8 +15,8 @@ use oncelog_store::names::{DAMAGE_DIR, LOSS_NOTES, META};
 use crate::cache::chunks::as_usize;
 use crate::cache::downloads::Priority;
 use crate::checkpoints::cut::Origin;
+use crate::journal::evidence::Evidence;
 use crate::journal::follower::Follower;
-use crate::journal::traces::Traces;
 use crate::restore::choice::choose;
 use crate::restore::database::find_bucket;
 use crate::restore::refused;
@@ -114,10 +114,10 @@ fn at_present(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<(Arc<Mir
     if identity.halted == Some(Halt::Draft) {
         return refused(Halt::Draft.advice());
     }
-    let traces = Traces::read(&Bucket::of(setup, &identity.id))?;
+    let evidence = Evidence::read(&Bucket::of(setup, &identity.id))?;
     let wall_ms = setup.timing.now().wall_ms;
     let last = journal.bounds()?.last.number;
-    if let Some(behind) = traces.compare(&mut *journal)?.filter(|_| identity.halted.is_none()) {
+    if let Some(behind) = evidence.compare(&mut *journal)?.filter(|_| identity.halted.is_none()) {
         return refused(format!("{behind}. An export with --at needs only the bucket"));
     }
     let mut follower = Follower::start(setup)?;

@@ -11,7 +11,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_metrics::Metrics;
 use oncelog_store::StoreError;
 
-use super::election_check::{ElectionCheck, ReadTraces};
+use super::election_check::{ElectionCheck, ReadEvidence};
 use super::election_order::{First, who_claims_first};
 use super::eligibility::assess;
 use super::{KnownMembers, Lead, LogFollower, Membership, Opened, Opening, Served, announce_ms, report};
@@ -120,7 +120,7 @@ impl Candidate {
     }
 
     /// Replaces the way in which it reads the bucket before a claim, which waits for every answer.
-    pub fn read_traces_with(&mut self, read: ReadTraces) {
+    pub fn read_evidence_with(&mut self, read: ReadEvidence) {
         self.election_check.read = read;
     }
 

@@ -138,8 +138,8 @@ impl Checkpointer {
 
     fn begin(&self) -> Result<Checkpoint, StoreError> {
         let writer = &self.leadership.writer;
-        if let Some(traces) = writer.uncompared_traces()? {
-            writer.halt_if_behind(&traces)?;
+        if let Some(evidence) = writer.uncompared_evidence()? {
+            writer.halt_if_behind(&evidence)?;
         }
         Checkpoint::begin(writer)
     }

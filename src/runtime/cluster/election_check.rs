@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use oncelog_cluster::backend::Timeline;
-use oncelog_cluster::{Behind, ClusterDisk, Doubt, Follower, Mirror, Sign, Traces, Writer};
+use oncelog_cluster::{Behind, ClusterDisk, Doubt, Evidence, Follower, Mirror, Sign, Writer};
 use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_engine::Now;
 use oncelog_engine::known_bugs::{Bug, is_in};
@@ -27,22 +27,22 @@ const IF_A_COPY: &str = "If it is a copy that lacks the commits of a later leade
                          `oncelog cluster restore --gap OFFSETS`";
 
 /// Returns `None` if the bucket fails or takes too long. The claim goes ahead then, and the leader compares later.
-pub type ReadTraces = Box<dyn Fn(&Arc<Mirror>) -> Option<Traces> + Send>;
+pub type ReadEvidence = Box<dyn Fn(&Arc<Mirror>) -> Option<Evidence> + Send>;
 
 /// Waits for the bucket as long as that takes.
-pub fn read_traces(mirror: &Arc<Mirror>) -> Option<Traces> {
+pub fn read_evidence(mirror: &Arc<Mirror>) -> Option<Evidence> {
     let failed = |error: &StoreError| tracing::debug!(%error, "the bucket is compared with the database later");
-    mirror.read_traces().inspect_err(failed).into_iter().next()
+    mirror.read_evidence().inspect_err(failed).into_iter().next()
 }
 
 pub(super) struct ElectionCheck {
-    pub(super) read: ReadTraces,
+    pub(super) read: ReadEvidence,
     fence_in_doubt: bool,
     replication: DatabaseReplication,
     /// That of the last roster.
     pub(super) timeline: Timeline,
     /// The last that were read. They still count when the bucket has stopped answering.
-    traces: Traces,
+    evidence: Evidence,
     behind: Option<Behind>,
     finding: Finding,
     watch: Option<Watch>,
@@ -70,11 +70,11 @@ struct Watch {
 impl ElectionCheck {
     pub(super) fn new(settings: &Cluster) -> Self {
         Self {
-            read: Box::new(read_traces),
+            read: Box::new(read_evidence),
             fence_in_doubt: settings.fence_in_doubt,
             replication: settings.database_replication,
             timeline: Timeline::default(),
-            traces: Traces::default(),
+            evidence: Evidence::default(),
             behind: None,
             finding: Finding::Nothing,
             watch: None,
@@ -98,20 +98,21 @@ impl ElectionCheck {
         let mut is_fresh = false;
         if !is_held || now.mono_ms >= self.look_mono_ms {
             self.look_mono_ms = now.mono_ms + LOOK_MS;
-            let hides_loss =
-                |traces: &Traces| self.behind.is_some() && self.traces.sign().is_some() && traces.has_unread_sign();
-            if let Some(traces) = (self.read)(follower.mirror()).filter(|traces| !hides_loss(traces)) {
-                self.traces = traces;
+            let hides_loss = |evidence: &Evidence| {
+                self.behind.is_some() && self.evidence.sign().is_some() && evidence.has_unread_sign()
+            };
+            if let Some(evidence) = (self.read)(follower.mirror()).filter(|evidence| !hides_loss(evidence)) {
+                self.evidence = evidence;
                 is_fresh = true;
             }
         }
-        self.behind = follower.compare(&self.traces)?;
+        self.behind = follower.compare(&self.evidence)?;
         if let Some(behind) = self.behind {
             return Ok(Some(behind.to_string()));
         }
 
         self.finding = Finding::Nothing;
-        let sign = self.traces.sign();
+        let sign = self.evidence.sign();
         let noted = follower.noted_timeline().filter(|_| !sign.is_some_and(|sign| sign.is_of_earlier_release()));
         let is_replaced = noted.is_some_and(|noted| noted != self.timeline);
         if !is_replaced || is_in(Bug::DoubtIgnored) {
@@ -141,7 +142,7 @@ impl ElectionCheck {
         let since_wall_ms = sign.map_or(checkpoint_wall_ms, |sign| sign.wall_ms);
         // A sign that cannot be read may be the one that shows a loss.
         self.finding =
-            Finding::Doubt(Doubt { since_wall_ms, fences: self.fences(follower) || self.traces.has_unread_sign() });
+            Finding::Doubt(Doubt { since_wall_ms, fences: self.fences(follower) || self.evidence.has_unread_sign() });
         Ok(None)
     }
 

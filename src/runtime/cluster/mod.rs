@@ -35,7 +35,7 @@ use std::time::Duration;
 pub use bucket_watch::BucketProbe;
 pub use candidate::{Candidacy, Candidate};
 pub use checkpointer::{Checkpointer, Schedule};
-pub use election_check::{ReadTraces, read_traces};
+pub use election_check::{ReadEvidence, read_evidence};
 pub use followed::FollowedLogs;
 pub use idle_logs::IdleLogs;
 pub use leadership::{Leadership, NextLeader, REGISTERED_MS, Upkeep};

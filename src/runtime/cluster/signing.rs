@@ -32,9 +32,9 @@ impl Signing {
             return POLL_MS;
         }
         let had_successor = has_successor(&self.leadership.membership.view(), Standing::Warm);
-        let signed = match writer.uncompared_traces() {
+        let signed = match writer.uncompared_evidence() {
             // The other threads report a database that is away, and a halt.
-            Ok(Some(traces)) if writer.halt_if_behind(&traces).is_err() => return RETRY_MS,
+            Ok(Some(evidence)) if writer.halt_if_behind(&evidence).is_err() => return RETRY_MS,
             Ok(_) => self.signer.sign(writer, self.leadership.is_cut_off()).map_err(StoreError::from),
             Err(error) => Err(error),
         };

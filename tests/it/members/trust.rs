@@ -185,10 +185,10 @@ fn a_follower_claims_without_a_slow_bucket_and_halts_when_it_answers() {
         drop(silence);
         let halt = eventually("a halt", || broker.back_ends.journal.halted());
         assert!(halt.reason().starts_with(BEHIND) && halt.reason().contains(words), "{halt:?}");
-        let traces = |objects: &SortedMap<String, Bytes>| -> Vec<String> {
+        let evidence = |objects: &SortedMap<String, Bytes>| -> Vec<String> {
             objects.keys().filter(|name| name.contains("/signs/") || name.contains("/checkpoints/")).cloned().collect()
         };
-        assert_eq!(broker.back_ends.objects.with(|objects| traces(objects)), traces(&before), "{words}");
+        assert_eq!(broker.back_ends.objects.with(|objects| evidence(objects)), evidence(&before), "{words}");
     }
 }
 

@@ -333,7 +333,7 @@ impl Setback<'_> {
         let (membership, config) = (self.cluster.membership(), Arc::clone(&self.config));
         let mut candidate = Candidate::new(follower, membership, config, Arc::clone(&self.metrics));
         if is_blind {
-            candidate.read_traces_with(Box::new(|_| None));
+            candidate.read_evidence_with(Box::new(|_| None));
         }
         self.candidates.push((candidate, process));
     }

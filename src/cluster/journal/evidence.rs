@@ -1,7 +1,7 @@
 //! Checks that the database is not behind the bucket, as a promoted replica or a restored backup can be.
 //!
-//! Checkpoints, signs and rescues are *traces* of the journal: each names a frame that was confirmed before it was uploaded.
-//! The traces are read first and the journal afterwards, so a journal that has lost nothing has each such frame, or has
+//! Checkpoints, signs and rescues are *evidence* of commits: each names a frame that was confirmed before it was uploaded.
+//! The evidence is read first and the journal afterwards, so a journal that has lost nothing has each such frame, or has
 //! trimmed it.
 
 use std::fmt;
@@ -21,7 +21,7 @@ pub const BEHIND: &str = "the database is behind the bucket, and lacks commits t
 
 /// What the bucket shows of the journal.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Traces {
+pub struct Evidence {
     /// The newest one.
     checkpoint: Option<Position>,
     /// Oldest first.
@@ -29,11 +29,11 @@ pub struct Traces {
     sign: Option<Sign>,
     /// The frame that the last sign shows. If the sign cannot be read, that is the claim in its name.
     signed: Option<Position>,
-    /// Whether they are all the traces, and the bucket is neither an empty mount point nor a stale copy.
+    /// Whether it is all the evidence, and the bucket is neither an empty mount point nor a stale copy.
     is_conclusive: bool,
 }
 
-/// The database lacks the frame with this number, which that trace shows.
+/// The database lacks the frame with this number, which that evidence shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Behind {
     Rescue(i64),
@@ -70,7 +70,7 @@ impl fmt::Display for Behind {
     }
 }
 
-impl Traces {
+impl Evidence {
     pub fn read(bucket: &Bucket) -> Result<Self, StoreError> {
         Self::read_on(bucket, 1)
     }
@@ -121,7 +121,7 @@ impl Traces {
         bounds.last.lap > laps || bounds.first.number > self.checkpoint.map_or(0, |newest| newest.number)
     }
 
-    /// Returns the trace that the journal does not lead to, if there is one. A sign or a rescue up to the newest checkpoint
+    /// Returns the evidence that the journal does not lead to, if there is one. A sign or a rescue up to the newest checkpoint
     /// does not count, because the cluster has gone on from there.
     pub fn compare(&self, journal: &mut dyn SharedJournal) -> Result<Option<Behind>, Unavailable> {
         let counts = |at: &&Position| {
@@ -141,27 +141,27 @@ impl Traces {
 }
 
 impl Mirror {
-    pub fn read_traces(&self) -> Result<Traces, StoreError> {
+    pub fn read_evidence(&self) -> Result<Evidence, StoreError> {
         let known = self.last_checkpoint_at();
-        let traces = Traces::read_on(&self.bucket, self.setup.cache.sizes().threads)?;
-        Ok(Traces { is_conclusive: traces.checkpoint >= known, ..traces })
+        let evidence = Evidence::read_on(&self.bucket, self.setup.cache.sizes().threads)?;
+        Ok(Evidence { is_conclusive: evidence.checkpoint >= known, ..evidence })
     }
 }
 
 impl Writer {
-    /// Returns the traces, unless this leader has compared them with its journal. It must have done so before it gives a sign
+    /// Returns the evidence, unless this leader has compared it with its journal. It must have done so before it gives a sign
     /// or takes a checkpoint, either of which would cover them up.
-    pub fn uncompared_traces(&self) -> Result<Option<Traces>, StoreError> {
-        if self.has_compared.load(Ordering::Acquire) { Ok(None) } else { self.mirror.read_traces().map(Some) }
+    pub fn uncompared_evidence(&self) -> Result<Option<Evidence>, StoreError> {
+        if self.has_compared.load(Ordering::Acquire) { Ok(None) } else { self.mirror.read_evidence().map(Some) }
     }
 
-    /// A trace that this leader's journal does not lead to means that the database went back, or that a copy of it uses this
+    /// Evidence that this leader's journal does not lead to means that the database went back, or that a copy of it uses this
     /// bucket. This leader has appended in the place of the lost frames, so no broker can repair that.
     ///
     /// # Errors
     /// `Broken` once the cluster is halted, and `Busy` while the database is away.
-    pub fn halt_if_behind(&self, traces: &Traces) -> Result<(), StoreError> {
-        let compare = || traces.compare(&mut **self.control.lock());
+    pub fn halt_if_behind(&self, evidence: &Evidence) -> Result<(), StoreError> {
+        let compare = || evidence.compare(&mut **self.control.lock());
         let mut behind = compare()?;
         // A fail-over may have lost frames that no append has missed yet. A confirm appends them again.
         if behind.is_some() && !is_in(Bug::HaltedBeforeRepair) {
@@ -169,7 +169,7 @@ impl Writer {
             behind = compare()?;
         }
         let Some(behind) = behind else {
-            self.has_compared.fetch_or(traces.is_conclusive, Ordering::Release);
+            self.has_compared.fetch_or(evidence.is_conclusive, Ordering::Release);
             return Ok(());
         };
         let halt = Halt::Loss(behind.reason());
