@@ -53,10 +53,10 @@ pub use journal::rows::ClusterRows;
 pub use journal::writer::{DEPOSED, Writer};
 pub use restore::adopt::{Adopted, Adoption, adopt};
 pub use restore::export::{Exported, export};
+pub use restore::heartbeat_objects::{HeartbeatObject, HeartbeatWriter, Pace};
 pub use restore::listing::{Reachable, ReachableKind, Reachables, reachable_states};
 pub use restore::replica::{ReplicaState, WholeState, inspect_replica};
 pub use restore::rescue::Rescue;
-pub use restore::signs::{Pace, Sign, Signer};
 pub use restore::{
     AccessChanges, Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into,
     timestamp,

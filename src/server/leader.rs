@@ -11,7 +11,9 @@ use oncelog_cluster::{Lifetime, Pace, Writer};
 use oncelog_config::{Cluster, Config};
 use oncelog_metrics::Metrics;
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::cluster::{Checkpointer, IdleLogs, Leadership, NextLeader, Rescuer, Schedule, Signing, Upkeep};
+use oncelog_runtime::cluster::{
+    BucketHeartbeat, Checkpointer, IdleLogs, Leadership, NextLeader, Rescuer, Schedule, Upkeep,
+};
 use oncelog_runtime::scheduler::partitions::Partitions;
 use oncelog_runtime::scheduler::router::{OnBroken, Router};
 use oncelog_store::StoreError;
@@ -92,8 +94,9 @@ impl Leader {
             leadership.announce(&metrics).map(|()| leadership.await_announcement())
         })?;
         let Cluster { checkpoint_interval_ms, lease_ms, .. } = config.cluster;
-        let mut signing = Signing::new(Arc::clone(&leader.leadership), Pace { checkpoint_interval_ms, lease_ms });
-        leader.repeat("signs", move |_| Ok(signing.step()))?;
+        let mut bucket_heartbeat =
+            BucketHeartbeat::new(Arc::clone(&leader.leadership), Pace { checkpoint_interval_ms, lease_ms });
+        leader.repeat("signs", move |_| Ok(bucket_heartbeat.step()))?;
         leader.repeat("successors", |leadership| Ok(leadership.look_for_successor()))?;
         let rescuer = Arc::clone(&leader.rescuer);
         leader.repeat("rescue", move |_| Ok(rescuer.lock().step()))?;

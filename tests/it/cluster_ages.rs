@@ -7,7 +7,7 @@ use oncelog_clock::Clock;
 use oncelog_cluster::backend::Objects;
 use oncelog_cluster::memory::{BucketFault, MemJournal, MemObjects};
 use oncelog_cluster::{
-    Pace, ReachableKind, RestoreRequest, Restored, Signer, inspect_replica, leave, reachable_states, timestamp,
+    HeartbeatWriter, Pace, ReachableKind, RestoreRequest, Restored, inspect_replica, leave, reachable_states, timestamp,
 };
 use oncelog_test_support::child::eventually;
 
@@ -210,12 +210,12 @@ fn an_idle_leaders_replica_stays_current_until_something_changes() {
     let (broker, mut client) = leader(|config| config.cluster.checkpoint_interval_ms = HOUR_MS);
     let writer = &broker.running().broker.leadership().unwrap().writer;
     let objects: Arc<dyn Objects> = Arc::new(ReadOnly(broker.back_ends.objects.clone()));
-    let mut signer = Signer::new(Pace { checkpoint_interval_ms: HOUR_MS, lease_ms: 1_000 });
+    let mut heartbeat_writer = HeartbeatWriter::new(Pace { checkpoint_interval_ms: HOUR_MS, lease_ms: 1_000 });
     let mut idle_ms = |is_cut_off| {
         let saved_wall_ms = newest_wall_ms(&broker.back_ends);
         eventually("a later time", || (Clock::system().wall_ms() > saved_wall_ms).then_some(()));
         broker.back_ends.objects.with(|all| all.retain(|name, _| !name.contains("/signs/")));
-        signer.sign(writer, is_cut_off).unwrap();
+        heartbeat_writer.sign(writer, is_cut_off).unwrap();
         let whole = inspect_replica(&objects).unwrap().whole.unwrap();
         assert_eq!(whole.wall_ms, saved_wall_ms);
         whole.current_wall_ms - whole.wall_ms

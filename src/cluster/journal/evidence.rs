@@ -11,7 +11,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::{StoreError, parallel};
 
 use crate::journal::writer::Writer;
-use crate::restore::signs::Sign;
+use crate::restore::heartbeat_objects::HeartbeatObject;
 use crate::services::backend::{Bounds, Halt, Position, SharedJournal, Unavailable};
 use crate::services::bucket::Bucket;
 use crate::state::mirror::Mirror;
@@ -26,7 +26,7 @@ pub struct Evidence {
     checkpoint: Option<Position>,
     /// Oldest first.
     rescues: Vec<Position>,
-    sign: Option<Sign>,
+    sign: Option<HeartbeatObject>,
     /// The frame that the last sign shows. If the sign cannot be read, that is the claim in its name.
     signed: Option<Position>,
     /// Whether it is all the evidence, and the bucket is neither an empty mount point nor a stale copy.
@@ -104,7 +104,7 @@ impl Evidence {
     }
 
     /// The last leader's newest sign.
-    pub fn sign(&self) -> Option<Sign> {
+    pub fn sign(&self) -> Option<HeartbeatObject> {
         self.sign
     }
 

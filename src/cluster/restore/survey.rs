@@ -8,7 +8,7 @@ use super::choice::{History, unless_damaged};
 use super::database::Database;
 use crate::checkpoints::rescues::{RescueFate, passed_rescues};
 use crate::journal::format::{ObjectName, Retained};
-use crate::restore::signs::Sign;
+use crate::restore::heartbeat_objects::HeartbeatObject;
 use crate::services::backend::Position;
 use crate::services::bucket::Bucket;
 
@@ -26,7 +26,7 @@ pub(super) struct Survey {
     pub(super) has_left: bool,
     pub(super) sign_names: Vec<ObjectName>,
     /// The last sign of the last leader that gave one.
-    pub(super) sign: Option<Sign>,
+    pub(super) sign: Option<HeartbeatObject>,
     /// Each needs its whole manifest, so they are read only if they are needed.
     rescues: OnceCell<Vec<Retained>>,
 }

@@ -6,7 +6,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_store::StoreError;
 
 use super::survey::Survey;
-use crate::restore::signs::Pace;
+use crate::restore::heartbeat_objects::Pace;
 use crate::services::bucket::Bucket;
 use crate::{Progress, Setup};
 

@@ -20,7 +20,7 @@ pub use usage::BucketUsage;
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::tails::{TailName, reaches};
 use crate::journal::format::{FORMAT, ObjectName, Page, Retained, numbers};
-use crate::restore::signs::Sign;
+use crate::restore::heartbeat_objects::HeartbeatObject;
 use crate::services::backend::{Objects, Outage, Position, Unavailable};
 use crate::{Setup, Sizes};
 
@@ -239,11 +239,11 @@ impl Bucket {
     }
 
     /// Returns the last leader's newest sign. A damaged one counts as none, which makes a restore more careful.
-    pub fn last_sign(&self) -> Result<Option<Sign>, StoreError> {
+    pub fn last_sign(&self) -> Result<Option<HeartbeatObject>, StoreError> {
         let mut replaced = None;
         while let Some(name) = self.signs()?.pop().filter(|name| Some(*name) != replaced) {
             let read = self.whole(&self.sign_name(&name)).transpose();
-            match read.map(|bytes| Sign::decode(&bytes?, name)) {
+            match read.map(|bytes| HeartbeatObject::decode(&bytes?, name)) {
                 Some(Err(StoreError::Damaged(_))) => break,
                 Some(decoded) => return decoded.map(Some),
                 None => replaced = Some(name),

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use oncelog_cluster::backend::Timeline;
-use oncelog_cluster::{Behind, ClusterDisk, Doubt, Evidence, Follower, Mirror, Sign, Writer};
+use oncelog_cluster::{Behind, ClusterDisk, Doubt, Evidence, Follower, HeartbeatObject, Mirror, Writer};
 use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_engine::Now;
 use oncelog_engine::known_bugs::{Bug, is_in};
@@ -63,7 +63,7 @@ enum Finding {
 /// The wait for a newer sign than this one.
 #[derive(Clone, Copy)]
 struct Watch {
-    sign: Sign,
+    sign: HeartbeatObject,
     until_mono_ms: i64,
 }
 
@@ -126,7 +126,8 @@ impl ElectionCheck {
         }
         if let Some(watch) = self.watch {
             // It has confirmed nothing for a lease, and the journal has all that it had confirmed before.
-            let is_of_last_leader = |sign: &Sign| sign.is_cut_off && sign.at.writer == follower.last_read().writer;
+            let is_of_last_leader =
+                |sign: &HeartbeatObject| sign.is_cut_off && sign.at.writer == follower.last_read().writer;
             if sign.is_some_and(|sign| sign != watch.sign && is_of_last_leader(&sign)) {
                 return Ok(None);
             }

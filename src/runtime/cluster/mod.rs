@@ -8,10 +8,11 @@
 //!   `outage.rs` says what both do with clients while they have no lease.
 //! - [`Checkpointer`] takes checkpoints, trims the journal and collects garbage.
 //! - [`IdleLogs`] gives logs a recovery point when their writes have paused.
-//! - [`Signing`] shows in the bucket that a leader lives, and [`Rescuer`] saves its state there when the database is away.
+//! - [`BucketHeartbeat`] shows in the bucket that a leader lives, and [`Rescuer`] saves its state there when the database is away.
 //! - [`BucketProbe`] shows a leader without the bucket that a follower has it.
 
 mod applied_rules;
+mod bucket_heartbeat;
 mod bucket_watch;
 mod candidate;
 mod checkpointer;
@@ -27,11 +28,11 @@ mod metered;
 mod outage;
 mod purger;
 mod rescuer;
-mod signing;
 mod warming;
 
 use std::time::Duration;
 
+pub use bucket_heartbeat::BucketHeartbeat;
 pub use bucket_watch::BucketProbe;
 pub use candidate::{Candidacy, Candidate};
 pub use checkpointer::{Checkpointer, Schedule};
@@ -43,7 +44,6 @@ pub use log_follower::{LogFollower, Opened, Opening};
 pub use membership::{HOLD_MS, KnownMembers, LINGER_MS, Lead, Membership, RESIGNING};
 pub use metered::{metered_journal, metered_objects};
 pub use rescuer::Rescuer;
-pub use signing::Signing;
 pub use warming::{PASS_MS, Warming};
 
 pub use oncelog_cluster::members::settings::{Login, Settings, Strictness};

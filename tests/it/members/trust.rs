@@ -9,7 +9,7 @@ use oncelog_clock::Clock;
 use oncelog_cluster::backend::{Listed, Objects, Outage, Unavailable};
 use oncelog_cluster::memory::{MemJournal, MemObjects};
 use oncelog_cluster::{
-    BEHIND, Behind, Bucket, Checkpoint, JoinError, Pace, Rescue, RestoreRequest, Signer, Writer, restore,
+    BEHIND, Behind, Bucket, Checkpoint, HeartbeatWriter, JoinError, Pace, Rescue, RestoreRequest, Writer, restore,
 };
 use oncelog_config::Config;
 use oncelog_engine::SortedMap;
@@ -102,8 +102,8 @@ fn checkpoint(writer: &Writer) {
 
 /// The last of these has a higher name than the leader's own.
 fn sign(writer: &Writer) {
-    let mut signer = Signer::new(Pace { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS });
-    (0..100).for_each(|_| signer.sign(writer, false).unwrap());
+    let mut heartbeat_writer = HeartbeatWriter::new(Pace { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS });
+    (0..100).for_each(|_| heartbeat_writer.sign(writer, false).unwrap());
 }
 
 type Trace = fn(&Writer);

@@ -11,8 +11,8 @@ use std::sync::Arc;
 use oncelog_cluster::backend::Objects;
 use oncelog_cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
 use oncelog_cluster::{
-    Bucket, ClusterDisk, ClusterRows, Fenced, Pace, Preview, Reachable, ReachableKind, Rescue, RestoreRequest,
-    Restored, Signer, Writer, inspect_replica, preview, reachable_states, restore, timestamp,
+    Bucket, ClusterDisk, ClusterRows, Fenced, HeartbeatWriter, Pace, Preview, Reachable, ReachableKind, Rescue,
+    RestoreRequest, Restored, Writer, inspect_replica, preview, reachable_states, restore, timestamp,
 };
 use oncelog_engine::access::{Acl, Operation, PatternType, Permission, ResourceType};
 use oncelog_engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
@@ -78,7 +78,7 @@ struct World {
     now: Now,
     disk: ClusterDisk,
     rows: ClusterRows,
-    signer: Signer,
+    heartbeat_writer: HeartbeatWriter,
     /// Whether some appends go straight to the bucket, so that no frame has their bytes.
     has_large_appends: bool,
     has_deletions: bool,
@@ -128,7 +128,7 @@ pub fn run(seed: u64, totals: &mut Totals) {
         now: Now::default(),
         disk,
         rows: ClusterRows::open(&writer).unwrap().0,
-        signer: Signer::new(PACE),
+        heartbeat_writer: HeartbeatWriter::new(PACE),
         has_large_appends,
         has_deletions,
         logs: Default::default(),
@@ -137,7 +137,7 @@ pub fn run(seed: u64, totals: &mut Totals) {
     };
     // A broker serves only once there is a checkpoint.
     while !matches!(world.cluster.step().unwrap(), Did::Collect(..)) {}
-    world.signer.sign(&writer, false).unwrap();
+    world.heartbeat_writer.sign(&writer, false).unwrap();
     world.snapshot();
     (0..STEPS).for_each(|_| world.step());
     for _ in 0..TRIALS {
@@ -166,15 +166,15 @@ impl World {
             0 => {
                 let (writer, _) = self.cluster.take_over();
                 self.rows = ClusterRows::open(&writer).unwrap().0;
-                self.signer = Signer::new(PACE);
-                self.signer.sign(&writer, false).unwrap();
+                self.heartbeat_writer = HeartbeatWriter::new(PACE);
+                self.heartbeat_writer.sign(&writer, false).unwrap();
                 self.disk = ClusterDisk::new(writer);
             }
             1 | 2 => {
                 let mut rescue = Rescue::begin(&writer).unwrap();
                 while !rescue.step(&writer).unwrap() {}
             }
-            3..=5 => self.signer.sign(&writer, false).unwrap(),
+            3..=5 => self.heartbeat_writer.sign(&writer, false).unwrap(),
             6..=8 => drop(writer.save_deletions().unwrap()),
             9..=20 => self.transfer(),
             21..=32 => self.snapshot(),
@@ -407,7 +407,7 @@ impl World {
         assert!(transfers <= most, "transfer {transfers} is from after {}", restored.wall_ms);
         assert_eq!(restored.access.acls, acls_after(transfers), "the restore names other ACLs than it gives");
         // Checkpoints and garbage collection must work on the new history.
-        Signer::new(PACE).sign(&writer, false).unwrap();
+        HeartbeatWriter::new(PACE).sign(&writer, false).unwrap();
         let leader = site.leader();
         while leader.uncollected.is_none() {
             leader.upkeep(true).expect("a checkpoint after a restore");

@@ -14,7 +14,7 @@ use oncelog_config::Config;
 use oncelog_engine::coordinator::rows::{RowKey, RowValue, Rows};
 use oncelog_engine::{GroupId, Now};
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{BucketProbe, Candidacy, Candidate, Leadership, Membership, Signing, Warming};
+use oncelog_runtime::cluster::{BucketHeartbeat, BucketProbe, Candidacy, Candidate, Leadership, Membership, Warming};
 use oncelog_store::meta::CoordinatorStore;
 
 use super::process::{LEASE_MS, Process, SimTiming};
@@ -104,12 +104,12 @@ pub(super) fn run(seed: u64) {
 fn lost_bucket(seed: u64) {
     let mut cluster = Cluster::new(seed, Rates::default());
     let (mut world, leader) = World::new(&mut cluster);
-    let mut signing =
-        Signing::new(Arc::clone(&world.leadership), Pace { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS });
+    let mut bucket_heartbeat =
+        BucketHeartbeat::new(Arc::clone(&world.leadership), Pace { checkpoint_interval_ms: 1_000, lease_ms: LEASE_MS });
     let mut settle = |world: &mut World, ticks| {
         for _ in 0..ticks {
             world.leadership.writer.confirm().unwrap();
-            signing.step();
+            bucket_heartbeat.step();
             world.tick(true);
         }
     };

@@ -1,5 +1,5 @@
 //! Sets the database, the bucket or both back to earlier copies, for `run/setbacks.rs`. The server's own [`Candidate`] and
-//! [`Signing`] then decide how the cluster goes on. After a setback of the database alone, an operator restores only if they
+//! [`BucketHeartbeat`] then decide how the cluster goes on. After a setback of the database alone, an operator restores only if they
 //! say so. After one of the bucket, the operator follows the advice of `cluster restore`.
 
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use oncelog_config::{Config, DatabaseReplication};
 use oncelog_engine::Now;
 use oncelog_engine::log::loss::GapSize;
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{Candidacy, Candidate, Leadership, Signing};
+use oncelog_runtime::cluster::{BucketHeartbeat, Candidacy, Candidate, Leadership};
 use oncelog_runtime::harness::Harness;
 use oncelog_store::{StoreError, restored};
 
@@ -180,9 +180,9 @@ impl Setback<'_> {
     }
 
     fn sign(&self, writer: &Arc<Writer>) {
-        let mut signing = Signing::new(self.leadership(writer), PACE);
+        let mut bucket_heartbeat = BucketHeartbeat::new(self.leadership(writer), PACE);
         // A fail-over may have broken the connection of the first attempt.
-        (0..2).for_each(|_| _ = signing.step());
+        (0..2).for_each(|_| _ = bucket_heartbeat.step());
     }
 
     fn play(&mut self, copy: &DatabaseCopy) -> Sequel {

@@ -1,4 +1,4 @@
-//! Runs `cluster restore` without `--force` in simulated time, beside the server's own [`Signing`] and [`Checkpointer`].
+//! Runs `cluster restore` without `--force` in simulated time, beside the server's own [`BucketHeartbeat`] and [`Checkpointer`].
 //!
 //! It must take a cluster only if its leader has ended, whatever database and clock the command has.
 
@@ -11,7 +11,7 @@ use oncelog_cluster::{Bucket, Claimed, Follower, Pace, RestoreRequest, Setup, Ti
 use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_metrics::Metrics;
-use oncelog_runtime::cluster::{Checkpointer, Leadership, Membership, Schedule, Signing};
+use oncelog_runtime::cluster::{BucketHeartbeat, Checkpointer, Leadership, Membership, Schedule};
 
 use super::process::{LEASE_MS, SimTiming};
 use super::{Cluster, ID, KILLED, Rates};
@@ -74,7 +74,7 @@ const CASES: [(Release, Fate, Given, Option<&str>); 16] = [
 struct Leader {
     leadership: Arc<Leadership>,
     checkpointer: Checkpointer,
-    signing: Option<Signing>,
+    bucket_heartbeat: Option<BucketHeartbeat>,
     sign_mono_ms: i64,
 }
 
@@ -124,7 +124,8 @@ impl Production {
         let now = self.timing.now();
         self.leader = Some(Leader {
             checkpointer: Checkpointer::new(Arc::clone(&leadership), schedule, Arc::clone(&self.metrics), now),
-            signing: (release == Release::This).then(|| Signing::new(Arc::clone(&leadership), self.pace())),
+            bucket_heartbeat: (release == Release::This)
+                .then(|| BucketHeartbeat::new(Arc::clone(&leadership), self.pace())),
             sign_mono_ms: now.mono_ms,
             leadership,
         });
@@ -148,8 +149,9 @@ impl Production {
             leader.leadership.writer.confirm().unwrap();
             while leader.checkpointer.step(now).unwrap() == 0 {}
         }
-        if let Some(signing) = leader.signing.as_mut().filter(|_| leader.sign_mono_ms <= now.mono_ms) {
-            leader.sign_mono_ms = now.mono_ms + signing.step().cast_signed();
+        if let Some(bucket_heartbeat) = leader.bucket_heartbeat.as_mut().filter(|_| leader.sign_mono_ms <= now.mono_ms)
+        {
+            leader.sign_mono_ms = now.mono_ms + bucket_heartbeat.step().cast_signed();
         }
     }
 

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use oncelog_cluster::{Pace, Signer};
+use oncelog_cluster::{HeartbeatWriter, Pace};
 use oncelog_store::StoreError;
 
 use super::bucket_watch::{BucketLoss, BucketOutage, has_successor};
@@ -13,15 +13,15 @@ use super::{Leadership, Standing};
 const POLL_MS: u64 = 50;
 const RETRY_MS: u64 = 1_000;
 
-pub struct Signing {
+pub struct BucketHeartbeat {
     leadership: Arc<Leadership>,
-    signer: Signer,
+    heartbeat_writer: HeartbeatWriter,
     outage: BucketOutage,
 }
 
-impl Signing {
+impl BucketHeartbeat {
     pub fn new(leadership: Arc<Leadership>, pace: Pace) -> Self {
-        Self { leadership, signer: Signer::new(pace), outage: BucketOutage::default() }
+        Self { leadership, heartbeat_writer: HeartbeatWriter::new(pace), outage: BucketOutage::default() }
     }
 
     /// Gives a sign, and returns the pause before the next call.
@@ -35,7 +35,7 @@ impl Signing {
         let signed = match writer.uncompared_evidence() {
             // The other threads report a database that is away, and a halt.
             Ok(Some(evidence)) if writer.halt_if_behind(&evidence).is_err() => return RETRY_MS,
-            Ok(_) => self.signer.sign(writer, self.leadership.is_cut_off()).map_err(StoreError::from),
+            Ok(_) => self.heartbeat_writer.sign(writer, self.leadership.is_cut_off()).map_err(StoreError::from),
             Err(error) => Err(error),
         };
         self.outage.set(signed.as_ref().err().map(|error| error.why().to_owned()));
@@ -46,6 +46,6 @@ impl Signing {
             (false, true) => BucketLoss::Alone,
         };
         self.leadership.set_bucket_loss(loss);
-        if loss == BucketLoss::None { self.signer.pace().period_ms().unsigned_abs() } else { RETRY_MS }
+        if loss == BucketLoss::None { self.heartbeat_writer.pace().period_ms().unsigned_abs() } else { RETRY_MS }
     }
 }

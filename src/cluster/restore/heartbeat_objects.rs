@@ -1,4 +1,5 @@
-//! A leader shows that it lives by putting a small object into the bucket every few seconds: a *sign*.
+//! A leader shows that it lives by putting a heartbeat object into the bucket every few seconds. Stored names and messages call it
+//! a *sign* of life.
 //!
 //! Each sign has a new name. A command that sees a new name appear knows that a leader lives, without its database and without
 //! comparing clocks.
@@ -41,7 +42,7 @@ impl Pace {
 
 /// What a leader has said about itself. Later releases may add fields at the end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Sign {
+pub struct HeartbeatObject {
     pub node: i32,
     /// Its last confirmed frame.
     pub at: Position,
@@ -58,7 +59,7 @@ fn place(name: ObjectName) -> Position {
     Position { number: name.claim, writer: name.writer, lap: name.counter }
 }
 
-impl Sign {
+impl HeartbeatObject {
     /// Whether the state at this position had all that was acknowledged when the sign was given. A leader that is cut off
     /// cannot know that, because another may have taken over.
     pub(crate) fn is_unchanged_since(&self, at: Position) -> bool {
@@ -102,14 +103,14 @@ impl Writer {
 }
 
 /// Writes the signs of one leader.
-pub struct Signer {
+pub struct HeartbeatWriter {
     pace: Pace,
     next_counter: i64,
     /// The sign that the next one replaces.
     last: Option<ObjectName>,
 }
 
-impl Signer {
+impl HeartbeatWriter {
     pub fn new(pace: Pace) -> Self {
         Self { pace, next_counter: 0, last: None }
     }
@@ -128,7 +129,7 @@ impl Signer {
         let at = state.unconfirmed.last_confirmed();
         let last_change = Some(state.queue.last_change);
         drop(state);
-        let sign = Sign { node: mirror.setup.node, at, wall_ms, pace: self.pace, is_cut_off, last_change };
+        let sign = HeartbeatObject { node: mirror.setup.node, at, wall_ms, pace: self.pace, is_cut_off, last_change };
         mirror.bucket.put_sign(name, sign.encode(name))?;
         mirror.counters.sign_wall_ms.store(sign.wall_ms, Ordering::Relaxed);
         mirror.bucket.delete_signs(self.last.replace(name).as_slice())
