@@ -37,11 +37,11 @@ pub use cache::scrub::CacheScrub;
 pub use cache::view::{Freshness, VIEW_SETTINGS, View};
 pub use cache::warming::Warmer;
 pub use checkpoints::checkpoint::{Checkpoint, Finished};
+pub use checkpoints::emergency_snapshots::{RescueFate, passed_rescues};
 pub use checkpoints::garbage::{Collected, Collection};
 pub use checkpoints::inventory::Inventory;
 pub use checkpoints::lifetime::{Lifetime, Lifetimes};
 pub use checkpoints::purge::{Purge, PurgeNeed};
-pub use checkpoints::rescues::{RescueFate, passed_rescues};
 pub use gaps::LogRepair;
 pub use journal::bulk::Pack;
 pub use journal::chain::REPAIR_MS;
@@ -52,11 +52,11 @@ pub use journal::format::{FORMAT, FileNumber, Retained};
 pub use journal::rows::ClusterRows;
 pub use journal::writer::{DEPOSED, Writer};
 pub use restore::adopt::{Adopted, Adoption, adopt};
+pub use restore::emergency_snapshot::EmergencySnapshot;
 pub use restore::export::{Exported, export};
 pub use restore::heartbeat_objects::{HeartbeatObject, HeartbeatWriter, Pace};
 pub use restore::listing::{Reachable, ReachableKind, Reachables, reachable_states};
 pub use restore::replica::{ReplicaState, WholeState, inspect_replica};
-pub use restore::rescue::Rescue;
 pub use restore::{
     AccessChanges, Fenced, Loss, Preview, RescueUse, RestoreRequest, Restored, leave, preview, restore, restore_into,
     timestamp,

@@ -12,7 +12,7 @@ use oncelog_config::{Cluster, Config};
 use oncelog_metrics::Metrics;
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::cluster::{
-    BucketHeartbeat, Checkpointer, IdleLogs, Leadership, NextLeader, Rescuer, Schedule, Upkeep,
+    BucketHeartbeat, Checkpointer, EmergencySnapshotter, IdleLogs, Leadership, NextLeader, Schedule, Upkeep,
 };
 use oncelog_runtime::scheduler::partitions::Partitions;
 use oncelog_runtime::scheduler::router::{OnBroken, Router};
@@ -48,7 +48,7 @@ pub(super) struct Leader {
     /// Where the threads report a failure, once the broker runs. Before that, startup meets it in its next `confirm`.
     router: Arc<OnceLock<Weak<Router>>>,
     metrics: Arc<Metrics>,
-    rescuer: Arc<Mutex<Rescuer>>,
+    emergency_snapshotter: Arc<Mutex<EmergencySnapshotter>>,
     /// It is there from the end of recovery until the last checkpoint.
     checkpointer: Arc<Mutex<Option<Checkpointer>>>,
     /// Dropping a sender stops its thread.
@@ -63,7 +63,7 @@ impl Leader {
         membership.set_status("recovering as the new leader");
         let leadership = Arc::new(Leadership::new(writer, Arc::clone(membership), &config.cluster));
         let mut leader = Self {
-            rescuer: Arc::new(Mutex::new(Rescuer::new(Arc::clone(&leadership)))),
+            emergency_snapshotter: Arc::new(Mutex::new(EmergencySnapshotter::new(Arc::clone(&leadership)))),
             leadership,
             waited: clock.exact(),
             router: Arc::default(),
@@ -98,8 +98,8 @@ impl Leader {
             BucketHeartbeat::new(Arc::clone(&leader.leadership), Pace { checkpoint_interval_ms, lease_ms });
         leader.repeat("signs", move |_| Ok(bucket_heartbeat.step()))?;
         leader.repeat("successors", |leadership| Ok(leadership.look_for_successor()))?;
-        let rescuer = Arc::clone(&leader.rescuer);
-        leader.repeat("rescue", move |_| Ok(rescuer.lock().step()))?;
+        let emergency_snapshotter = Arc::clone(&leader.emergency_snapshotter);
+        leader.repeat("rescue", move |_| Ok(emergency_snapshotter.lock().step()))?;
         Ok(leader)
     }
 
@@ -107,18 +107,18 @@ impl Leader {
     /// async code.
     pub(super) fn rescue(&self) {
         self.writer().end(STOPPED);
-        self.rescuer.lock().finish();
+        self.emergency_snapshotter.lock().finish();
     }
 
     /// Has the confirmed state saved before `on_broken` restarts the process, which empties the cache.
     pub(super) fn rescuing_before(&self, on_broken: OnBroken) -> OnBroken {
-        let rescuer = Arc::downgrade(&self.rescuer);
+        let emergency_snapshotter = Arc::downgrade(&self.emergency_snapshotter);
         let writer = Arc::downgrade(self.writer());
         Box::new(move |error| {
-            if let Some((rescuer, writer)) = rescuer.upgrade().zip(writer.upgrade()) {
+            if let Some((emergency_snapshotter, writer)) = emergency_snapshotter.upgrade().zip(writer.upgrade()) {
                 writer.end_after(error);
                 // The caller may be async code, which must not call the bucket.
-                let finished = thread("rescue", move || rescuer.lock().finish()).map(JoinHandle::join);
+                let finished = thread("rescue", move || emergency_snapshotter.lock().finish()).map(JoinHandle::join);
                 if !matches!(finished, Ok(Ok(()))) {
                     tracing::error!("{UNSAVED}");
                 }
@@ -288,8 +288,8 @@ impl Leader {
         }
         tracing::warn!("this broker could not resign: a follower takes over after the lease");
         self.writer().end(STOPPED);
-        let rescuer = Arc::clone(&self.rescuer);
-        if let Err(error) = on_thread("rescue", move || rescuer.lock().finish()).await {
+        let emergency_snapshotter = Arc::clone(&self.emergency_snapshotter);
+        if let Err(error) = on_thread("rescue", move || emergency_snapshotter.lock().finish()).await {
             tracing::error!(%error, "{UNSAVED}");
         }
         false

@@ -43,7 +43,9 @@ mod tests {
 
     use oncelog_clock::Clock;
     use oncelog_cluster::memory::{MemJournal, MemObjects};
-    use oncelog_cluster::{BEHIND, Checkpoint, Claimed, Follower, JoinError, Rescue, RestoreRequest, Setup, Writer};
+    use oncelog_cluster::{
+        BEHIND, Checkpoint, Claimed, EmergencySnapshot, Follower, JoinError, RestoreRequest, Setup, Writer,
+    };
     use oncelog_config::Config;
     use oncelog_server::BackEnds;
     use tempfile::TempDir;
@@ -88,7 +90,7 @@ mod tests {
         take_checkpoints(&writer, 4);
         let (recent_journal, with_checkpoints) = (journal.fork(), objects.fork());
         writer.confirm().unwrap();
-        let mut rescue = Rescue::begin(&writer).unwrap();
+        let mut rescue = EmergencySnapshot::begin(&writer).unwrap();
         while !rescue.step(&writer).unwrap() {}
         let (new_journal, restored) = (MemJournal::default(), objects.fork());
         let forced = RestoreRequest { force: true, ..RestoreRequest::default() };

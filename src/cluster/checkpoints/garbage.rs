@@ -4,7 +4,7 @@
 //! retained or later state can name it then, so even a deposed leader may finish a collection.
 //!
 //! A rescue beyond the newest checkpoint is such a later state. An earlier one is garbage or keeps its objects as a root does,
-//! as `rescues.rs` decides. All signs but the last are garbage.
+//! as `emergency_snapshots.rs` decides. All signs but the last are garbage.
 //!
 //! A collection lists a window of objects, reads the pages that may name them, deletes, and goes on with the next window.
 //! It lists only the names around what has changed since this leader's last one, so old data costs it nothing. The first
@@ -17,10 +17,10 @@ use oncelog_engine::{SortedMap, SortedSet};
 use oncelog_store::StoreError;
 
 use crate::checkpoints::checkpoint::{Finished, check_layers};
+use crate::checkpoints::emergency_snapshots::{Lineage, RescueFate};
 use crate::checkpoints::history::{age_of_oldest, time_since};
 use crate::checkpoints::named::Named;
 use crate::checkpoints::packing::{NameRanges, Usage};
-use crate::checkpoints::rescues::{Lineage, RescueFate};
 use crate::checkpoints::tails::TailName;
 use crate::journal::evidence::Evidence;
 use crate::journal::format::{ObjectName, PiecePage, Retained};

@@ -2,6 +2,7 @@
 
 pub(crate) mod checkpoint;
 pub(crate) mod cut;
+pub(crate) mod emergency_snapshots;
 pub(crate) mod garbage;
 pub(crate) mod history;
 pub(crate) mod inventory;
@@ -12,5 +13,4 @@ pub(crate) mod named;
 pub(crate) mod packing;
 pub(crate) mod pages;
 pub(crate) mod purge;
-pub(crate) mod rescues;
 pub(crate) mod tails;

@@ -6,7 +6,7 @@ use oncelog_store::StoreError;
 
 use super::choice::{History, unless_damaged};
 use super::database::Database;
-use crate::checkpoints::rescues::{RescueFate, passed_rescues};
+use crate::checkpoints::emergency_snapshots::{RescueFate, passed_rescues};
 use crate::journal::format::{ObjectName, Retained};
 use crate::restore::heartbeat_objects::HeartbeatObject;
 use crate::services::backend::Position;

@@ -8,7 +8,7 @@
 //!   `outage.rs` says what both do with clients while they have no lease.
 //! - [`Checkpointer`] takes checkpoints, trims the journal and collects garbage.
 //! - [`IdleLogs`] gives logs a recovery point when their writes have paused.
-//! - [`BucketHeartbeat`] shows in the bucket that a leader lives, and [`Rescuer`] saves its state there when the database is away.
+//! - [`BucketHeartbeat`] shows in the bucket that a leader lives, and [`EmergencySnapshotter`] saves its state there when the database is away.
 //! - [`BucketProbe`] shows a leader without the bucket that a follower has it.
 
 mod applied_rules;
@@ -19,6 +19,7 @@ mod checkpointer;
 mod election_check;
 mod election_order;
 mod eligibility;
+mod emergency_snapshotter;
 mod followed;
 mod idle_logs;
 mod leadership;
@@ -27,7 +28,6 @@ mod membership;
 mod metered;
 mod outage;
 mod purger;
-mod rescuer;
 mod warming;
 
 use std::time::Duration;
@@ -37,13 +37,13 @@ pub use bucket_watch::BucketProbe;
 pub use candidate::{Candidacy, Candidate};
 pub use checkpointer::{Checkpointer, Schedule};
 pub use election_check::{ReadEvidence, read_evidence};
+pub use emergency_snapshotter::EmergencySnapshotter;
 pub use followed::FollowedLogs;
 pub use idle_logs::IdleLogs;
 pub use leadership::{Leadership, NextLeader, REGISTERED_MS, Upkeep};
 pub use log_follower::{LogFollower, Opened, Opening};
 pub use membership::{HOLD_MS, KnownMembers, LINGER_MS, Lead, Membership, RESIGNING};
 pub use metered::{metered_journal, metered_objects};
-pub use rescuer::Rescuer;
 pub use warming::{PASS_MS, Warming};
 
 pub use oncelog_cluster::members::settings::{Login, Settings, Strictness};

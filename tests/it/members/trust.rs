@@ -9,7 +9,8 @@ use oncelog_clock::Clock;
 use oncelog_cluster::backend::{Listed, Objects, Outage, Unavailable};
 use oncelog_cluster::memory::{MemJournal, MemObjects};
 use oncelog_cluster::{
-    BEHIND, Behind, Bucket, Checkpoint, HeartbeatWriter, JoinError, Pace, Rescue, RestoreRequest, Writer, restore,
+    BEHIND, Behind, Bucket, Checkpoint, EmergencySnapshot, HeartbeatWriter, JoinError, Pace, RestoreRequest, Writer,
+    restore,
 };
 use oncelog_config::Config;
 use oncelog_engine::SortedMap;
@@ -91,7 +92,7 @@ fn with_one_commit() -> TestBroker {
 }
 
 fn rescue(writer: &Writer) {
-    let mut rescue = Rescue::begin(writer).unwrap();
+    let mut rescue = EmergencySnapshot::begin(writer).unwrap();
     while !rescue.step(writer).unwrap() {}
 }
 

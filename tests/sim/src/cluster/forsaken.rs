@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use oncelog_cluster::backend::Objects;
 use oncelog_cluster::{
-    BEHIND, Bucket, Checkpoint, ClusterDisk, Collection, ReachableKind, Rescue, RescueFate, RescueUse, Writer,
-    passed_rescues, reachable_states,
+    BEHIND, Bucket, Checkpoint, ClusterDisk, Collection, EmergencySnapshot, ReachableKind, RescueFate, RescueUse,
+    Writer, passed_rescues, reachable_states,
 };
 use oncelog_engine::Now;
 use oncelog_store::StoreError;
@@ -38,13 +38,13 @@ pub fn run() {
     it_arrives_after_the_claim_and_goes_further();
 }
 
-fn upload(mut rescue: Rescue, writer: &Writer) {
+fn upload(mut rescue: EmergencySnapshot, writer: &Writer) {
     while !rescue.step(writer).unwrap() {}
 }
 
 impl World {
     /// The rescue is not uploaded yet. If the database `loses` its frames, the next leader claims in their place.
-    fn after_a_take_over(loses: bool) -> (Self, Rescue, Arc<Writer>) {
+    fn after_a_take_over(loses: bool) -> (Self, EmergencySnapshot, Arc<Writer>) {
         let mut cluster = Cluster::new(0, Rates::default());
         cluster.limits.history_ms = HISTORY_MS;
         let (old, _) = cluster.take_over();
@@ -55,7 +55,7 @@ impl World {
         let copy = world.cluster.journal.fork();
         world.write(FILES[1]);
         (0..20).for_each(|_| old.confirm().unwrap());
-        let rescue = Rescue::begin(&old).unwrap();
+        let rescue = EmergencySnapshot::begin(&old).unwrap();
         if loses {
             world.cluster.journal.go_back_to(&copy);
         }

@@ -11,8 +11,8 @@ use std::sync::Arc;
 use oncelog_cluster::backend::Objects;
 use oncelog_cluster::memory::{BucketFault, JournalFault, MemJournal, MemObjects};
 use oncelog_cluster::{
-    Bucket, ClusterDisk, ClusterRows, Fenced, HeartbeatWriter, Pace, Preview, Reachable, ReachableKind, Rescue,
-    RestoreRequest, Restored, Writer, inspect_replica, preview, reachable_states, restore, timestamp,
+    Bucket, ClusterDisk, ClusterRows, EmergencySnapshot, Fenced, HeartbeatWriter, Pace, Preview, Reachable,
+    ReachableKind, RestoreRequest, Restored, Writer, inspect_replica, preview, reachable_states, restore, timestamp,
 };
 use oncelog_engine::access::{Acl, Operation, PatternType, Permission, ResourceType};
 use oncelog_engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
@@ -171,7 +171,7 @@ impl World {
                 self.disk = ClusterDisk::new(writer);
             }
             1 | 2 => {
-                let mut rescue = Rescue::begin(&writer).unwrap();
+                let mut rescue = EmergencySnapshot::begin(&writer).unwrap();
                 while !rescue.step(&writer).unwrap() {}
             }
             3..=5 => self.heartbeat_writer.sign(&writer, false).unwrap(),

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use oncelog_cluster::backend::Outage;
 use oncelog_cluster::memory::MemJournal;
 use oncelog_cluster::{
-    BEHIND, Bucket, ClusterDisk, Fenced, Follower, JoinError, Pace, REPAIR_MS, Rescue, RestoreRequest, Restored,
-    Writer, preview, restore,
+    BEHIND, Bucket, ClusterDisk, EmergencySnapshot, Fenced, Follower, JoinError, Pace, REPAIR_MS, RestoreRequest,
+    Restored, Writer, preview, restore,
 };
 use oncelog_config::{Config, DatabaseReplication};
 use oncelog_engine::Now;
@@ -164,7 +164,7 @@ impl Leader {
 }
 
 fn is_rescued(writer: &Writer) -> bool {
-    let Ok(mut rescue) = Rescue::begin(writer) else { return false };
+    let Ok(mut rescue) = EmergencySnapshot::begin(writer) else { return false };
     loop {
         match rescue.step(writer) {
             Ok(true) => return true,

@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use oncelog_cluster::memory::BucketFault;
-use oncelog_cluster::{Bucket, Fenced, Finished, Rescue, RescueUse, RestoreRequest, Restored, Writer, restore};
+use oncelog_cluster::{
+    Bucket, EmergencySnapshot, Fenced, Finished, RescueUse, RestoreRequest, Restored, Writer, restore,
+};
 use oncelog_store::StoreError;
 
 use super::{Model, State, state_of};
@@ -15,7 +17,7 @@ use crate::cluster::{Cluster, ID};
 #[derive(Default)]
 pub(super) struct Rescues {
     /// Its leader may have been replaced since.
-    running: Option<(Rescue, Arc<Writer>)>,
+    running: Option<(EmergencySnapshot, Arc<Writer>)>,
     /// The confirmed state of each rescue that was begun, by the number of its last group.
     states: BTreeMap<i64, State>,
     /// The highest of those numbers that a leader has reported as saved.
@@ -83,7 +85,7 @@ impl Model {
         }
         // After a flush that has confirmed a part of its bytes, the model does not know the confirmed state.
         if self.writer.position() == position && self.writer.check().is_ok() {
-            let rescue = Rescue::begin(&self.writer).expect("a rescue that begins");
+            let rescue = EmergencySnapshot::begin(&self.writer).expect("a rescue that begins");
             assert_eq!(rescue.at().number, position);
             self.rescues().states.insert(position, confirmed);
             self.rescues().running = Some((rescue, Arc::clone(&self.writer)));

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use oncelog_cluster::Rescue;
+use oncelog_cluster::EmergencySnapshot;
 use oncelog_store::StoreError;
 
 use super::Leadership;
@@ -13,14 +13,14 @@ const RETRY_MS: u64 = 1_000;
 /// A leader that ends gives up after this many failures in a row, because a supervisor may be waiting.
 const LAST_TRIES: u32 = 3;
 
-pub struct Rescuer {
+pub struct EmergencySnapshotter {
     leadership: Arc<Leadership>,
-    running: Option<Rescue>,
+    running: Option<EmergencySnapshot>,
     /// The steps that have failed in a row.
     failures: u32,
 }
 
-impl Rescuer {
+impl EmergencySnapshotter {
     pub fn new(leadership: Arc<Leadership>) -> Self {
         Self { leadership, running: None, failures: 0 }
     }
@@ -76,7 +76,7 @@ impl Rescuer {
     fn upload(&mut self) -> Result<(), StoreError> {
         let writer = &self.leadership.writer;
         let Some(rescue) = &mut self.running else {
-            self.running = Some(Rescue::begin(writer)?);
+            self.running = Some(EmergencySnapshot::begin(writer)?);
             return Ok(());
         };
         if rescue.step(writer)? {

@@ -1,8 +1,9 @@
-//! A leader without its database saves the state after its last confirmed frame to the bucket, as a *rescue*.
+//! A leader without its database saves the state after its last confirmed frame to the bucket. Stored names and messages
+//! call this emergency snapshot a *rescue*.
 //!
 //! A rescue has the form of a checkpoint, but no journal entry names its objects and no broker starts from it. Only a
 //! restore reads it. Its objects have names above the floor of every earlier cut, so garbage collection leaves them until
-//! a checkpoint has passed the rescue. `checkpoints/rescues.rs` decides from then on.
+//! a checkpoint has passed the rescue. `checkpoints/emergency_snapshots.rs` decides from then on.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -21,14 +22,14 @@ use crate::state::file::{Content, read_held};
 use crate::state::spans::length;
 
 /// A rescue under way. It never calls the database, and can go on after its leader has ended.
-pub struct Rescue {
+pub struct EmergencySnapshot {
     own: Retained,
     manifest: Manifest,
     /// The contents of the objects that are still to be uploaded.
     objects: Vec<Vec<Part>>,
 }
 
-impl Rescue {
+impl EmergencySnapshot {
     /// Holds all that the bucket lacks of the confirmed state.
     pub fn begin(writer: &Writer) -> Result<Self, StoreError> {
         let mirror = &writer.mirror;
