@@ -66,8 +66,8 @@ pub use services::bucket::{Bucket, BucketUsage};
 pub use services::memory;
 pub use services::{backend, findings};
 pub use sizes::Sizes;
-pub use state::mirror::{Counts, Mirror};
 pub use state::notes::{Doubt, PossibleLoss, PurgeNote};
+pub use state::replicated_state::{Counts, ReplicatedState};
 
 use backend::{Objects, SharedJournal};
 use members::Contact;
@@ -124,7 +124,7 @@ pub struct Setup {
     pub format: u8,
     /// `None` for a command, which is no member.
     pub contact: Option<Contact>,
-    /// Whether threads run [`Mirror::run_downloads`]. Otherwise each read downloads for itself.
+    /// Whether threads run [`ReplicatedState::run_downloads`]. Otherwise each read downloads for itself.
     pub has_download_threads: bool,
 }
 

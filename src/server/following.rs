@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Sender, channel};
 
 use oncelog_clock::Clock;
-use oncelog_cluster::{Behind, Follower, JoinError, Mirror, Setup};
+use oncelog_cluster::{Behind, Follower, JoinError, ReplicatedState, Setup};
 use oncelog_config::Config;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::cluster::{BucketProbe, Contact, Membership, Warming, metered_journal, metered_objects};
@@ -103,15 +103,15 @@ impl Member {
     }
 
     /// The downloads go on when the broker leads. Dropping the result ends the warming and the probes.
-    pub(super) fn start_threads(&self, mirror: &Arc<Mirror>) -> Result<[Sender<()>; 2], StartError> {
-        for _ in 0..mirror.limits().transfers.download_threads {
-            let mirror = Arc::clone(mirror);
-            thread("downloads", move || mirror.run_downloads())?;
+    pub(super) fn start_threads(&self, replicated_state: &Arc<ReplicatedState>) -> Result<[Sender<()>; 2], StartError> {
+        for _ in 0..replicated_state.limits().transfers.download_threads {
+            let replicated_state = Arc::clone(replicated_state);
+            thread("downloads", move || replicated_state.run_downloads())?;
         }
-        let mut warming = Warming::new(Arc::clone(mirror), Arc::clone(&self.membership));
+        let mut warming = Warming::new(Arc::clone(replicated_state), Arc::clone(&self.membership));
         let (stop, stopped) = channel();
         thread("warming", move || run_until_stopped(&mut || Ok(warming.step()), &stopped).unwrap_or_default())?;
-        let probe = BucketProbe::new(Arc::clone(mirror), Arc::clone(&self.membership));
+        let probe = BucketProbe::new(Arc::clone(replicated_state), Arc::clone(&self.membership));
         let (stop_probe, stopped) = channel();
         thread("bucket-probe", move || run_until_stopped(&mut || Ok(probe.step()), &stopped).unwrap_or_default())?;
         Ok([stop, stop_probe])

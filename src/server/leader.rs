@@ -87,7 +87,7 @@ impl Leader {
         })?;
         leader.repeat("cache", |leadership| {
             leadership.check_lease();
-            leadership.writer.mirror().tidy().map(|()| TIDY_MS)
+            leadership.writer.replicated_state().tidy().map(|()| TIDY_MS)
         })?;
         let metrics = Arc::clone(metrics);
         leader.repeat("members", move |leadership| {
@@ -134,15 +134,19 @@ impl Leader {
     /// Confirms what recovery has sent, and starts the checkpoints. A new cluster takes its first one now, which shows
     /// that the bucket can be written.
     pub(super) fn finish_recovery(&mut self, config: &Config) -> Result<(), StartError> {
-        let mirror = Arc::clone(self.writer().mirror());
+        let replicated_state = Arc::clone(self.writer().replicated_state());
         self.writer().confirm()?;
         self.leadership.announce(&self.metrics)?;
         let Cluster { checkpoint_interval_ms: interval_ms, history_ms, .. } = config.cluster;
-        let schedule = Schedule { interval_ms, history_ms, journal_bytes: mirror.limits().journal_bytes };
-        let mut checkpointer =
-            Checkpointer::new(Arc::clone(&self.leadership), schedule, Arc::clone(&self.metrics), mirror.now());
-        while mirror.counts().last_checkpoint.is_none() {
-            std::thread::sleep(Duration::from_millis(checkpointer.step(mirror.now())?));
+        let schedule = Schedule { interval_ms, history_ms, journal_bytes: replicated_state.limits().journal_bytes };
+        let mut checkpointer = Checkpointer::new(
+            Arc::clone(&self.leadership),
+            schedule,
+            Arc::clone(&self.metrics),
+            replicated_state.now(),
+        );
+        while replicated_state.counts().last_checkpoint.is_none() {
+            std::thread::sleep(Duration::from_millis(checkpointer.step(replicated_state.now())?));
             self.leadership
                 .problem(Upkeep::Checkpoint)
                 .iter()
@@ -151,7 +155,7 @@ impl Leader {
         *self.checkpointer.lock() = Some(checkpointer);
         let shared = Arc::clone(&self.checkpointer);
         self.repeat("checkpoints", move |_| match &mut *shared.lock() {
-            Some(checkpointer) => checkpointer.step(mirror.now()),
+            Some(checkpointer) => checkpointer.step(replicated_state.now()),
             None => Ok(STALL_CHECK_MS),
         })
     }
@@ -176,7 +180,7 @@ impl Leader {
         let mut verified = 0;
         self.repeat("damage", move |leadership| {
             let damaged = watched.upgrade().map_or(0, |router| router.partitions.damages().count());
-            match (damaged > verified).then(|| leadership.writer.mirror().verify_cache()) {
+            match (damaged > verified).then(|| leadership.writer.replicated_state().verify_cache()) {
                 None | Some(Ok(())) => verified = damaged,
                 Some(Err(StoreError::Busy(_))) => {}
                 Some(Err(error)) => return Err(error),
@@ -198,7 +202,7 @@ impl Leader {
     }
 
     fn start_uploads(&mut self, partitions: &Arc<Partitions>) -> Result<(), StartError> {
-        for _ in 0..self.writer().mirror().limits().transfers.upload_threads {
+        for _ in 0..self.writer().replicated_state().limits().transfers.upload_threads {
             let partitions = Arc::downgrade(partitions);
             self.repeat("uploads", move |leadership| {
                 let Some(partitions) = partitions.upgrade() else { return Ok(STALL_CHECK_MS) };
@@ -334,6 +338,6 @@ pub(super) fn run_until_stopped(
 impl Drop for Leader {
     fn drop(&mut self) {
         self.writer().end(STOPPED);
-        self.writer().mirror().close_downloads();
+        self.writer().replicated_state().close_downloads();
     }
 }

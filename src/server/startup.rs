@@ -288,8 +288,8 @@ fn start_owners(
     let router = Arc::new(Router::new(Arc::new(partitions), router_parts).with_rounds(rounds));
     let coordinator = Coordinator::new(state, store, settings, events).with_faults(faults.clone());
     let mut threads = Threads::spawn(coordinator, config, &clock, &router)?;
-    let mirror = leadership.as_ref().map(|leadership| Arc::clone(leadership.writer.mirror()));
-    threads.spawn_sleepers(config, &clock, disk, Arc::clone(&space), mirror)?;
+    let replicated_state = leadership.as_ref().map(|leadership| Arc::clone(leadership.writer.replicated_state()));
+    threads.spawn_sleepers(config, &clock, disk, Arc::clone(&space), replicated_state)?;
     threads.spawn_space_monitor(space, &clock)?;
     let cluster_id = boot.cluster_id;
     let incarnation = boot.starts.current();

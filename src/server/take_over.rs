@@ -25,7 +25,7 @@ use super::threads::on_thread;
 use super::threads::thread;
 use super::{StartError, Wrap, service_watch};
 use oncelog_cluster::{ClusterDisk, ClusterRows, Writer};
-use oncelog_cluster::{Evidence, Follower, Limits, Mirror};
+use oncelog_cluster::{Evidence, Follower, Limits, ReplicatedState};
 use oncelog_config::Config;
 use oncelog_runtime::cluster::{Candidacy, Candidate, Opened, Opening, read_evidence, transfers};
 use oncelog_runtime::owners::partition::{UnverifiedTotal, recovery_point_bytes_within};
@@ -82,12 +82,12 @@ fn run_steps(
 ) -> Result<(Recovered, Leader), NoLead> {
     // 1. Join.
     let follower = member.join(back_ends)?;
-    let mirror = Arc::clone(follower.mirror());
+    let replicated_state = Arc::clone(follower.replicated_state());
     log_joined(&follower, &member.config);
 
     // 2 and 3. Follow, and claim.
-    let follower_threads = member.start_threads(&mirror)?;
-    let writer = follow_until_claimed(member, follower).inspect_err(|_| mirror.close_downloads())?;
+    let follower_threads = member.start_threads(&replicated_state)?;
+    let writer = follow_until_claimed(member, follower).inspect_err(|_| replicated_state.close_downloads())?;
     drop(follower_threads);
 
     // 4. Keep the lead.
@@ -108,8 +108,8 @@ fn run_steps(
 }
 
 fn log_joined(follower: &Follower, config: &Config) {
-    let Limits { cache_bytes, journal_bytes, .. } = follower.mirror().limits();
-    let cluster_id = follower.mirror().cluster_id();
+    let Limits { cache_bytes, journal_bytes, .. } = follower.replicated_state().limits();
+    let cluster_id = follower.replicated_state().cluster_id();
     let node_id = config.cluster.node_id;
     let position = follower.position().number;
     tracing::info!(cluster_id, node_id, position, cache_bytes, journal_bytes, "joined the cluster");
@@ -134,10 +134,10 @@ fn start_openers(threads: usize, to_finish: &Sender<Opened>) -> Result<Sender<Op
 }
 
 /// A thread that is too late ends with its requests, whose time is bounded.
-fn read_evidence_in_time(mirror: &Arc<Mirror>) -> Option<Evidence> {
+fn read_evidence_in_time(replicated_state: &Arc<ReplicatedState>) -> Option<Evidence> {
     let (answer, answered) = channel();
-    let mirror = Arc::clone(mirror);
-    match thread("evidence", move || drop(answer.send(read_evidence(&mirror)))) {
+    let replicated_state = Arc::clone(replicated_state);
+    match thread("evidence", move || drop(answer.send(read_evidence(&replicated_state)))) {
         Ok(_) => answered.recv_timeout(BUCKET_PATIENCE).unwrap_or(None),
         Err(error) => {
             tracing::warn!(%error, "the bucket is compared with the database later");
@@ -183,9 +183,9 @@ fn open_cluster(config: &Config, writer: &Arc<Writer>, wrap_disk: Wrap<Arc<dyn D
     let disk = wrap_disk(Arc::new(ClusterDisk::new(Arc::clone(writer))));
     let space = Arc::new(Space::new(Arc::clone(&disk), space_limits(config)));
     let (store, rows, starts) = ClusterRows::open(writer)?;
-    let cluster_id = writer.mirror().cluster_id().to_owned();
+    let cluster_id = writer.replicated_state().cluster_id().to_owned();
     let boot = Boot { starts, clean: false, found: DirContents::Data, cluster_id, cache: CacheTrust::Verified };
-    let cache_bytes = writer.mirror().limits().cache_bytes;
+    let cache_bytes = writer.replicated_state().limits().cache_bytes;
     let recovery_point_bytes = recovery_point_bytes_within(cache_bytes);
     let unverified = UnverifiedTotal::within(cache_bytes);
     let rows = RowStore::Cluster(store, Box::new(rows));

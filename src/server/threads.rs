@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 
 use oncelog_clock::Clock;
-use oncelog_cluster::Mirror;
+use oncelog_cluster::ReplicatedState;
 use oncelog_config::{Config, Offload};
 use oncelog_runtime::background::compaction::cleaner::Cleaner;
 use oncelog_runtime::background::damage_watcher::DamageWatcher;
@@ -111,7 +111,7 @@ impl Threads {
         clock: &Clock,
         disk: Arc<dyn Disk>,
         space: Arc<Space>,
-        mirror: Option<Arc<Mirror>>,
+        replicated_state: Option<Arc<ReplicatedState>>,
     ) -> Result<(), StartError> {
         let sleeper = || {
             let (sender, messages) = channel();
@@ -124,7 +124,8 @@ impl Threads {
         let began_mono_ms = clock.now().mono_ms;
         let cleaner = Cleaner::new(config, Arc::clone(&self.router), waits);
         self.sleepers.push((sender, thread("cleaner", move || cleaner.run(began_mono_ms))?));
-        let local = Arc::clone(mirror.as_ref().map_or(&disk, |mirror| mirror.cache_disk()));
+        let local =
+            Arc::clone(replicated_state.as_ref().map_or(&disk, |replicated_state| replicated_state.cache_disk()));
         if let Some(reclaimer) = local.reclaimer() {
             let (sender, waits) = sleeper();
             let woken = sender.clone();
@@ -135,7 +136,7 @@ impl Threads {
                 .push((sender, thread("reclaimer", move || reclaiming::run(&*disk, &space, &router, &waits))?));
         }
         let (sender, waits) = sleeper();
-        let scrubber = Scrubber::new(config.storage.clone(), disk, mirror, Arc::clone(&self.router), waits);
+        let scrubber = Scrubber::new(config.storage.clone(), disk, replicated_state, Arc::clone(&self.router), waits);
         self.sleepers.push((sender, thread("scrubber", move || scrubber.run())?));
         let (sender, waits) = sleeper();
         let watcher = DamageWatcher::new(Arc::clone(&self.router), waits, sender.clone());

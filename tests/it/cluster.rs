@@ -206,13 +206,13 @@ pub(crate) fn await_checkpoint(broker: &TestBroker) {
     let writer = &running.broker.leadership().unwrap().writer;
     let position = writer.position();
     // After a few checkpoints without a change, the next is an hour away. This entry counts as a change, and has no effect.
-    writer.raise_format(writer.mirror().format()).unwrap();
+    writer.raise_format(writer.replicated_state().format()).unwrap();
     eventually("a checkpoint", || bucket.manifests().unwrap().pop().filter(|at| at.number > position + 1));
 }
 
 pub(crate) fn evict(broker: &TestBroker) {
     await_checkpoint(broker);
-    broker.running().broker.leadership().unwrap().writer.mirror().evict_down_to(0);
+    broker.running().broker.leadership().unwrap().writer.replicated_state().evict_down_to(0);
 }
 
 #[test]
@@ -440,8 +440,11 @@ fn a_full_journal_or_cache_refuses_records_until_a_checkpoint_has_emptied_it() {
             }
             assert_eq!(code, 0);
             assert!(writer.appended_bytes() <= journal_bytes, "the journal is beyond its limit");
-            writer.mirror().tidy().unwrap();
-            assert!(writer.mirror().counts().cache_bytes <= cache_bytes + LIMIT / 2, "the cache is beyond its limit");
+            writer.replicated_state().tidy().unwrap();
+            assert!(
+                writer.replicated_state().counts().cache_bytes <= cache_bytes + LIMIT / 2,
+                "the cache is beyond its limit"
+            );
         }
         client.end_txn_surely("open", open, true);
         broker.back_ends.objects.set_away(false);
@@ -519,9 +522,9 @@ fn the_ends_of_many_busy_logs_do_not_fill_the_cache() {
         config.cluster.journal_bytes = Some(LIMIT);
     });
     assert_eq!(client.create_topic("many", 20), 0);
-    let (batch, mirror) = (
+    let (batch, replicated_state) = (
         Batch::plain(1).values(&"x".repeat(20_000), 1),
-        Arc::clone(broker.running().broker.leadership().unwrap().writer.mirror()),
+        Arc::clone(broker.running().broker.leadership().unwrap().writer.replicated_state()),
     );
     let mut write = || (0..20).for_each(|part| assert_eq!(client.produce("many", part, None, &batch).code, 0));
     for _ in 0..6 {
@@ -530,8 +533,8 @@ fn the_ends_of_many_busy_logs_do_not_fill_the_cache() {
     }
     broker.back_ends.objects.set_away(true);
     write();
-    mirror.evict_down_to(0);
-    assert!(mirror.counts().cache_bytes < LIMIT / 3, "{:?}", mirror.counts());
+    replicated_state.evict_down_to(0);
+    assert!(replicated_state.counts().cache_bytes < LIMIT / 3, "{:?}", replicated_state.counts());
 }
 
 #[test]

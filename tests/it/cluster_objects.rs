@@ -127,7 +127,7 @@ fn a_failed_download_is_not_repeated_for_each_batch() {
         let mut client = broker.connect();
         assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, KAFKA_STORAGE_ERROR, "{fault:?}");
         assert_eq!(client.produce("t", 1, None, &Batch::plain(1)).code, 0, "{fault:?}");
-        let lost = broker.running().broker.leadership().unwrap().writer.mirror().counts().lost_pieces;
+        let lost = broker.running().broker.leadership().unwrap().writer.replicated_state().counts().lost_pieces;
         let asked = broker.back_ends.objects.failed_gets(&name);
         assert!(asked < 20 && lost < 10, "{fault:?}: {asked} requests, and {lost} downloads");
     }

@@ -190,6 +190,6 @@ impl Builder {
         let mut checkpoint = Checkpoint::begin(&self.writer).unwrap();
         let finished = std::iter::repeat_with(|| checkpoint.step(&self.writer).unwrap()).flatten().next().unwrap();
         self.writer.trim(finished.at).unwrap();
-        self.writer.mirror().tidy().unwrap();
+        self.writer.replicated_state().tidy().unwrap();
     }
 }

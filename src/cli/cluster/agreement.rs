@@ -108,7 +108,7 @@ mod tests {
             ("the bucket from before a restore", &new_journal, &objects, "the bucket"),
             ("a restore has followed the rescue", &new_journal, &restored, "a note"),
         ] {
-            let bucket = Bucket::new(Arc::new(objects.clone()), writer.mirror().cluster_id());
+            let bucket = Bucket::new(Arc::new(objects.clone()), writer.replicated_state().cluster_id());
             let found = disagreements(&bucket, &mut journal.clone()).unwrap();
             let blamed = match (found.as_slice(), Follower::join(&caches.setup(journal, objects))) {
                 ([], Ok(_)) => "nothing",

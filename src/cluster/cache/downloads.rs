@@ -24,7 +24,7 @@ use crate::checkpoints::pages::PageCache;
 use crate::journal::format::{ObjectName, Piece, PiecePage};
 use crate::services::backend::Unavailable;
 use crate::state::file::Uncached;
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 use crate::state::spans::Spans;
 use failed::Failed;
 pub(crate) use queue::Priority;
@@ -148,7 +148,7 @@ pub(crate) fn as_io(error: &StoreError) -> io::Error {
     }
 }
 
-impl Mirror {
+impl ReplicatedState {
     /// Starts downloads that somebody is about to wait for.
     pub(crate) fn request(&self, mut wanted: Vec<Wanted>, priority: Priority) {
         wanted.retain(|wanted| self.recent_failure(wanted).is_none());

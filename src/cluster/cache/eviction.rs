@@ -9,7 +9,7 @@ use oncelog_store::disk::Disk;
 
 use crate::cache::chunks::Local;
 use crate::state::file::{Content, ReplicatedFile};
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 use crate::state::spans::{Span, length};
 
 /// Eviction looks at every chunk, so it frees this share of the limit more than it must.
@@ -49,7 +49,7 @@ impl Content {
     }
 }
 
-impl Mirror {
+impl ReplicatedState {
     /// The local disk, which holds the cache.
     pub fn cache_disk(&self) -> &Arc<dyn Disk> {
         &self.cache.disk

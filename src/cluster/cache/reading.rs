@@ -10,7 +10,7 @@ use crate::cache::downloads::{Priority, Wanted, as_io};
 use crate::journal::format::{Piece, Place};
 use crate::services::backend::Unavailable;
 use crate::state::file::{ReplicatedFile, Source, Uncached};
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 use crate::state::spans::{Span, intersection};
 
 /// A read of this size is taken for that of a consumer or a scan.
@@ -23,7 +23,7 @@ const AHEAD_PIECES: usize = 32;
 const MAX_REQUESTED: usize = 1_024;
 
 /// Finding the bytes that the cache lacks.
-impl Mirror {
+impl ReplicatedState {
     /// Returns what must be downloaded next for a range: its first uncached pieces, or the pages that list them.
     fn wanted(&self, replicated: &Arc<ReplicatedFile>, range: &Range<u64>, most: usize) -> Vec<Wanted> {
         let content = replicated.content.lock();
@@ -134,7 +134,7 @@ impl Mirror {
 }
 
 /// Each method is the one of [`File`](oncelog_store::disk::File) with its name.
-impl Mirror {
+impl ReplicatedState {
     /// A failure of the cache is no damage of a log. The process restarts soon, and the read can then be repeated.
     fn as_read_error(&self, error: io::Error) -> io::Error {
         if self.cache.check().is_err() { io::Error::other(Unavailable::new(error.to_string())) } else { error }

@@ -6,21 +6,21 @@ use oncelog_store::StoreError;
 
 use crate::cache::downloads::Priority;
 use crate::journal::format::{FileNumber, Piece, Place};
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 use crate::state::spans::Span;
 
 /// One pass over the cached pieces of all files.
 pub struct CacheScrub {
-    mirror: Arc<Mirror>,
+    replicated_state: Arc<ReplicatedState>,
     /// The files that are not finished, and how far the last of them is.
     files: Vec<FileNumber>,
     pos: u64,
 }
 
 impl CacheScrub {
-    pub fn new(mirror: Arc<Mirror>) -> Self {
-        let files = mirror.state.lock().directory.files().map(|file| file.number).collect();
-        Self { mirror, files, pos: 0 }
+    pub fn new(replicated_state: Arc<ReplicatedState>) -> Self {
+        let files = replicated_state.state.lock().directory.files().map(|file| file.number).collect();
+        Self { replicated_state, files, pos: 0 }
     }
 
     /// Verifies one piece, and notes its object if that is faulty. Returns the piece's size, or `None` at the end of the
@@ -29,7 +29,7 @@ impl CacheScrub {
         let Some(Span { range, value }) = self.next_cached() else { return Ok(None) };
         let Span { range, value: piece } = match value {
             Place::Piece(piece) => Span { range, value: piece },
-            Place::Page(page) => match self.mirror.load_page(&page, Priority::Sequential) {
+            Place::Page(page) => match self.replicated_state.load_page(&page, Priority::Sequential) {
                 Ok(pieces) => {
                     pieces.within(&range).next().ok_or_else(|| StoreError::broken_invariant(&"a page has a gap"))?
                 }
@@ -48,7 +48,7 @@ impl CacheScrub {
     /// Returns the rest of the next place, from its first cached byte on.
     fn next_cached(&mut self) -> Option<Span<Place>> {
         loop {
-            let replicated = self.mirror.state.lock().directory.file(*self.files.last()?).cloned();
+            let replicated = self.replicated_state.state.lock().directory.file(*self.files.last()?).cloned();
             if let Some(replicated) = replicated {
                 let content = replicated.content.lock();
                 let mut cached = content.local.within(&(self.pos..u64::MAX));
@@ -62,11 +62,11 @@ impl CacheScrub {
     }
 
     fn verify(&self, piece: &Piece) -> Result<(), StoreError> {
-        let bucket = &self.mirror.bucket;
+        let bucket = &self.replicated_state.bucket;
         if bucket.faulty.contains(&bucket.data_name(&piece.object)) {
             return Ok(());
         }
-        match self.mirror.read_right_bucket(&piece.object, piece.range_in_object(), || bucket.piece(piece)) {
+        match self.replicated_state.read_right_bucket(&piece.object, piece.range_in_object(), || bucket.piece(piece)) {
             Ok(_) | Err(StoreError::Damaged(_)) => Ok(()),
             Err(error) => Err(error),
         }

@@ -22,7 +22,7 @@ use crate::cache::downloads::Priority;
 use crate::services::backend::Unavailable;
 use crate::state::directory::Dir;
 use crate::state::file::ReplicatedFile;
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 use crate::state::spans::{Span, Spans, length};
 
 /// Only the interval matters, because nothing is appended.
@@ -52,7 +52,7 @@ pub enum Freshness {
 }
 
 pub struct View {
-    mirror: Arc<Mirror>,
+    replicated_state: Arc<ReplicatedState>,
     purpose: Purpose,
     dir: String,
     files: Mutex<SortedMap<PathBuf, Arc<ViewedFile>>>,
@@ -63,12 +63,12 @@ pub struct View {
 
 struct Comparison {
     freshness: Freshness,
-    /// The mirror's count at that time.
+    /// The replicated state's count at that time.
     reshapes: u64,
 }
 
 struct ViewedFile {
-    mirror: Arc<Mirror>,
+    replicated_state: Arc<ReplicatedState>,
     purpose: Purpose,
     /// `None` for a new file.
     replicated: Option<Arc<ReplicatedFile>>,
@@ -98,27 +98,27 @@ fn mark(replicated: &ReplicatedFile, range: &Range<u64>, is_needed: bool) {
 impl View {
     /// See [`Sizes::followed_bytes`](crate::Sizes::followed_bytes).
     pub fn max_followed_bytes(&self) -> u64 {
-        self.mirror.sizes().followed_bytes
+        self.replicated_state.sizes().followed_bytes
     }
 
     /// Call this, [`grow`](Self::grow) and [`freshness`](Self::freshness) only between two polls of a follower. On a leader
     /// the files have bytes that are not confirmed.
-    pub fn for_reading(mirror: &Arc<Mirror>, dir: &str) -> Self {
-        let files = mirror.state.lock().directory.dirs().get(dir).cloned().unwrap_or_default();
-        Self::of(mirror, dir, &files, Purpose::Reading)
+    pub fn for_reading(replicated_state: &Arc<ReplicatedState>, dir: &str) -> Self {
+        let files = replicated_state.state.lock().directory.dirs().get(dir).cloned().unwrap_or_default();
+        Self::of(replicated_state, dir, &files, Purpose::Reading)
     }
 
-    pub(crate) fn of(mirror: &Arc<Mirror>, dir: &str, files: &Dir, purpose: Purpose) -> Self {
+    pub(crate) fn of(replicated_state: &Arc<ReplicatedState>, dir: &str, files: &Dir, purpose: Purpose) -> Self {
         let file = |(name, replicated): (&String, &Arc<ReplicatedFile>)| {
             if purpose == Purpose::Warming {
                 mark(replicated, &(0..u64::MAX), false);
             }
-            let mirror = Arc::clone(mirror);
+            let replicated_state = Arc::clone(replicated_state);
             let content = replicated.content.lock();
             let size = content.size.into();
             let truncations = content.truncations;
             let file = ViewedFile {
-                mirror,
+                replicated_state,
                 purpose,
                 replicated: Some(Arc::clone(replicated)),
                 truncations,
@@ -130,9 +130,16 @@ impl View {
         let viewed: SortedMap<PathBuf, _> = files.iter().map(file).collect();
         let segments =
             segments(files).filter_map(|(name, _)| viewed.get(&Path::new(dir).join(name))).cloned().collect();
-        let reshapes = mirror.counters.reshapes.load(Ordering::Relaxed);
+        let reshapes = replicated_state.counters.reshapes.load(Ordering::Relaxed);
         let compared = Mutex::new(Comparison { freshness: Freshness::Current, reshapes });
-        Self { mirror: Arc::clone(mirror), purpose, dir: dir.to_owned(), files: Mutex::new(viewed), segments, compared }
+        Self {
+            replicated_state: Arc::clone(replicated_state),
+            purpose,
+            dir: dir.to_owned(),
+            files: Mutex::new(viewed),
+            segments,
+            compared,
+        }
     }
 
     /// Call it when warming has opened the log. A piece can be a thousand times as large as what that reads of it.
@@ -147,7 +154,7 @@ impl View {
         else {
             return false;
         };
-        let end = self.mirror.cached_end(replicated, size.load(Ordering::Relaxed));
+        let end = self.replicated_state.cached_end(replicated, size.load(Ordering::Relaxed));
         size.fetch_max(end, Ordering::Relaxed) < end
     }
 
@@ -160,7 +167,7 @@ impl View {
     /// This takes constant time unless a segment of any log was created, renamed, removed or truncated.
     pub fn freshness(&self) -> Freshness {
         let mut compared = self.compared.lock();
-        let reshapes = self.mirror.counters.reshapes.load(Ordering::Relaxed);
+        let reshapes = self.replicated_state.counters.reshapes.load(Ordering::Relaxed);
         if compared.reshapes != reshapes {
             *compared = Comparison { freshness: self.compare(), reshapes };
         }
@@ -174,7 +181,7 @@ impl View {
         if self.files.lock().values().any(is_cut) {
             return Freshness::Void;
         }
-        let state = self.mirror.state.lock();
+        let state = self.replicated_state.state.lock();
         let now = state
             .directory
             .dirs()
@@ -202,7 +209,7 @@ impl Purpose {
 
 impl Disk for View {
     fn sizes(&self) -> Sizes {
-        self.mirror.cache.disk.sizes()
+        self.replicated_state.cache.disk.sizes()
     }
 
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
@@ -210,11 +217,18 @@ impl Disk for View {
     }
 
     fn create(&self, _: &Path) -> io::Result<Arc<dyn File>> {
-        let mirror = Arc::clone(&self.mirror);
+        let replicated_state = Arc::clone(&self.replicated_state);
         let purpose = self.purpose;
         purpose.write()?;
         let needed = Mutex::default();
-        Ok(Arc::new(ViewedFile { mirror, purpose, replicated: None, truncations: 0, size: AtomicU64::new(0), needed }))
+        Ok(Arc::new(ViewedFile {
+            replicated_state,
+            purpose,
+            replicated: None,
+            truncations: 0,
+            size: AtomicU64::new(0),
+            needed,
+        }))
     }
 
     fn is_replicated(&self) -> bool {
@@ -223,16 +237,16 @@ impl Disk for View {
 
     fn uncached_bytes(&self, path: &Path, range: Range<u64>) -> u64 {
         let replicated = self.file(path).ok().and_then(|file| file.replicated.clone());
-        replicated.map_or(0, |replicated| self.mirror.uncached_bytes(&replicated, &range))
+        replicated.map_or(0, |replicated| self.replicated_state.uncached_bytes(&replicated, &range))
     }
 
     fn prefetch(&self, path: &Path, range: Range<u64>) {
         let Ok(file) = self.file(path) else { return };
         let Some(replicated) = &file.replicated else { return };
         match self.purpose {
-            Purpose::Reading => self.mirror.prefetch(replicated, &range, Priority::Urgent),
+            Purpose::Reading => self.replicated_state.prefetch(replicated, &range, Priority::Urgent),
             Purpose::Warming => {
-                self.mirror.prefetch(replicated, &range, Priority::Ahead);
+                self.replicated_state.prefetch(replicated, &range, Priority::Ahead);
                 file.note_needed(replicated, range);
             }
         }
@@ -290,7 +304,7 @@ impl ViewedFile {
         mark(replicated, &range, true);
         let mut needed = self.needed.lock();
         // Ranges that are close share a chunk.
-        let near = self.mirror.sizes().block_bytes as u64;
+        let near = self.replicated_state.sizes().block_bytes as u64;
         let neighbors = needed.overlapping(&(range.start.saturating_sub(near)..range.end.saturating_add(near)));
         let start = neighbors.first().map_or(range.start, |first| first.range.start.min(range.start));
         let end = neighbors.last().map_or(range.end, |last| last.range.end.max(range.end));
@@ -303,7 +317,8 @@ impl ViewedFile {
         let needed = self.needed.lock();
         let is_wasteful = |span: &&Span<Local>| {
             let needed_bytes: u64 = needed.within(&span.range).map(|it| length(&it.range)).sum();
-            needed_bytes > 0 && length(&span.range) > 2 * needed_bytes + self.mirror.sizes().block_bytes as u64
+            needed_bytes > 0
+                && length(&span.range) > 2 * needed_bytes + self.replicated_state.sizes().block_bytes as u64
         };
         let content = replicated.content.lock();
         let stored = content.local.all().iter().filter(|span| content.pieces.covers(&span.range));
@@ -313,7 +328,7 @@ impl ViewedFile {
             for Span { range, .. } in needed.within(range) {
                 let mut bytes = Vec::new();
                 value.read_verified(&range, &mut bytes)?;
-                let chunk = self.mirror.cache.chunk(range.start, &[IoSlice::new(&bytes)])?;
+                let chunk = self.replicated_state.cache.chunk(range.start, &[IoSlice::new(&bytes)])?;
                 let mut content = replicated.content.lock();
                 if content.truncations == self.truncations {
                     content.local.put(range, Local::Chunk(chunk));
@@ -349,9 +364,9 @@ impl File for ViewedFile {
         let Some(replicated) = &self.replicated else { return Ok(0) };
         let buf = buf.split_at_mut(self.within(pos, buf.len())).0;
         if self.purpose == Purpose::Reading {
-            return self.unless_cut(replicated, self.mirror.read_at(replicated, buf, pos));
+            return self.unless_cut(replicated, self.replicated_state.read_at(replicated, buf, pos));
         }
-        let read = self.mirror.read(replicated, buf, pos)?;
+        let read = self.replicated_state.read(replicated, buf, pos)?;
         self.note_needed(replicated, pos..pos + read as u64);
         Ok(read)
     }
@@ -359,21 +374,21 @@ impl File for ViewedFile {
     fn read_at_nowait(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
         let Some(replicated) = &self.replicated else { return Ok(None) };
         let buf = buf.split_at_mut(self.within(pos, buf.len())).0;
-        self.unless_cut(replicated, self.mirror.read_at_nowait(replicated, buf, pos))
+        self.unless_cut(replicated, self.replicated_state.read_at_nowait(replicated, buf, pos))
     }
 
     fn supports_nowait(&self) -> bool {
-        self.mirror.cache.probe.supports_nowait()
+        self.replicated_state.cache.probe.supports_nowait()
     }
 
     fn send_to(&self, socket: BorrowedFd<'_>, pos: u64, len: usize) -> io::Result<usize> {
         let replicated = self.replicated.as_ref().ok_or(ErrorKind::Unsupported)?;
         self.unless_cut(replicated, Ok(()))?;
-        self.mirror.send_to(replicated, socket, pos, self.within(pos, len))
+        self.replicated_state.send_to(replicated, socket, pos, self.within(pos, len))
     }
 
     fn device_reads(&self) -> Option<u64> {
-        self.mirror.cache.probe.device_reads()
+        self.replicated_state.cache.probe.device_reads()
     }
 
     fn size(&self) -> io::Result<u64> {

@@ -18,7 +18,7 @@ use oncelog_store::{StoreError, parallel};
 
 use crate::cache::view::{Purpose, VIEW_SETTINGS, View};
 use crate::state::directory::Dir;
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 use crate::state::spans::length;
 
 /// One step opens at most this many logs, and downloads about this share of the cache.
@@ -27,7 +27,7 @@ const CACHE_DIVISOR: u64 = 8;
 
 /// Goes through the logs in *passes*, and opens those whose uncached bytes have changed since it last did.
 pub struct Warmer {
-    mirror: Arc<Mirror>,
+    replicated_state: Arc<ReplicatedState>,
     /// The state of each log after it was opened. It has an entry for no more than every log.
     warmed: SortedMap<String, Fingerprint>,
     /// The logs that this pass has yet to open, with the incarnations of a take-over.
@@ -66,8 +66,8 @@ impl Fingerprint {
 }
 
 impl Warmer {
-    pub fn new(mirror: Arc<Mirror>) -> Self {
-        Self { mirror, warmed: SortedMap::new(), due: Vec::new(), starts: None }
+    pub fn new(replicated_state: Arc<ReplicatedState>) -> Self {
+        Self { replicated_state, warmed: SortedMap::new(), due: Vec::new(), starts: None }
     }
 
     /// Opens the next logs side by side, and returns how many are left in this pass. After the last, the next call begins
@@ -81,7 +81,7 @@ impl Warmer {
         }
         let logs = self.take_next();
         let Some(starts) = self.starts.as_ref().filter(|_| !logs.is_empty()) else { return Ok(0) };
-        let setup = &self.mirror.setup;
+        let setup = &self.replicated_state.setup;
         let threads = if setup.has_download_threads { setup.limits.transfers.download_threads } else { 1 };
         // Neighbors often share an object, and then a request if they are asked for together.
         let ask = |(log, view): &(DueLog, Arc<View>)| prefetch_for_opening(&**view, Path::new(&log.dir), log.row.point);
@@ -109,12 +109,12 @@ impl Warmer {
         let mut logs = Vec::new();
         let mut bytes = 0;
         while logs.len() < LOGS_AT_ONCE
-            && bytes <= self.mirror.limits().cache_bytes / CACHE_DIVISOR
+            && bytes <= self.replicated_state.limits().cache_bytes / CACHE_DIVISOR
             && let Some(mut log) = self.due.pop()
         {
-            let files = self.mirror.state.lock().directory.dirs().get(&log.dir).cloned().unwrap_or_default();
+            let files = self.replicated_state.state.lock().directory.dirs().get(&log.dir).cloned().unwrap_or_default();
             log.viewed = Fingerprint { of_uncached: 0, ..Fingerprint::of(&files) };
-            let view = Arc::new(View::of(&self.mirror, &log.dir, &files, Purpose::Warming));
+            let view = Arc::new(View::of(&self.replicated_state, &log.dir, &files, Purpose::Warming));
             bytes += uncached_for_opening(&*view, Path::new(&log.dir), log.row.point);
             logs.push((log, view));
         }
@@ -122,7 +122,7 @@ impl Warmer {
     }
 
     fn fingerprint(&self, dir: &str) -> Fingerprint {
-        self.mirror.state.lock().directory.dirs().get(dir).map(Fingerprint::of).unwrap_or_default()
+        self.replicated_state.state.lock().directory.dirs().get(dir).map(Fingerprint::of).unwrap_or_default()
     }
 
     /// What this pass has evicted of a log that it had opened, the next one would evict again.
@@ -134,7 +134,7 @@ impl Warmer {
     }
 
     fn plan(&mut self) -> Result<(), StoreError> {
-        let dirs: Vec<String> = self.mirror.state.lock().directory.dirs().keys().cloned().collect();
+        let dirs: Vec<String> = self.replicated_state.state.lock().directory.dirs().keys().cloned().collect();
         let mut before = std::mem::take(&mut self.warmed);
         let mut cold = SortedSet::new();
         for dir in dirs {
@@ -150,7 +150,7 @@ impl Warmer {
         if cold.is_empty() {
             return Ok(());
         }
-        let (rows, starts) = self.mirror.logs()?;
+        let (rows, starts) = self.replicated_state.logs()?;
         let catalog = Catalog::of(rows.topics);
         let log = |(_, row): (_, PartitionRow)| {
             let topic = catalog.topic_by_id(row.topic)?;

@@ -29,7 +29,7 @@ use crate::journal::evidence::Evidence;
 use crate::journal::format::{Entry, FileNumber, ObjectName, PAGED, Page, Piece, Retained};
 use crate::journal::writer::Writer;
 use crate::services::backend::{Position, Unavailable};
-use crate::state::mirror::{Mirror, State};
+use crate::state::replicated_state::{ReplicatedState, State};
 
 /// A checkpoint under way. A leader runs one at a time.
 pub struct Checkpoint {
@@ -65,7 +65,7 @@ impl LastCheckpoint {
 /// Has the next checkpoint upload everything if a page of the last one's layers is lost, because all later ones would
 /// share it. Without `reads_them`, it only asks whether their objects exist.
 pub(crate) fn check_layers(writer: &Writer, reads_them: bool) -> Result<(), StoreError> {
-    let bucket = &writer.mirror.bucket;
+    let bucket = &writer.replicated_state.bucket;
     let pages = writer.last_checkpoint.lock().as_ref().map(LastCheckpoint::pages).unwrap_or_default();
     for piece in pages.iter().flat_map(Page::pieces) {
         let object = bucket.data_name(&piece.object);
@@ -94,19 +94,19 @@ impl Checkpoint {
     /// Takes the cut. After `Busy` the leader can go on, and try again later. So it can after `Damaged`, which means that the
     /// bucket lacks the last checkpoint.
     pub fn begin(writer: &Writer) -> Result<Self, StoreError> {
-        let mirror = &writer.mirror;
-        let manifests = mirror.bucket.manifests()?;
+        let replicated_state = &writer.replicated_state;
+        let manifests = replicated_state.bucket.manifests()?;
         // Going on would delete the objects of a history that this journal does not lead to.
         writer.halt_if_behind(&Evidence::of_checkpoint(manifests.last().copied()))?;
-        check_last_checkpoint(mirror, &manifests)?;
+        check_last_checkpoint(replicated_state, &manifests)?;
         let mut last = writer.last_checkpoint.lock();
-        if last.is_none() && mirror.format() >= PAGED {
-            let newest = mirror.counts().last_checkpoint;
+        if last.is_none() && replicated_state.format() >= PAGED {
+            let newest = replicated_state.counts().last_checkpoint;
             let checkpoints =
-                newest.map_or(Ok(Vec::new()), |newest| read_history(&mirror.bucket, newest, &manifests))?;
+                newest.map_or(Ok(Vec::new()), |newest| read_history(&replicated_state.bucket, newest, &manifests))?;
             *last = Some(LastCheckpoint { checkpoints, ..LastCheckpoint::default() });
         }
-        let faulty = mirror.bucket.faulty.take_due(mirror.now().mono_ms);
+        let faulty = replicated_state.bucket.faulty.take_due(replicated_state.now().mono_ms);
         if let Some(last) = last.as_mut().filter(|last| last.pages().iter().any(|page| page.is_in_any(&faulty))) {
             last.forget_layers();
         }
@@ -116,11 +116,11 @@ impl Checkpoint {
         let at_cut = &mut |state: &mut State| {
             state.queue.push(None);
             floor = writer.floor();
-            wall_ms = state.queue.time_of_next(mirror.now().wall_ms);
+            wall_ms = state.queue.time_of_next(replicated_state.now().wall_ms);
         };
         let no_layers = Layers::default();
         let meta_layers = last.as_ref().map_or(&no_layers, |last| &last.meta_layers);
-        let mut cut = Cut::take(mirror, Some(Leading { at_cut, writer, meta_layers, faulty }))?;
+        let mut cut = Cut::take(replicated_state, Some(Leading { at_cut, writer, meta_layers, faulty }))?;
         if let Some(last) = &*last {
             cut.manifest.checkpoints.clone_from(&last.checkpoints);
         }
@@ -147,11 +147,11 @@ impl Checkpoint {
             self.forget_removed(writer);
         }
         let objects = &mut self.cut.objects;
-        let next = objects.split_off(objects.len().saturating_sub(writer.mirror.sizes().uploads));
+        let next = objects.split_off(objects.len().saturating_sub(writer.replicated_state.sizes().uploads));
         let mut outcome = Ok(());
         // No cut can come before the pieces are recorded, so a name need not stay open.
-        let upload_one = |parts: Vec<Part>| (upload(&writer.mirror, writer.open_name().name, &parts), parts);
-        for (uploaded, parts) in writer.mirror.in_parallel(next, upload_one) {
+        let upload_one = |parts: Vec<Part>| (upload(&writer.replicated_state, writer.open_name().name, &parts), parts);
+        for (uploaded, parts) in writer.replicated_state.in_parallel(next, upload_one) {
             match uploaded {
                 Ok(pieces) => pieces.into_iter().try_for_each(|(file, piece)| self.record(writer, file, piece))?,
                 Err(error) => {
@@ -164,7 +164,7 @@ impl Checkpoint {
     }
 
     fn forget_removed(&mut self, writer: &Writer) {
-        let state = writer.mirror.state.lock();
+        let state = writer.replicated_state.state.lock();
         let files = &self.cut.manifest.files;
         let exists = |part: &Part| {
             part.file.and_then(|file| files.get(file)).is_none_or(|it| state.directory.file(it.number).is_some())
@@ -185,13 +185,15 @@ impl Checkpoint {
     /// Uploads the next pages of pieces, and returns whether any were left.
     fn page_pieces(&mut self, writer: &Writer) -> Result<bool, StoreError> {
         let Cut { manifest, sealed, faulty, .. } = &mut self.cut;
-        let find = || due_runs(&manifest.files, &|file| sealed.contains(&file.number), faulty, writer.mirror.sizes());
+        let find = || {
+            due_runs(&manifest.files, &|file| sealed.contains(&file.number), faulty, writer.replicated_state.sizes())
+        };
         let runs = self.runs.get_or_insert_with(find);
         if runs.is_empty() {
             return Ok(false);
         }
         let put = |bytes: &Bytes| put_object(writer, bytes);
-        for (file, page) in upload_next_runs(&mut manifest.files, runs, &writer.mirror.bucket, &put)? {
+        for (file, page) in upload_next_runs(&mut manifest.files, runs, &writer.replicated_state.bucket, &put)? {
             self.send(writer, Some(file), page.covered.clone(), |file, used| Entry::Paged { file, used, page })?;
         }
         Ok(true)
@@ -206,7 +208,7 @@ impl Checkpoint {
         entry: impl FnOnce(FileNumber, Range<u64>) -> Entry,
     ) -> Result<(), StoreError> {
         let Some(listed) = file.and_then(|file| self.cut.manifest.files.get(file)) else { return Ok(()) };
-        let mut state = writer.mirror.state.lock();
+        let mut state = writer.replicated_state.state.lock();
         let intact = state.directory.file(listed.number).map_or(0, |replicated| replicated.content.lock().intact);
         let used = range.start..if is_in(Bug::TruncatedBytesStored) { range.end } else { range.end.min(intact) };
         if used.is_empty() { Ok(()) } else { state.send(entry(listed.number, used)).map_err(unreadable) }
@@ -216,26 +218,26 @@ impl Checkpoint {
         if !(is_in(Bug::ManifestBeforeStored) && writer.last_cut() != self.cut_before) {
             writer.confirm()?;
         }
-        let mirror = &writer.mirror;
+        let replicated_state = &writer.replicated_state;
         let at = writer.last_cut();
         let own = Retained { at, wall_ms: self.wall_ms, floor: self.floor, is_root: false };
         let manifest = &mut self.cut.manifest;
         if manifest.checkpoints.last() != Some(&own) {
             writer.save_deletions()?;
-            let tails = reaches(&mirror.bucket.tails()?);
+            let tails = reaches(&replicated_state.bucket.tails()?);
             manifest.checkpoints.push(own);
-            retain(&mut manifest.checkpoints, mirror.setup.limits.history_ms, &tails);
+            retain(&mut manifest.checkpoints, replicated_state.setup.limits.history_ms, &tails);
         }
         if self.cut.meta_layer.is_some() {
             self.upload_layer(writer)?;
         }
         let manifest = &self.cut.manifest;
         let layers = self.layer.as_ref().map(NewLayer::pages).unwrap_or_default();
-        mirror.witnessed(&|| mirror.bucket.put_manifest(at, manifest, &layers))?;
+        replicated_state.witnessed(&|| replicated_state.bucket.put_manifest(at, manifest, &layers))?;
         let checkpoints = manifest.checkpoints.clone();
         let listed = if manifest.format >= PAGED { vec![own] } else { checkpoints.clone() };
-        mirror.state.lock().send(Entry::Checkpoints(listed)).map_err(unreadable)?;
-        mirror.forget_upload();
+        replicated_state.state.lock().send(Entry::Checkpoints(listed)).map_err(unreadable)?;
+        replicated_state.forget_upload();
         let last = |(layer, meta): (NewLayer, NewLayer)| LastCheckpoint {
             checkpoints: checkpoints.clone(),
             layers: layer.into_layers(),
@@ -243,7 +245,7 @@ impl Checkpoint {
         };
         *writer.last_checkpoint.lock() = self.layer.take().zip(self.cut.meta_layer.take()).map(last);
         writer.confirm()?;
-        mirror.bucket.faulty.end_checkpoint(mirror.now().mono_ms);
+        replicated_state.bucket.faulty.end_checkpoint(replicated_state.now().mono_ms);
         Ok(Finished { at, checkpoints, live_bytes: manifest.live_bytes() })
     }
 
@@ -266,21 +268,22 @@ fn layer_of(writer: &Writer, manifest: &Manifest) -> io::Result<NewLayer> {
     let no_layers = Layers::default();
     let last = writer.last_checkpoint.lock();
     let before = last.as_ref().map_or(&no_layers, |last| &last.layers);
-    NewLayer::above(before, &|visit| manifest.each_record(visit), &writer.mirror)
+    NewLayer::above(before, &|visit| manifest.each_record(visit), &writer.replicated_state)
 }
 
 fn put_object(writer: &Writer, bytes: &Bytes) -> Result<ObjectName, Unavailable> {
     let name = writer.open_name().name;
-    writer.mirror.upload(&name, bytes).map(|()| name)
+    writer.replicated_state.upload(&name, bytes).map(|()| name)
 }
 
 /// A checkpoint builds on the objects of the last one, and is worthless in a bucket that lacks them.
-fn check_last_checkpoint(mirror: &Mirror, manifests: &[Position]) -> Result<(), StoreError> {
-    if mirror.last_checkpoint_at().is_none_or(|at| manifests.contains(&at)) || is_in(Bug::BucketTakenOnTrust) {
+fn check_last_checkpoint(replicated_state: &ReplicatedState, manifests: &[Position]) -> Result<(), StoreError> {
+    if replicated_state.last_checkpoint_at().is_none_or(|at| manifests.contains(&at)) || is_in(Bug::BucketTakenOnTrust)
+    {
         return Ok(());
     }
-    let checked = mirror.check_bucket();
-    if let Some(why) = mirror.missing_checkpoint() {
+    let checked = replicated_state.check_bucket();
+    if let Some(why) = replicated_state.missing_checkpoint() {
         return Err(StoreError::damaged(why));
     }
     checked?;

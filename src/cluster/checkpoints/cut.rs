@@ -26,7 +26,7 @@ use crate::journal::writer::Writer;
 use crate::services::bucket::{Bucket, PAGES_AT_ONCE};
 use crate::state::directory::Sealing;
 use crate::state::file::read_held;
-use crate::state::mirror::{Mirror, State};
+use crate::state::replicated_state::{ReplicatedState, State};
 use crate::state::spans::{Span, Spans, intersection, length};
 
 /// A range of a file that becomes a piece.
@@ -74,10 +74,15 @@ struct Moved {
 }
 
 impl Moved {
-    fn into_parts(self, mirror: &Mirror, manifest: &Manifest, faulty: &SortedSet<ObjectName>) -> Vec<Part> {
+    fn into_parts(
+        self,
+        replicated_state: &ReplicatedState,
+        manifest: &Manifest,
+        faulty: &SortedSet<ObjectName>,
+    ) -> Vec<Part> {
         let Self { file, range, piece } = self;
         let part = |range, from| Part { file: Some(file), range, from };
-        let state = mirror.state.lock();
+        let state = replicated_state.state.lock();
         if let Some(piece) = piece.filter(|piece| !faulty.contains(&piece.object)) {
             return vec![part(range, Origin::Piece(piece)).held_if_cached(&state, manifest)];
         }
@@ -92,7 +97,7 @@ impl Moved {
             let mut uncached = Spans::default();
             content.local.gaps(&intact).into_iter().for_each(|gap| uncached.put(gap, ()));
             for cached in uncached.gaps(&intact) {
-                let step = mirror.sizes().object_bytes;
+                let step = replicated_state.sizes().object_bytes;
                 for start in cached.clone().step_by(as_usize(step)) {
                     let range = start..cached.end.min(start + step);
                     parts.push(part(range.clone(), Origin::Held(content.local.part(&range))));
@@ -135,18 +140,21 @@ pub(crate) struct Leading<'a> {
 }
 
 impl Cut {
-    pub(crate) fn take(mirror: &Mirror, mut leading: Option<Leading<'_>>) -> Result<Self, StoreError> {
-        let mut state = mirror.state.lock();
+    pub(crate) fn take(
+        replicated_state: &ReplicatedState,
+        mut leading: Option<Leading<'_>>,
+    ) -> Result<Self, StoreError> {
+        let mut state = replicated_state.state.lock();
         if let Some(leading) = &mut leading {
             (leading.at_cut)(&mut state);
         }
         state.mark_cut();
-        let Files { mut manifest, parts, small, sealed } = list_files(&state, mirror.sizes());
+        let Files { mut manifest, parts, small, sealed } = list_files(&state, replicated_state.sizes());
         drop(state);
         // The replica gets only confirmed commits, because a rescue cannot undo the others.
         leading.iter().try_for_each(|leading| leading.writer.confirm())?;
-        let mut replica = mirror.replica.lock();
-        let commits = mirror.state.lock().take_commits_of_cut();
+        let mut replica = replicated_state.replica.lock();
+        let commits = replicated_state.state.lock().take_commits_of_cut();
         let commits = commits.ok_or_else(|| StoreError::Busy("the replica has passed the cut".to_owned()))?;
         replica.apply(&commits)?;
         replica.shrink_if_sparse()?;
@@ -155,12 +163,12 @@ impl Cut {
         let mut cut = Self { sealed, faulty, ..Self::default() };
         match leading.as_ref().filter(|_| manifest.format >= PAGED) {
             Some(leading) => {
-                let meta = MetaFile::open(mirror).map_err(unreadable)?;
-                let layer = NewLayer::above(leading.meta_layers, &|visit| meta.each_block(visit), mirror);
+                let meta = MetaFile::open(replicated_state).map_err(unreadable)?;
+                let layer = NewLayer::above(leading.meta_layers, &|visit| meta.each_block(visit), replicated_state);
                 cut.meta_layer = Some(layer.map_err(unreadable)?);
                 manifest.meta_layers.bytes = meta.bytes;
             }
-            None => cut.objects = copy_meta(mirror).map_err(unreadable)?,
+            None => cut.objects = copy_meta(replicated_state).map_err(unreadable)?,
         }
         drop(replica);
         for (file, length, held) in small {
@@ -173,10 +181,10 @@ impl Cut {
         remove_replaced(&mut manifest, &parts);
         cut.manifest = manifest;
         let writer = leading.map(|leading| leading.writer);
-        let moved = cut.moved_parts(mirror, writer)?;
-        let new = parts.into_iter().map(|part| (cut.kind_of_new(&part, writer, mirror.sizes()), part));
+        let moved = cut.moved_parts(replicated_state, writer)?;
+        let new = parts.into_iter().map(|part| (cut.kind_of_new(&part, writer, replicated_state.sizes()), part));
         let moved = moved.into_iter().map(|part| (cut.kind_of_moved(&part, writer), part));
-        let objects = into_objects_by(new.chain(moved).collect(), |part| length(&part.range), mirror.sizes());
+        let objects = into_objects_by(new.chain(moved).collect(), |part| length(&part.range), replicated_state.sizes());
         cut.objects.extend(objects.into_iter().rev());
         Ok(cut)
     }
@@ -195,20 +203,24 @@ impl Cut {
         let Some((writer, file)) = writer.zip(self.file_of(part)) else { return Kind::default() };
         let lifetime = writer.lifetime_at(&file.path);
         let generation = match lifetime {
-            Lifetime::Limited(_) => file.modified_ms / (writer.mirror.limits().history_ms / 2).max(1),
+            Lifetime::Limited(_) => file.modified_ms / (writer.replicated_state.limits().history_ms / 2).max(1),
             Lifetime::Unknown | Lifetime::Endless => 0,
         };
         Kind { is_merged_later: false, lifetime, generation }
     }
 
     /// Returns the parts that leave the faulty objects, and the next objects of a purge or else the sparse ones.
-    fn moved_parts(&self, mirror: &Mirror, writer: Option<&Writer>) -> Result<Vec<Part>, StoreError> {
-        let bucket = &mirror.bucket;
+    fn moved_parts(
+        &self,
+        replicated_state: &ReplicatedState,
+        writer: Option<&Writer>,
+    ) -> Result<Vec<Part>, StoreError> {
+        let bucket = &replicated_state.bucket;
         let files = &self.manifest.files;
         let mut to_purge = writer.map(|writer| writer.objects_to_purge.lock()).filter(|objects| !objects.is_empty());
         let chosen = match &to_purge {
-            Some(objects) => next_to_purge(files, objects, mirror.sizes()),
-            None => sparse_objects(files, mirror.sizes()),
+            Some(objects) => next_to_purge(files, objects, replicated_state.sizes()),
+            None => sparse_objects(files, replicated_state.sizes()),
         };
         let mut emptied = self.faulty.clone();
         emptied.extend(chosen.iter().copied().filter(|name| !bucket.faulty.contains(&bucket.data_name(name))));
@@ -223,22 +235,25 @@ impl Cut {
         if let Some(objects) = &mut to_purge {
             objects.retain(|name, _| !chosen.contains(name));
         }
-        Ok(moved.into_iter().flat_map(|moved| moved.into_parts(mirror, &self.manifest, &self.faulty)).collect())
+        Ok(moved
+            .into_iter()
+            .flat_map(|moved| moved.into_parts(replicated_state, &self.manifest, &self.faulty))
+            .collect())
     }
 }
 
 /// Returns the state's manifest without `meta.db` and without what is not uploaded, and the size of all its files.
-pub(crate) fn outline(mirror: &Mirror) -> (Manifest, u64) {
-    let Files { manifest, parts, .. } = list_files(&mirror.state.lock(), mirror.sizes());
+pub(crate) fn outline(replicated_state: &ReplicatedState) -> (Manifest, u64) {
+    let Files { manifest, parts, .. } = list_files(&replicated_state.state.lock(), replicated_state.sizes());
     let bytes = manifest.live_bytes() + parts.iter().map(|part| length(&part.range)).sum::<u64>();
     (manifest, bytes)
 }
 
 /// Uploads what the bucket lacks of a state that no leader has, under the names from `first` on, and returns its manifest.
-pub(crate) fn upload_state(mirror: &Mirror, first: ObjectName) -> Result<Manifest, StoreError> {
-    let Cut { mut manifest, objects, .. } = Cut::take(mirror, None)?;
+pub(crate) fn upload_state(replicated_state: &ReplicatedState, first: ObjectName) -> Result<Manifest, StoreError> {
+    let Cut { mut manifest, objects, .. } = Cut::take(replicated_state, None)?;
     for (counter, parts) in (first.counter..).zip(objects.iter().rev()) {
-        for (file, piece) in upload(mirror, ObjectName { counter, ..first }, parts)? {
+        for (file, piece) in upload(replicated_state, ObjectName { counter, ..first }, parts)? {
             manifest.put(file, piece);
         }
     }
@@ -296,21 +311,21 @@ fn list_files(state: &State, sizes: &Sizes) -> Files {
 
 /// The replica's file, while the caller holds the replica.
 struct MetaFile<'a> {
-    mirror: &'a Mirror,
+    replicated_state: &'a ReplicatedState,
     file: Arc<dyn File>,
     bytes: u64,
 }
 
 impl<'a> MetaFile<'a> {
-    fn open(mirror: &'a Mirror) -> io::Result<Self> {
-        let failed = |error| mirror.cache.failed(error);
-        let file = mirror.cache.disk.open(Path::new(META)).map_err(failed)?;
-        Ok(Self { mirror, bytes: file.size().map_err(failed)?, file })
+    fn open(replicated_state: &'a ReplicatedState) -> io::Result<Self> {
+        let failed = |error| replicated_state.cache.failed(error);
+        let file = replicated_state.cache.disk.open(Path::new(META)).map_err(failed)?;
+        Ok(Self { replicated_state, bytes: file.size().map_err(failed)?, file })
     }
 
     /// Passes on its consecutive ranges of `step` bytes.
     fn each_range(&self, step: u64, visit: &mut dyn FnMut(u64, &[u8]) -> io::Result<()>) -> io::Result<()> {
-        let failed = |error| self.mirror.cache.failed(error);
+        let failed = |error| self.replicated_state.cache.failed(error);
         let mut bytes = Vec::new();
         for start in (0..self.bytes).step_by(as_usize(step)) {
             bytes.resize(as_usize(step.min(self.bytes - start)), 0);
@@ -323,7 +338,7 @@ impl<'a> MetaFile<'a> {
     }
 
     fn each_block(&self, visit: Visit<'_>) -> io::Result<()> {
-        let block_bytes = self.mirror.sizes().meta_block_bytes;
+        let block_bytes = self.replicated_state.sizes().meta_block_bytes;
         self.each_range(64 * block_bytes as u64, &mut |start, bytes| {
             let mut blocks = (start..).step_by(block_bytes).zip(bytes.chunks(block_bytes));
             blocks.try_for_each(|(at, block)| visit(Key::Block(at), block))
@@ -333,12 +348,12 @@ impl<'a> MetaFile<'a> {
 
 /// Copies the replica's file into chunks, so that commits can be folded again while it is uploaded. Returns the contents of
 /// its objects. The copy is garbage after the next checkpoint, so it shares none with anything else.
-pub(crate) fn copy_meta(mirror: &Mirror) -> io::Result<Vec<Vec<Part>>> {
+pub(crate) fn copy_meta(replicated_state: &ReplicatedState) -> io::Result<Vec<Vec<Part>>> {
     let mut objects = Vec::new();
-    MetaFile::open(mirror)?.each_range(mirror.sizes().meta_object_bytes, &mut |start, bytes| {
+    MetaFile::open(replicated_state)?.each_range(replicated_state.sizes().meta_object_bytes, &mut |start, bytes| {
         let range = start..start + bytes.len() as u64;
         let mut held = Spans::default();
-        held.put(range.clone(), Local::Chunk(mirror.cache.chunk(start, &[IoSlice::new(bytes)])?));
+        held.put(range.clone(), Local::Chunk(replicated_state.cache.chunk(start, &[IoSlice::new(bytes)])?));
         objects.push(vec![Part { file: None, range, from: Origin::Held(held) }]);
         Ok(())
     })?;
@@ -416,11 +431,11 @@ fn download_moved(bucket: &Bucket, parts: &[Part]) -> Result<Vec<Option<Bytes>>,
 /// Uploads one object, and returns its pieces with their files. A piece that is lost or unreadable stays where
 /// the manifest has it.
 pub(crate) fn upload(
-    mirror: &Mirror,
+    replicated_state: &ReplicatedState,
     name: ObjectName,
     parts: &[Part],
 ) -> Result<Vec<(Option<usize>, Piece)>, StoreError> {
-    let mut moved = download_moved(&mirror.bucket, parts)?.into_iter();
+    let mut moved = download_moved(&replicated_state.bucket, parts)?.into_iter();
     let mut bytes = Vec::with_capacity(as_usize(parts.iter().map(|part| length(&part.range)).sum()));
     let mut included: Vec<&Part> = Vec::new();
     for part in parts {
@@ -437,7 +452,7 @@ pub(crate) fn upload(
     }
     let pieces = pack(name, &bytes, included.iter().map(|part| part.range.clone())).map_err(unreadable)?;
     if !included.is_empty() {
-        mirror.upload(&name, &bytes.into())?;
+        replicated_state.upload(&name, &bytes.into())?;
     }
     Ok(included.iter().map(|part| part.file).zip(pieces).collect())
 }

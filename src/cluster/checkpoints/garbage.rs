@@ -85,11 +85,11 @@ pub struct Collection {
 impl Collection {
     /// Deletes all but the objects with pieces and pages. If a manifest cannot be read, nothing is deleted.
     pub fn begin(writer: &Writer, finished: &Finished) -> Result<Self, StoreError> {
-        let bucket = &writer.mirror.bucket;
+        let bucket = &writer.replicated_state.bucket;
         let (Some(oldest), Some(newest)) = (finished.checkpoints.first(), finished.checkpoints.last()) else {
             return Err(StoreError::broken_invariant(&"a checkpoint does not list itself"));
         };
-        let mono_ms = writer.mirror.now().mono_ms;
+        let mono_ms = writer.replicated_state.now().mono_ms;
         // A small bucket is listed with one request.
         let is_of_use = |last: &LastCollection| {
             mono_ms - last.full_mono_ms < FULL_COLLECTION_MS && last.total.objects > bucket.sizes.listed_objects / 5
@@ -102,9 +102,9 @@ impl Collection {
         let last = last.filter(is_of_use);
 
         let mut named = Named::default();
-        let history_ms = writer.mirror.limits().history_ms;
+        let history_ms = writer.replicated_state.limits().history_ms;
         let mut age_ms = age_of_oldest(&finished.checkpoints, history_ms);
-        age_ms += writer.mirror.now().wall_ms.saturating_sub(newest.wall_ms).max(0);
+        age_ms += writer.replicated_state.now().wall_ms.saturating_sub(newest.wall_ms).max(0);
         let is_source = |it: &&Retained| it.at == oldest.at || it.is_root && !is_in(Bug::RootsCollected);
         for checkpoint in finished.checkpoints.iter().filter(is_source) {
             let manifest = bucket.manifest(checkpoint.at)?;
@@ -142,7 +142,7 @@ impl Collection {
 
     /// Returns the outcome after the last step. After `Busy` the step can be repeated.
     pub fn step(&mut self, writer: &Writer) -> Result<Option<Collected>, StoreError> {
-        let bucket = &writer.mirror.bucket;
+        let bucket = &writer.replicated_state.bucket;
         match &mut self.stage {
             Stage::Listing(from) => {
                 let from = *from;
@@ -186,7 +186,7 @@ impl Collection {
     }
 
     fn delete(&mut self, writer: &Writer) -> Result<(), StoreError> {
-        let bucket = &writer.mirror.bucket;
+        let bucket = &writer.replicated_state.bucket;
         let copies = &self.own.named.copies;
         for (name, copy) in self.window.keys().filter_map(|name| Some((name, copies.get(name)?))) {
             if !self.window.contains_key(copy) {
@@ -214,7 +214,7 @@ impl Collection {
 
 /// The manifests go before their objects, so that every one that is there has them. Counts the tails.
 fn delete_manifests(writer: &Writer, finished: &Finished, named: &mut Named) -> Result<Collected, StoreError> {
-    let bucket = &writer.mirror.bucket;
+    let bucket = &writer.replicated_state.bucket;
     let newest = finished.at.number;
     let retained: SortedSet<i64> = finished.checkpoints.iter().map(|checkpoint| checkpoint.at.number).collect();
     let mut manifests = bucket.manifests()?;
@@ -241,12 +241,12 @@ fn delete_rescues(
     manifests: &[Position],
     named: &mut Named,
 ) -> Result<(), StoreError> {
-    let bucket = &writer.mirror.bucket;
+    let bucket = &writer.replicated_state.bucket;
     let is_passed = |at: &Position| at.number <= finished.at.number || is_in(Bug::LatestRescueCollected);
     let (passed, later): (Vec<Position>, Vec<Position>) = bucket.rescues()?.into_iter().partition(is_passed);
     // A deposed leader may have uploaded one since the claim.
     writer.halt_if_behind(&Evidence::of_rescues(later))?;
-    let terms = writer.mirror.state.lock().directory.terms();
+    let terms = writer.replicated_state.state.lock().directory.terms();
     let lineage = Lineage { checkpoints: &finished.checkpoints, terms: &terms, manifests };
     let mut needless = Vec::new();
     let mut waiting = None;

@@ -12,7 +12,7 @@ use oncelog_store::StoreError;
 use crate::journal::format::{ObjectName, Piece, PiecePage, Place};
 use crate::services::bucket::faulty::WHOLE;
 use crate::services::bucket::{Bucket, PAGES_AT_ONCE};
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 use crate::state::spans::{Span, Spans};
 
 /// One step asks for this many objects that were not listed.
@@ -37,8 +37,8 @@ enum Stage {
 }
 
 impl Inventory {
-    pub fn begin(mirror: &Mirror) -> Self {
-        Self::of(&mirror.places())
+    pub fn begin(replicated_state: &ReplicatedState) -> Self {
+        Self::of(&replicated_state.places())
     }
 
     pub(crate) fn of(files: &[Arc<Spans<Place>>]) -> Self {
@@ -59,13 +59,13 @@ impl Inventory {
     }
 
     /// Notes the missing objects as faulty, and returns whether the inventory has ended. After `Busy` it can be repeated.
-    pub fn step(&mut self, mirror: &Mirror) -> Result<bool, StoreError> {
-        let bucket = &mirror.bucket;
+    pub fn step(&mut self, replicated_state: &ReplicatedState) -> Result<bool, StoreError> {
+        let bucket = &replicated_state.bucket;
         if self.unlisted.is_empty() {
             self.search(bucket)?;
         }
         for name in self.unlisted.iter().copied().take(CONFIRMED_AT_ONCE).collect::<Vec<_>>() {
-            match mirror.read_right_bucket(&name, WHOLE, || bucket.check_exists(&name)) {
+            match replicated_state.read_right_bucket(&name, WHOLE, || bucket.check_exists(&name)) {
                 Ok(()) | Err(StoreError::Damaged(_)) => self.unlisted.remove(&name),
                 Err(error) => return Err(error),
             };

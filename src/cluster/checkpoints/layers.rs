@@ -17,7 +17,7 @@ use crate::cache::chunks::Local;
 use crate::checkpoints::cut::unreadable;
 use crate::checkpoints::pages::{PutObject, upload_pages};
 use crate::journal::format::{FileNumber, PAGED, Page};
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 
 /// A layer stays if its current records are more than this many times as large as the new layer.
 const KEPT_FACTOR: u64 = 2;
@@ -150,15 +150,18 @@ pub(crate) struct NewLayer {
 }
 
 impl NewLayer {
-    pub(crate) fn above(before: &Layers, records: Records<'_>, mirror: &Mirror) -> io::Result<Self> {
-        let seed = mirror.setup.writer;
+    pub(crate) fn above(before: &Layers, records: Records<'_>, replicated_state: &ReplicatedState) -> io::Result<Self> {
+        let seed = replicated_state.setup.writer;
         let below = before.plan(records, seed)?;
         let top = below.layers.len();
-        let mut pages = PageWriter { mirror, page: Writer::versioned(PAGED), bytes: 0, held: VecDeque::new() };
+        let mut pages =
+            PageWriter { replicated_state, page: Writer::versioned(PAGED), bytes: 0, held: VecDeque::new() };
         records(&mut |key, value| match below.records.get(&key) {
             Some(summary) if summary.layer < top => Ok(()),
             Some(summary) if summary.digest == Some(digest(seed, value)) => pages.add(&key, Some(value)),
-            Some(_) | None => Err(mirror.cache.failed(io::Error::other(format!("{key:?} has changed by itself")))),
+            Some(_) | None => {
+                Err(replicated_state.cache.failed(io::Error::other(format!("{key:?} has changed by itself"))))
+            }
         })?;
         let mut removals = below.records.iter().filter(|(_, it)| it.layer == top && it.digest.is_none());
         removals.try_for_each(|(key, _)| pages.add(key, None))?;
@@ -195,7 +198,7 @@ impl NewLayer {
 }
 
 struct PageWriter<'a> {
-    mirror: &'a Mirror,
+    replicated_state: &'a ReplicatedState,
     page: Writer,
     bytes: u64,
     held: VecDeque<(Local, u64)>,
@@ -204,7 +207,7 @@ struct PageWriter<'a> {
 impl PageWriter<'_> {
     fn add(&mut self, key: &Key, value: Option<&[u8]>) -> io::Result<()> {
         let bytes = KEY_BYTES + value.map_or(0, <[u8]>::len) as u64;
-        if self.bytes + bytes > self.mirror.sizes().meta_object_bytes {
+        if self.bytes + bytes > self.replicated_state.sizes().meta_object_bytes {
             self.end_page()?;
         }
         encode_record(key, value, &mut self.page);
@@ -215,7 +218,7 @@ impl PageWriter<'_> {
     fn end_page(&mut self) -> io::Result<()> {
         if std::mem::take(&mut self.bytes) > 0 {
             let page = std::mem::replace(&mut self.page, Writer::versioned(PAGED)).finish();
-            let chunk = self.mirror.cache.chunk(0, &[IoSlice::new(&page)])?;
+            let chunk = self.replicated_state.cache.chunk(0, &[IoSlice::new(&page)])?;
             self.held.push_back((Local::Chunk(chunk), page.len() as u64));
         }
         Ok(())

@@ -8,8 +8,8 @@ use oncelog_engine::{SortedMap, SortedSet};
 use crate::checkpoints::manifest::Manifest;
 use crate::checkpoints::packing::Usage;
 use crate::journal::format::{ObjectName, PiecePage, Place};
-use crate::state::mirror::Mirror;
 use crate::state::notes::PurgeNote;
+use crate::state::replicated_state::ReplicatedState;
 use crate::state::spans::{Span, length};
 
 #[derive(Default)]
@@ -24,9 +24,9 @@ pub(crate) struct Named {
 
 impl Named {
     /// Returns what the present files name.
-    pub(crate) fn of_state(mirror: &Mirror) -> Self {
+    pub(crate) fn of_state(replicated_state: &ReplicatedState) -> Self {
         let mut named = Self::default();
-        for Span { range, value } in mirror.places().iter().flat_map(|places| places.all()) {
+        for Span { range, value } in replicated_state.places().iter().flat_map(|places| places.all()) {
             match value {
                 Place::Piece(piece) => named.of_loose_pieces.entry(piece.object).or_default().add(length(range), piece),
                 Place::Page(page) => named.piece_pages.push(Span { range: range.clone(), value: Arc::clone(page) }),

@@ -62,7 +62,7 @@ pub(crate) struct LastPurge {
 
 impl Purge {
     pub fn begin(writer: &Writer) -> Result<Self, StoreError> {
-        let began_wall_ms = writer.mirror.now().wall_ms;
+        let began_wall_ms = writer.replicated_state.now().wall_ms;
         if writer.last_purge_note().is_none() {
             writer.note_purge(PurgeNote { began_wall_ms, is_complete: false })?;
         }
@@ -91,7 +91,7 @@ impl Purge {
                 self.stage = Stage::Measuring(Window::of(writer, self.due.clone(), self.names.clone()));
             }
             Stage::Measuring(window) | Stage::Checking(window) if !window.pages.is_empty() => {
-                self.obstacle = window.read_next_pages(&writer.mirror.bucket)?.or(self.obstacle);
+                self.obstacle = window.read_next_pages(&writer.replicated_state.bucket)?.or(self.obstacle);
             }
             Stage::Measuring(window) => {
                 self.names.start = window.names.end;
@@ -118,7 +118,7 @@ impl Purge {
     }
 
     fn find_due(&mut self, writer: &Writer) {
-        self.named = Named::of_state(&writer.mirror);
+        self.named = Named::of_state(&writer.replicated_state);
         self.due = NameRanges::of(match &*writer.last_purge.lock() {
             Some(last) => [last.named.given_up(&self.named), vec![last.below..=ObjectName::HIGHEST]].concat(),
             None => vec![ObjectName::default()..=ObjectName::HIGHEST],
@@ -134,7 +134,7 @@ impl Purge {
         if let Some(name) = self.obstacle {
             return Err(StoreError::damaged(format!(
                 "object {} cannot be read",
-                writer.mirror.bucket.data_name(&name)
+                writer.replicated_state.bucket.data_name(&name)
             )));
         }
         writer.note_purge(PurgeNote { began_wall_ms: self.began_wall_ms, is_complete: true })?;
@@ -155,7 +155,8 @@ struct Window {
 
 impl Window {
     fn of(writer: &Writer, wanted: NameRanges, names: Range<ObjectName>) -> Self {
-        let Named { of_loose_pieces: mut objects, piece_pages: mut pages, .. } = Named::of_state(&writer.mirror);
+        let Named { of_loose_pieces: mut objects, piece_pages: mut pages, .. } =
+            Named::of_state(&writer.replicated_state);
         objects.retain(|name, _| names.contains(name) && wanted.contains(*name));
         pages.retain(|page| {
             let first = wanted.first_from(names.start.max(*page.value.objects.start()));
@@ -163,7 +164,7 @@ impl Window {
         });
         pages.sort_by_key(|page| Reverse(*page.value.objects.start()));
         let mut window = Self { wanted, names, objects, pages };
-        window.shrink_to(writer.mirror.sizes().window_objects);
+        window.shrink_to(writer.replicated_state.sizes().window_objects);
         window
     }
 

@@ -25,7 +25,7 @@ use crate::journal::writer::Writer;
 use crate::restore::replay::Replay;
 use crate::services::backend::{Position, Row, Unavailable};
 use crate::services::bucket::Bucket;
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 
 const VERSION: u8 = 1;
 
@@ -91,8 +91,9 @@ impl Writer {
     /// After `Busy` it can be repeated.
     pub fn save_deletions(&self) -> Result<bool, StoreError> {
         let mut saved = self.saved_tail.lock();
-        let deletion = self.mirror.state.lock().last_deletion.filter(|deletion| deletion.frame > saved.deletion);
-        let Some((deletion, base)) = deletion.zip(self.mirror.last_checkpoint_at()) else { return Ok(false) };
+        let deletion =
+            self.replicated_state.state.lock().last_deletion.filter(|deletion| deletion.frame > saved.deletion);
+        let Some((deletion, base)) = deletion.zip(self.replicated_state.last_checkpoint_at()) else { return Ok(false) };
         // A checkpoint is retained only after the deletions before it are saved.
         if deletion.frame <= base.number {
             return Ok(false);
@@ -116,8 +117,13 @@ impl Writer {
     fn save_tail(&self, saved: &mut Saved, deletion: Deletion) -> Result<(), StoreError> {
         loop {
             self.check()?;
-            let part = saved.next_part(&mut |after| self.control.lock().read(after), deletion, &self.mirror.bucket)?;
-            self.mirror.witnessed(&|| self.mirror.bucket.put_tail(&part.name, part.bytes.clone()))?;
+            let part = saved.next_part(
+                &mut |after| self.control.lock().read(after),
+                deletion,
+                &self.replicated_state.bucket,
+            )?;
+            self.replicated_state
+                .witnessed(&|| self.replicated_state.bucket.put_tail(&part.name, part.bytes.clone()))?;
             if saved.pass(&part, deletion) {
                 return Ok(());
             }
@@ -249,12 +255,17 @@ impl Moment {
     }
 
     /// Builds the state in the command's cache, from the base's manifest.
-    pub(crate) fn load(&self, setup: &Setup, bucket: &Bucket, manifest: Manifest) -> Result<Mirror, StoreError> {
-        self.apply_tail(bucket, Mirror::load(setup.clone(), bucket.clone(), Some(manifest))?)
+    pub(crate) fn load(
+        &self,
+        setup: &Setup,
+        bucket: &Bucket,
+        manifest: Manifest,
+    ) -> Result<ReplicatedState, StoreError> {
+        self.apply_tail(bucket, ReplicatedState::load(setup.clone(), bucket.clone(), Some(manifest))?)
     }
 
-    fn apply_tail(&self, bucket: &Bucket, mirror: Mirror) -> Result<Mirror, StoreError> {
-        let mut replay = Replay::new(&mirror, bucket, self.base);
+    fn apply_tail(&self, bucket: &Bucket, replicated_state: ReplicatedState) -> Result<ReplicatedState, StoreError> {
+        let mut replay = Replay::new(&replicated_state, bucket, self.base);
         let mut end = self.base.at;
         let mut reached_wall_ms = self.base.wall_ms;
         'frames: for name in &self.tail {
@@ -278,13 +289,13 @@ impl Moment {
                 end = row.at;
             }
             reached_wall_ms = reached_wall_ms.max(name.wall_ms);
-            mirror.tidy()?;
+            replicated_state.tidy()?;
         }
-        Ok(mirror)
+        Ok(replicated_state)
     }
 
     /// Turns the base's manifest into that of this state, without a list of checkpoints. What only the tail in `from` has is
-    /// uploaded to `to`, which must have the base's objects, under names with this `claim`. No other mirror may be using the cache.
+    /// uploaded to `to`, which must have the base's objects, under names with this `claim`. No other replicated state may be using the cache.
     pub(crate) fn upload(
         &self,
         setup: &Setup,
@@ -294,14 +305,14 @@ impl Moment {
         claim: i64,
     ) -> Result<Manifest, StoreError> {
         empty_cache(setup)?;
-        let mirror = self.apply_tail(from, Mirror::load(setup.clone(), to.clone(), Some(base))?)?;
+        let replicated_state = self.apply_tail(from, ReplicatedState::load(setup.clone(), to.clone(), Some(base))?)?;
         // The list of that time names checkpoints that are gone.
-        mirror.state.lock().checkpoints.clear();
-        upload_state(&mirror, ObjectName { claim, counter: 0, writer: setup.writer })
+        replicated_state.state.lock().checkpoints.clear();
+        upload_state(&replicated_state, ObjectName { claim, counter: 0, writer: setup.writer })
     }
 }
 
-/// Makes the command's cache ready for another mirror.
+/// Makes the command's cache ready for another replicated state.
 pub(crate) fn empty_cache(setup: &Setup) -> Result<(), StoreError> {
     remove_cached_files(setup).map_err(|error| StoreError::from_write("the cache in data_dir", &error))
 }

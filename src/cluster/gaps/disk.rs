@@ -1,6 +1,6 @@
-//! The [`Disk`] on which a command repairs logs: a mirror's files, with zeros for the bytes that the bucket has lost.
+//! The [`Disk`] on which a command repairs logs: a replicated state's files, with zeros for the bytes that the bucket has lost.
 //!
-//! No journal gets the changes. They count only once a manifest of the mirror is written.
+//! No journal gets the changes. They count only once a manifest of the replicated state is written.
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::ops::Range;
@@ -19,14 +19,14 @@ use crate::checkpoints::cut::{Origin, Part, unreadable, upload};
 use crate::checkpoints::packing::new_ranges;
 use crate::journal::format::{Entry, FileNumber, ObjectName, Place};
 use crate::state::file::{ReplicatedFile, Source, Uncached};
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 use crate::state::spans::{Span, Spans, intersection, length};
 
 #[derive(Clone)]
 pub(super) struct RepairDisk(Arc<Shared>);
 
 struct Shared {
-    mirror: Arc<Mirror>,
+    replicated_state: Arc<ReplicatedState>,
     /// The ranges that are known to be lost.
     lost: Mutex<SortedMap<FileNumber, Spans<()>>>,
     next_name: Mutex<ObjectName>,
@@ -52,12 +52,12 @@ fn unless_lost<T>(read: Result<T, StoreError>) -> Result<Option<T>, StoreError> 
 /// Finding and reading lost bytes.
 impl RepairDisk {
     /// Its uploads get the names from `first` on.
-    pub(super) fn new(mirror: Arc<Mirror>, first: ObjectName) -> Self {
-        Self(Arc::new(Shared { mirror, lost: Mutex::default(), next_name: Mutex::new(first) }))
+    pub(super) fn new(replicated_state: Arc<ReplicatedState>, first: ObjectName) -> Self {
+        Self(Arc::new(Shared { replicated_state, lost: Mutex::default(), next_name: Mutex::new(first) }))
     }
 
-    pub(super) fn mirror(&self) -> &Arc<Mirror> {
-        &self.0.mirror
+    pub(super) fn replicated_state(&self) -> &Arc<ReplicatedState> {
+        &self.0.replicated_state
     }
 
     pub(super) fn has_lost(&self, replicated: &ReplicatedFile) -> bool {
@@ -79,7 +79,8 @@ impl RepairDisk {
     ) -> Result<(), StoreError> {
         let places = Arc::clone(&replicated.content.lock().pieces);
         for span in places.all().iter().filter(|span| span.value.may_need(missing)) {
-            let Some(pieces) = unless_lost(self.mirror().bucket.pieces_of(std::slice::from_ref(span)))? else {
+            let Some(pieces) = unless_lost(self.replicated_state().bucket.pieces_of(std::slice::from_ref(span)))?
+            else {
                 self.note_lost(replicated, &span.range);
                 continue;
             };
@@ -101,7 +102,7 @@ impl RepairDisk {
 
     /// Returns the bytes from `pos` on, which are `None` if they are lost. Returns nothing at the file's end.
     fn bytes_at(&self, replicated: &Arc<ReplicatedFile>, pos: u64) -> Result<Option<Span<Option<Local>>>, StoreError> {
-        let mirror = self.mirror();
+        let replicated_state = self.replicated_state();
         let from_here = |end, value| Ok(Some(Span { range: pos..end, value }));
         if let Some(lost) = self.0.lost.lock().get(&replicated.number).and_then(|lost| lost.find(pos)) {
             return from_here(lost.range.end, None);
@@ -113,15 +114,17 @@ impl RepairDisk {
         };
         let piece = match &place.value {
             Place::Piece(piece) => Some(Span { range: place.range.clone(), value: *piece }),
-            Place::Page(page) => unless_lost(mirror.load_page(page, Priority::Sequential))?.and_then(|pieces| {
-                pieces.find(pos).map(|it| Span { range: intersection(&it.range, &place.range), value: it.value })
-            }),
+            Place::Page(page) => {
+                unless_lost(replicated_state.load_page(page, Priority::Sequential))?.and_then(|pieces| {
+                    pieces.find(pos).map(|it| Span { range: intersection(&it.range, &place.range), value: it.value })
+                })
+            }
         };
         let used = piece.as_ref().map_or(place.range, |piece| piece.range.clone());
         if let Some(Span { value: piece, .. }) = piece {
-            mirror.evict();
+            replicated_state.evict();
             let uncached = Uncached { replicated: Arc::clone(replicated), piece, used: used.clone(), truncations };
-            if let Some(chunk) = unless_lost(mirror.download(uncached, Priority::Sequential))? {
+            if let Some(chunk) = unless_lost(replicated_state.download(uncached, Priority::Sequential))? {
                 return from_here(used.end, Some(Local::Chunk(chunk)));
             }
         }
@@ -141,19 +144,19 @@ impl RepairDisk {
 
     /// Replaces the lost ranges by real zeros, as the repair has seen them, so that the file names no lost object.
     pub(super) fn write_zeros(&self, replicated: &ReplicatedFile) -> Result<(), StoreError> {
-        let mirror = self.mirror();
-        let step = mirror.sizes().chunk_bytes;
+        let replicated_state = self.replicated_state();
+        let step = replicated_state.sizes().chunk_bytes;
         let lost = self.0.lost.lock().remove(&replicated.number).unwrap_or_default();
         for Span { range, .. } in lost.within(&(0..replicated.size())) {
             for start in range.clone().step_by(as_usize(step)) {
                 let range = start..range.end.min(start + step);
                 let zeros = vec![0; as_usize(length(&range))];
-                let chunk = mirror.cache.chunk(start, &[IoSlice::new(&zeros)]).map_err(unreadable)?;
+                let chunk = replicated_state.cache.chunk(start, &[IoSlice::new(&zeros)]).map_err(unreadable)?;
                 let mut content = replicated.content.lock();
                 Arc::make_mut(&mut content.pieces).remove(range.clone());
                 content.local.put(range, Local::Chunk(chunk));
                 drop(content);
-                self.store(replicated, mirror.sizes().object_bytes)?;
+                self.store(replicated, replicated_state.sizes().object_bytes)?;
             }
         }
         Ok(())
@@ -161,36 +164,36 @@ impl RepairDisk {
 
     /// Uploads what the bucket lacks of the file once that is this much, so that a large segment needs no room in the cache.
     fn store(&self, replicated: &ReplicatedFile, least_bytes: u64) -> Result<(), StoreError> {
-        let mirror = self.mirror();
+        let replicated_state = self.replicated_state();
         let content = replicated.content.lock();
         if content.pieces.gaps(&(0..content.sent)).iter().map(length).sum::<u64>() < least_bytes {
             return Ok(());
         }
         let part = |range| Part { file: None, from: Origin::Held(content.local.part(&range)), range };
-        let parts: Vec<Part> = new_ranges(&content, mirror.sizes()).into_iter().map(part).collect();
+        let parts: Vec<Part> = new_ranges(&content, replicated_state.sizes()).into_iter().map(part).collect();
         drop(content);
         for part in parts {
-            for (_, piece) in upload(mirror, self.next_name(), &[part])? {
+            for (_, piece) in upload(replicated_state, self.next_name(), &[part])? {
                 self.apply(&Entry::Stored { file: replicated.number, used: piece.range(), piece })
                     .map_err(unreadable)?;
             }
         }
-        mirror.evict();
+        replicated_state.evict();
         Ok(())
     }
 
     fn apply(&self, entry: &Entry) -> io::Result<()> {
-        self.mirror().state.lock().apply(entry)
+        self.replicated_state().state.lock().apply(entry)
     }
 
     fn file(&self, path: &Path) -> io::Result<Arc<ReplicatedFile>> {
-        self.mirror().state.lock().directory.find(text(path)?).cloned()
+        self.replicated_state().state.lock().directory.find(text(path)?).cloned()
     }
 }
 
 impl Disk for RepairDisk {
     fn sizes(&self) -> Sizes {
-        self.mirror().cache.disk.sizes()
+        self.replicated_state().cache.disk.sizes()
     }
 
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
@@ -198,8 +201,12 @@ impl Disk for RepairDisk {
     }
 
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        let file = self.mirror().state.lock().directory.next_file;
-        self.apply(&Entry::Create { file, path: text(path)?.to_owned(), wall_ms: self.mirror().now().wall_ms })?;
+        let file = self.replicated_state().state.lock().directory.next_file;
+        self.apply(&Entry::Create {
+            file,
+            path: text(path)?.to_owned(),
+            wall_ms: self.replicated_state().now().wall_ms,
+        })?;
         self.open(path)
     }
 
@@ -216,7 +223,7 @@ impl Disk for RepairDisk {
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
-        let is_dir = self.mirror().state.lock().directory.dirs().contains_key(text(path)?);
+        let is_dir = self.replicated_state().state.lock().directory.dirs().contains_key(text(path)?);
         Ok(is_dir || self.file(path).is_ok())
     }
 
@@ -237,7 +244,7 @@ impl Disk for RepairDisk {
     }
 
     fn list(&self, path: &Path) -> io::Result<Vec<String>> {
-        let state = self.mirror().state.lock();
+        let state = self.replicated_state().state.lock();
         Ok(state.directory.dirs().get(text(path)?).ok_or(ErrorKind::NotFound)?.keys().cloned().collect())
     }
 
@@ -256,12 +263,12 @@ impl Disk for RepairDisk {
 
 impl File for Handle {
     fn write_at(&self, parts: &[IoSlice<'_>], pos: u64) -> io::Result<()> {
-        let mirror = self.disk.mirror();
-        self.replicated.append(&mirror.cache, parts, pos)?;
+        let replicated_state = self.disk.replicated_state();
+        self.replicated.append(&replicated_state.cache, parts, pos)?;
         let mut content = self.replicated.content.lock();
         content.sent = content.size;
         drop(content);
-        self.disk.store(&self.replicated, mirror.sizes().object_bytes).map_err(|error| as_io(&error))
+        self.disk.store(&self.replicated, replicated_state.sizes().object_bytes).map_err(|error| as_io(&error))
     }
 
     fn read_at(&self, buf: &mut [u8], pos: u64) -> io::Result<usize> {
@@ -299,7 +306,9 @@ impl File for Handle {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.disk.store(&self.replicated, self.disk.mirror().sizes().part_bytes).map_err(|error| as_io(&error))
+        self.disk
+            .store(&self.replicated, self.disk.replicated_state().sizes().part_bytes)
+            .map_err(|error| as_io(&error))
     }
 
     fn drop_cache(&self) -> io::Result<()> {

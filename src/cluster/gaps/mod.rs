@@ -33,7 +33,7 @@ use crate::checkpoints::tails::empty_cache;
 use crate::journal::format::{Entry, ObjectName};
 use crate::services::bucket::Bucket;
 use crate::state::directory::Dir;
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 use crate::{Progress, Setup};
 use disk::RepairDisk;
 
@@ -60,7 +60,7 @@ enum Mode {
 }
 
 /// Repairs the logs of `manifest`, and returns the manifest of the result. What changes is uploaded under names with this
-/// `claim`. No other mirror may be using the cache.
+/// `claim`. No other replicated state may be using the cache.
 pub(crate) fn give_up(
     setup: &Setup,
     bucket: &Bucket,
@@ -72,22 +72,22 @@ pub(crate) fn give_up(
     let files: Vec<_> = manifest.files.iter().map(|file| Arc::clone(&file.pieces)).collect();
     let missing = Inventory::of(&files).unlisted(bucket)?;
     empty_cache(setup)?;
-    let mirror = Mirror::load(setup.clone(), bucket.clone().passing_unreadable(), Some(manifest))?;
+    let replicated_state = ReplicatedState::load(setup.clone(), bucket.clone().passing_unreadable(), Some(manifest))?;
     // The list of that time may name checkpoints that are gone.
-    mirror.state.lock().checkpoints.clear();
-    let disk = RepairDisk::new(Arc::new(mirror), ObjectName { claim, counter: 0, writer: setup.writer });
+    replicated_state.state.lock().checkpoints.clear();
+    let disk = RepairDisk::new(Arc::new(replicated_state), ObjectName { claim, counter: 0, writer: setup.writer });
     let repairs = repair_logs(&disk, &missing, chosen, Mode::Repair, progress)?;
-    Ok((upload_state(disk.mirror(), disk.next_name())?, repairs))
+    Ok((upload_state(disk.replicated_state(), disk.next_name())?, repairs))
 }
 
 /// Says what [`give_up`] would do with this state, and writes only to the cache.
 pub(crate) fn foresee(
-    mirror: Arc<Mirror>,
+    replicated_state: Arc<ReplicatedState>,
     chosen: &[Chosen],
     progress: &dyn Fn(Progress<'_>),
 ) -> Result<Vec<LogRepair>, StoreError> {
-    let missing = Inventory::begin(&mirror).unlisted(&mirror.bucket)?;
-    repair_logs(&RepairDisk::new(mirror, ObjectName::default()), &missing, chosen, Mode::DryRun, progress)
+    let missing = Inventory::begin(&replicated_state).unlisted(&replicated_state.bucket)?;
+    repair_logs(&RepairDisk::new(replicated_state, ObjectName::default()), &missing, chosen, Mode::DryRun, progress)
 }
 
 /// A log, with what is needed to repair it.
@@ -110,7 +110,7 @@ fn repair_logs(
     mode: Mode,
     progress: &dyn Fn(Progress<'_>),
 ) -> Result<Vec<LogRepair>, StoreError> {
-    let mirror = disk.mirror();
+    let replicated_state = disk.replicated_state();
     // No listing shows a wrong object, but the brokers have noted where their reads fail.
     let noted = match damage_notes::read(disk) {
         Err(StoreError::Damaged(_)) => damage_notes::DamageNotes::new(),
@@ -119,21 +119,21 @@ fn repair_logs(
     if missing.is_empty() && noted.is_empty() {
         return Ok(Vec::new());
     }
-    let rows = mirror.rows()?;
-    let (logs, starts) = mirror.logs()?;
+    let rows = replicated_state.rows()?;
+    let (logs, starts) = replicated_state.logs()?;
     let catalog = Catalog::of(logs.topics);
     let mut repairs = Vec::new();
     for (part, row) in &rows.parts {
         let Some(topic) = catalog.topic_by_id(row.topic) else { continue };
         let dir = partition_dir(topic.name.as_str(), row.index);
-        let files = mirror.state.lock().directory.dirs().get(&dir).cloned().unwrap_or_default();
+        let files = replicated_state.state.lock().directory.dirs().get(&dir).cloned().unwrap_or_default();
         let starts = starts.at(topic.leader_epoch(starts.current()));
         let log = Log { disk, rows: &rows, part: *part, row, dir, files, starts, chosen };
         let repair = match log.repair(missing, noted.contains_key(part), mode, progress) {
             // One log must not stop the restore of all others.
             Err(StoreError::Damaged(damage)) => {
-                mirror.cache.check()?;
-                mirror.state.lock().directory.put_back(&log.dir, &log.files);
+                replicated_state.cache.check()?;
+                replicated_state.state.lock().directory.put_back(&log.dir, &log.files);
                 Some(log.report(LogPlan::refused(damage.why)))
             }
             repair => repair?,
@@ -192,8 +192,8 @@ impl Log<'_> {
 
     /// A repair leaves alone what the next start removes anyway, such as a torn end.
     fn finish(&self, row: PartitionRow) -> Result<(), StoreError> {
-        let mirror = self.disk.mirror();
-        let left = mirror.state.lock().directory.dirs().get(&self.dir).cloned().unwrap_or_default();
+        let replicated_state = self.disk.replicated_state();
+        let left = replicated_state.state.lock().directory.dirs().get(&self.dir).cloned().unwrap_or_default();
         for replicated in left.values() {
             self.disk.write_zeros(replicated)?;
         }
@@ -203,7 +203,7 @@ impl Log<'_> {
         let mut rows = Rows::default();
         rows.put(RowKey::Part(self.part), Some(RowValue::Part(row)));
         let commit = Entry::Rows(encode_commit(1, &rows)?);
-        mirror.state.lock().apply(&commit).map_err(unreadable)
+        replicated_state.state.lock().apply(&commit).map_err(unreadable)
     }
 
     fn report(&self, plan: LogPlan) -> LogRepair {

@@ -111,12 +111,12 @@ impl Writer {
     }
 
     fn file(&self, file: FileNumber) -> Option<Arc<ReplicatedFile>> {
-        self.mirror.state.lock().directory.file(file).cloned()
+        self.replicated_state.state.lock().directory.file(file).cloned()
     }
 
     /// Counts the file's new bytes towards the database's rate, and returns whether they should go to the bucket.
     pub(crate) fn prefers_upload(&self, replicated: &ReplicatedFile, path: &str, appends: Appends) -> bool {
-        let sizes = self.mirror.sizes();
+        let sizes = self.replicated_state.sizes();
         let mut content = replicated.content.lock();
         let unsent_bytes = content.size - content.sent;
         let is_small = unsent_bytes < sizes.least_plain_piece_bytes.min(sizes.least_piece_bytes);
@@ -127,8 +127,8 @@ impl Writer {
         let new_bytes = new_bytes + std::mem::take(&mut content.uploaded_unmetered);
         content.metered = content.size;
         drop(content);
-        let rate = self.mirror.limits().database_bytes_per_second;
-        let mono_ms = self.mirror.now().mono_ms;
+        let rate = self.replicated_state.limits().database_bytes_per_second;
+        let mono_ms = self.replicated_state.now().mono_ms;
         let topic = topic_at(path).unwrap_or(path);
         let mut meter = self.meter.lock();
         let is_beyond = meter.add(new_bytes, rate, mono_ms);
@@ -138,7 +138,7 @@ impl Writer {
         if !is_beyond || is_small && !is_heavy {
             return false;
         }
-        unsent_bytes >= sizes.least_piece_bytes || appends == Appends::Plain && self.mirror.format() >= PAGED
+        unsent_bytes >= sizes.least_piece_bytes || appends == Appends::Plain && self.replicated_state.format() >= PAGED
     }
 }
 
@@ -163,11 +163,11 @@ pub struct Pack {
 impl Pack {
     /// Reads the next unsent bytes of as many files as fit. Returns `None` if there are none.
     pub fn of(writer: &Arc<Writer>, files: &[FileNumber]) -> io::Result<Option<Self>> {
-        Self::read(writer, files, Kind::Appends, writer.mirror.sizes().pack_bytes())
+        Self::read(writer, files, Kind::Appends, writer.replicated_state.sizes().pack_bytes())
     }
 
     pub(crate) fn of_rewritten(writer: &Arc<Writer>, file: FileNumber) -> io::Result<Option<Self>> {
-        Self::read(writer, &[file], Kind::Rewritten, writer.mirror.sizes().object_bytes)
+        Self::read(writer, &[file], Kind::Rewritten, writer.replicated_state.sizes().object_bytes)
     }
 
     fn read(writer: &Arc<Writer>, offered: &[FileNumber], kind: Kind, max_bytes: u64) -> io::Result<Option<Self>> {
@@ -202,10 +202,10 @@ impl Pack {
 
     /// Uploads the object, and only then sends its pieces. Returns its size.
     pub fn upload(self) -> io::Result<usize> {
-        let mirror = &self.writer.mirror;
+        let replicated_state = &self.writer.replicated_state;
         let size = self.bytes.len();
         let bug = if self.kind == Kind::Appends { Bug::BulkStoredBeforeUpload } else { Bug::StoredBeforeUpload };
-        match mirror.upload(&self.object.name, &self.bytes) {
+        match replicated_state.upload(&self.object.name, &self.bytes) {
             Ok(()) => {}
             Err(_) if is_in(bug) => {}
             Err(error) => return Err(io::Error::other(error)),
@@ -213,8 +213,8 @@ impl Pack {
         for ((replicated, truncations), piece) in self.files.iter().zip(self.pieces) {
             let _changing = replicated.changing.lock();
             let file = replicated.number;
-            let wall_ms = mirror.now().wall_ms;
-            let mut state = mirror.state.lock();
+            let wall_ms = replicated_state.now().wall_ms;
+            let mut state = replicated_state.state.lock();
             if replicated.content.lock().truncations != *truncations || state.directory.file(file).is_none() {
                 continue;
             }
@@ -236,7 +236,7 @@ impl Writer {
     pub fn append_stand_ins(&self, paths: &[String], length: u32) -> io::Result<String> {
         let object = self.open_name();
         let object_bytes = paths.iter().map(|_| length).sum();
-        let mut state = self.mirror.state.lock();
+        let mut state = self.replicated_state.state.lock();
         for (index, path) in (0..).zip(paths) {
             let replicated = Arc::clone(state.directory.find(path)?);
             let piece = Piece {
@@ -249,12 +249,12 @@ impl Writer {
             };
             state.send(Entry::Stored { file: replicated.number, used: piece.range(), piece })?;
         }
-        Ok(self.mirror.bucket.data_name(&object.name))
+        Ok(self.replicated_state.bucket.data_name(&object.name))
     }
 
     /// Returns the segments that have unsent bytes.
     pub fn bulk_files(&self) -> Vec<FileNumber> {
-        let state = self.mirror.state.lock();
+        let state = self.replicated_state.state.lock();
         let segments = state.directory.dirs().values().flat_map(crate::cache::view::segments);
         let mut files: Vec<FileNumber> = segments.map(|(_, replicated)| replicated.number).collect();
         drop(state);

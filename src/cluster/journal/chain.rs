@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use oncelog_engine::known_bugs::{Bug, is_in};
 
 use crate::services::backend::{Halt, Position, Row, SharedJournal, Unavailable};
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 
 /// What a copy takes in memory besides its body.
 const COPY_BYTES: usize = 160;
@@ -56,9 +56,13 @@ pub(crate) enum Resync {
 }
 
 impl Chain {
-    pub(crate) fn new(journal: Box<dyn SharedJournal>, mirror: &Mirror, confirmed: Position) -> Self {
-        let cluster_id = mirror.cluster_id().to_owned();
-        let limit_bytes = mirror.limits().copies_bytes;
+    pub(crate) fn new(
+        journal: Box<dyn SharedJournal>,
+        replicated_state: &ReplicatedState,
+        confirmed: Position,
+    ) -> Self {
+        let cluster_id = replicated_state.cluster_id().to_owned();
+        let limit_bytes = replicated_state.limits().copies_bytes;
         Self { journal, cluster_id, confirmed, copies: VecDeque::new(), copies_bytes: 0, limit_bytes, loss: Loss::None }
     }
 

@@ -20,7 +20,7 @@ use crate::journal::bulk::Pack;
 use crate::journal::format::Entry;
 use crate::journal::writer::Writer;
 use crate::state::file::ReplicatedFile;
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 
 pub struct ClusterDisk(Arc<Writer>);
 
@@ -64,28 +64,28 @@ impl ClusterDisk {
         Ok(self.file(path)?.content.lock().sent)
     }
 
-    fn mirror(&self) -> &Mirror {
-        &self.0.mirror
+    fn replicated_state(&self) -> &ReplicatedState {
+        &self.0.replicated_state
     }
 
     fn cache(&self) -> &dyn Disk {
-        &*self.mirror().cache.disk
+        &*self.replicated_state().cache.disk
     }
 
     fn place<'a>(&self, path: &'a Path) -> io::Result<Place<'a>> {
         Ok(match text(path)? {
             path if path.contains('/') => Place::File(path),
-            path if self.mirror().state.lock().directory.dirs().contains_key(path) => Place::Dir(path),
+            path if self.replicated_state().state.lock().directory.dirs().contains_key(path) => Place::Dir(path),
             _ => Place::Cache,
         })
     }
 
     fn file(&self, path: &str) -> io::Result<Arc<ReplicatedFile>> {
-        self.mirror().state.lock().directory.find(path).cloned()
+        self.replicated_state().state.lock().directory.find(path).cloned()
     }
 
     fn send(&self, entry: Entry) -> io::Result<()> {
-        self.mirror().state.lock().send(entry)
+        self.replicated_state().state.lock().send(entry)
     }
 
     fn handle(&self, replicated: Arc<ReplicatedFile>, path: &str, is_bulk: bool) -> Arc<dyn File> {
@@ -103,8 +103,8 @@ impl ClusterDisk {
             Place::Cache => return self.cache().create(path),
             Place::Dir(path) | Place::File(path) => path,
         };
-        let wall_ms = self.mirror().setup.timing.now().wall_ms;
-        let mut state = self.mirror().state.lock();
+        let wall_ms = self.replicated_state().setup.timing.now().wall_ms;
+        let mut state = self.replicated_state().state.lock();
         let file = state.directory.next_file;
         state.send(Entry::Create { file, path: path.to_owned(), wall_ms })?;
         Ok(self.handle(Arc::clone(state.directory.find(path)?), path, is_bulk))
@@ -138,12 +138,12 @@ impl Disk for ClusterDisk {
     fn uncached_bytes(&self, path: &Path, range: Range<u64>) -> u64 {
         text(path)
             .and_then(|path| self.file(path))
-            .map_or(0, |replicated| self.mirror().uncached_bytes(&replicated, &range))
+            .map_or(0, |replicated| self.replicated_state().uncached_bytes(&replicated, &range))
     }
 
     fn prefetch(&self, path: &Path, range: Range<u64>) {
         if let Ok(replicated) = text(path).and_then(|path| self.file(path)) {
-            self.mirror().prefetch(&replicated, &range, Priority::Urgent);
+            self.replicated_state().prefetch(&replicated, &range, Priority::Urgent);
         }
     }
 
@@ -200,12 +200,12 @@ impl Disk for ClusterDisk {
     fn list(&self, path: &Path) -> io::Result<Vec<String>> {
         let dir = text(path)?;
         if !dir.is_empty() {
-            let state = self.mirror().state.lock();
+            let state = self.replicated_state().state.lock();
             return Ok(state.directory.dirs().get(dir).ok_or(ErrorKind::NotFound)?.keys().cloned().collect());
         }
         let mut names = self.cache().list(path)?;
         names.retain(|name| name != CHUNKS);
-        names.extend(self.mirror().state.lock().directory.dirs().keys().cloned());
+        names.extend(self.replicated_state().state.lock().directory.dirs().keys().cloned());
         names.sort();
         Ok(names)
     }
@@ -224,23 +224,23 @@ impl Disk for ClusterDisk {
 
     /// Records are refused when the journal nears its limit, or the cache is full of bytes that the bucket lacks.
     fn free_bytes(&self) -> io::Result<u64> {
-        let limits = self.mirror().setup.limits;
-        let kept = self.mirror().counters.kept_bytes.load(Ordering::Relaxed);
+        let limits = self.replicated_state().setup.limits;
+        let kept = self.replicated_state().counters.kept_bytes.load(Ordering::Relaxed);
         Ok(limits.journal_bytes.saturating_sub(self.0.journal_bytes()).min(limits.cache_bytes.saturating_sub(kept)))
     }
 
     fn capacity_bytes(&self) -> io::Result<u64> {
-        Ok(self.mirror().setup.limits.journal_bytes)
+        Ok(self.replicated_state().setup.limits.journal_bytes)
     }
 }
 
 impl Handle {
-    fn mirror(&self) -> &Mirror {
-        &self.writer.mirror
+    fn replicated_state(&self) -> &ReplicatedState {
+        &self.writer.replicated_state
     }
 
     fn queued_bytes(&self) -> usize {
-        self.mirror().state.lock().queue.bytes
+        self.replicated_state().state.lock().queue.bytes
     }
 
     /// How many of the bytes below `end` are not sent.
@@ -258,11 +258,15 @@ impl Handle {
             return Ok(false);
         }
         let file = self.replicated.number;
-        let length = if self.sending == Sending::Whole { unsent } else { unsent.min(self.mirror().sizes().part_bytes) };
+        let length = if self.sending == Sending::Whole {
+            unsent
+        } else {
+            unsent.min(self.replicated_state().sizes().part_bytes)
+        };
         let mut bytes = vec![0; as_usize(length)];
-        self.mirror().read(&self.replicated, &mut bytes, at)?;
-        let wall_ms = self.mirror().setup.timing.now().wall_ms;
-        let mut state = self.mirror().state.lock();
+        self.replicated_state().read(&self.replicated, &mut bytes, at)?;
+        let wall_ms = self.replicated_state().setup.timing.now().wall_ms;
+        let mut state = self.replicated_state().state.lock();
         if state.directory.file(file).is_none() {
             return Ok(false);
         }
@@ -272,27 +276,27 @@ impl Handle {
 
 impl File for Handle {
     fn write_at(&self, parts: &[IoSlice<'_>], pos: u64) -> io::Result<()> {
-        self.replicated.append(&self.mirror().cache, parts, pos)
+        self.replicated.append(&self.replicated_state().cache, parts, pos)
     }
 
     fn read_at(&self, buf: &mut [u8], pos: u64) -> io::Result<usize> {
-        self.mirror().read_at(&self.replicated, buf, pos)
+        self.replicated_state().read_at(&self.replicated, buf, pos)
     }
 
     fn read_at_nowait(&self, buf: &mut [u8], pos: u64) -> io::Result<Option<usize>> {
-        self.mirror().read_at_nowait(&self.replicated, buf, pos)
+        self.replicated_state().read_at_nowait(&self.replicated, buf, pos)
     }
 
     fn supports_nowait(&self) -> bool {
-        self.mirror().cache.probe.supports_nowait()
+        self.replicated_state().cache.probe.supports_nowait()
     }
 
     fn send_to(&self, socket: BorrowedFd<'_>, pos: u64, len: usize) -> io::Result<usize> {
-        self.mirror().send_to(&self.replicated, socket, pos, len)
+        self.replicated_state().send_to(&self.replicated, socket, pos, len)
     }
 
     fn device_reads(&self) -> Option<u64> {
-        self.mirror().cache.probe.device_reads()
+        self.replicated_state().cache.probe.device_reads()
     }
 
     fn size(&self) -> io::Result<u64> {
@@ -305,7 +309,7 @@ impl File for Handle {
         if length > self.replicated.size() {
             return Err(ErrorKind::Unsupported.into());
         }
-        let mut state = self.mirror().state.lock();
+        let mut state = self.replicated_state().state.lock();
         let sent = self.replicated.content.lock().sent;
         if length < sent {
             state.send(Entry::Truncate { file, length })?;
@@ -317,12 +321,12 @@ impl File for Handle {
     /// Waits for the database only while the queue is longer than a frame.
     fn sync_data(&self) -> io::Result<()> {
         let end = self.replicated.size();
-        while self.sending == Sending::Bulk && self.unsent(end) > self.mirror().sizes().part_bytes {
+        while self.sending == Sending::Bulk && self.unsent(end) > self.replicated_state().sizes().part_bytes {
             let Some(pack) = Pack::of_rewritten(&self.writer, self.replicated.number)? else { return Ok(()) };
             pack.upload()?;
         }
         while self.unsent(end) > 0 {
-            if self.queued_bytes() > self.mirror().sizes().frame_bytes {
+            if self.queued_bytes() > self.replicated_state().sizes().frame_bytes {
                 self.writer.confirm().map_err(|error| as_io(&error))?;
             }
             if !self.send_part(end)? {
@@ -333,7 +337,7 @@ impl File for Handle {
     }
 
     fn send(&self, end: u64) -> io::Result<bool> {
-        let has_room = self.queued_bytes() <= 2 * self.mirror().sizes().frame_bytes;
+        let has_room = self.queued_bytes() <= 2 * self.replicated_state().sizes().frame_bytes;
         while has_room && self.send_part(end)? {}
         Ok(has_room)
     }

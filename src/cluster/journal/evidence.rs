@@ -14,7 +14,7 @@ use crate::journal::writer::Writer;
 use crate::restore::heartbeat_objects::HeartbeatObject;
 use crate::services::backend::{Bounds, Halt, Position, SharedJournal, Unavailable};
 use crate::services::bucket::Bucket;
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 
 /// Brokers, commands and the alert `OncelogClusterDatabaseBehind` all begin with these words.
 pub const BEHIND: &str = "the database is behind the bucket, and lacks commits that were acknowledged";
@@ -140,7 +140,7 @@ impl Evidence {
     }
 }
 
-impl Mirror {
+impl ReplicatedState {
     pub fn read_evidence(&self) -> Result<Evidence, StoreError> {
         let known = self.last_checkpoint_at();
         let evidence = Evidence::read_on(&self.bucket, self.setup.cache.sizes().threads)?;
@@ -152,7 +152,11 @@ impl Writer {
     /// Returns the evidence, unless this leader has compared it with its journal. It must have done so before it gives a sign
     /// or takes a checkpoint, either of which would cover them up.
     pub fn uncompared_evidence(&self) -> Result<Option<Evidence>, StoreError> {
-        if self.has_compared.load(Ordering::Acquire) { Ok(None) } else { self.mirror.read_evidence().map(Some) }
+        if self.has_compared.load(Ordering::Acquire) {
+            Ok(None)
+        } else {
+            self.replicated_state.read_evidence().map(Some)
+        }
     }
 
     /// Evidence that this leader's journal does not lead to means that the database went back, or that a copy of it uses this

@@ -20,14 +20,14 @@ use crate::members::settings::Strictness;
 use crate::members::{Condition, announce};
 use crate::services::backend::{Halt, Position, Roster, Row, SharedJournal, Timeline, Unavailable};
 use crate::services::bucket::Bucket;
-use crate::state::mirror::Mirror;
 use crate::state::notes::{NO_STANDBY, timeline_noted_by};
+use crate::state::replicated_state::ReplicatedState;
 
 /// Every method fails with `Busy` while a back end is away, and can then be called again. After any other error the process
 /// must restart.
 #[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub struct Follower {
-    mirror: Arc<Mirror>,
+    replicated_state: Arc<ReplicatedState>,
     chain: Chain,
     /// The frames that were read and may be unconfirmed.
     unapplied: VecDeque<(Position, Frame)>,
@@ -129,31 +129,31 @@ impl Follower {
                 return Ok(None);
             }
             let is_vacant = manifest.checkpoints.last().is_none_or(|own| own.is_root);
-            Ok(Some((start, is_vacant, Mirror::load(setup.clone(), bucket.clone(), Some(manifest))?)))
+            Ok(Some((start, is_vacant, ReplicatedState::load(setup.clone(), bucket.clone(), Some(manifest))?)))
         };
-        let (start, is_vacant, mirror) = match bucket.newest_whole(&positions, load) {
+        let (start, is_vacant, replicated_state) = match bucket.newest_whole(&positions, load) {
             Ok(Some(Some(loaded))) => loaded,
-            Ok(None) => (Position::default(), true, Mirror::load(setup.clone(), bucket, None)?),
+            Ok(None) => (Position::default(), true, ReplicatedState::load(setup.clone(), bucket, None)?),
             Ok(Some(None)) | Err(StoreError::Damaged(_)) if bucket.faulty.count_unreadable() > 0 => {
                 return Err(StoreError::Busy(bucket.faulty.sentences().join("; ")).into());
             }
             Ok(Some(None)) | Err(StoreError::Damaged(_)) => return Err(damaged()),
             Err(error) => return Err(error.into()),
         };
-        if start != at && mirror.counts().unreadable_objects == 0 {
-            mirror.counters.lost_pieces.fetch_add(1, Ordering::Relaxed);
+        if start != at && replicated_state.counts().unreadable_objects == 0 {
+            replicated_state.counters.lost_pieces.fetch_add(1, Ordering::Relaxed);
             tracing::warn!(
                 damaged = at.number,
                 "an object of the newest checkpoint is lost, so an earlier one is used"
             );
         }
-        let chain = Chain::new(journal, &mirror, start);
-        let mirror = Arc::new(mirror);
-        mirror.witness.lock().has_seen_checkpoint = newest.is_some();
+        let chain = Chain::new(journal, &replicated_state, start);
+        let replicated_state = Arc::new(replicated_state);
+        replicated_state.witness.lock().has_seen_checkpoint = newest.is_some();
         let unapplied = VecDeque::new();
         let step = Step::Read;
         Ok(Self {
-            mirror,
+            replicated_state,
             chain,
             unapplied,
             step,
@@ -164,8 +164,8 @@ impl Follower {
         })
     }
 
-    pub fn mirror(&self) -> &Arc<Mirror> {
-        &self.mirror
+    pub fn replicated_state(&self) -> &Arc<ReplicatedState> {
+        &self.replicated_state
     }
 
     /// The last frame that is applied.
@@ -178,8 +178,8 @@ impl Follower {
     }
 
     /// Returns the state with all frames that were read, although a fail-over can still lose the last of them.
-    pub(crate) fn into_last_read(mut self) -> Result<Arc<Mirror>, StoreError> {
-        self.apply_all_read().map(|()| self.mirror)
+    pub(crate) fn into_last_read(mut self) -> Result<Arc<ReplicatedState>, StoreError> {
+        self.apply_all_read().map(|()| self.replicated_state)
     }
 
     /// Only a command may do this, because a fail-over can still lose the last frames.
@@ -200,13 +200,13 @@ impl Follower {
     /// The least that a broker must enforce in order to lead after the last frame that was read.
     pub fn strictness(&self) -> Strictness {
         let unapplied = self.unapplied.iter().flat_map(|(_, frame)| &frame.entries).map(Strictness::marked_by);
-        unapplied.filter(|_| !is_in(Bug::UnappliedStrictnessIgnored)).fold(self.mirror.strictness(), Ord::max)
+        unapplied.filter(|_| !is_in(Bug::UnappliedStrictnessIgnored)).fold(self.replicated_state.strictness(), Ord::max)
     }
 
     /// The timeline that the journal notes after the last frame that was read. Earlier releases note none.
     pub fn noted_timeline(&self) -> Option<Timeline> {
         let mut unapplied = self.unapplied.iter().flat_map(|(_, frame)| &frame.entries).filter_map(timeline_noted_by);
-        unapplied.next_back().or_else(|| self.mirror.state.lock().directory.timeline())
+        unapplied.next_back().or_else(|| self.replicated_state.state.lock().directory.timeline())
     }
 
     /// Whether the journal notes, after the last frame that was read, that no standby is synchronous.
@@ -218,7 +218,7 @@ impl Follower {
                 return matches!(entry, Entry::CreateDir(_));
             }
         }
-        self.mirror.state.lock().directory.dirs().contains_key(NO_STANDBY)
+        self.replicated_state.state.lock().directory.dirs().contains_key(NO_STANDBY)
     }
 
     /// Whether [`claim`](Self::claim) must be called again, and not [`poll`](Self::poll).
@@ -227,12 +227,12 @@ impl Follower {
     }
 
     pub fn announce(&mut self, condition: Condition) -> Result<Roster, Unavailable> {
-        announce(&mut *self.chain.journal, &self.mirror.setup, false, self.chain.confirmed.number, condition)
+        announce(&mut *self.chain.journal, &self.replicated_state.setup, false, self.chain.confirmed.number, condition)
     }
 
     /// Withdraws the row of this process, or of an earlier one with its node id.
     pub fn withdraw(&mut self, writer: i64) -> Result<(), Unavailable> {
-        self.chain.journal.withdraw(self.mirror.setup.node, writer)
+        self.chain.journal.withdraw(self.replicated_state.setup.node, writer)
     }
 
     /// Asks for the number of the journal's last frame. An empty read does not show it, because a table may be trimmed.
@@ -251,7 +251,8 @@ impl Follower {
 
     /// Returns the credentials and ACLs at first, and whenever an applied frame may have changed them.
     pub fn new_rules(&mut self) -> Result<Option<ClientRules>, StoreError> {
-        let rules = self.has_new_rules.then(|| self.mirror.with_replica(Replica::client_rules)).transpose()?;
+        let rules =
+            self.has_new_rules.then(|| self.replicated_state.with_replica(Replica::client_rules)).transpose()?;
         self.has_new_rules = false;
         Ok(rules)
     }
@@ -270,7 +271,7 @@ impl Follower {
         let mut polled = Polled::default();
         for row in self.chain.journal.read(self.chain.end())? {
             let end = self.chain.end();
-            let frame = Frame::decode(&row, self.mirror.setup.format)?;
+            let frame = Frame::decode(&row, self.replicated_state.setup.format)?;
             if (row.at.number, frame.predecessor) != (end.number + 1, end.writer) {
                 return Err(StoreError::Busy("the journal does not continue where this broker has read".to_owned()));
             }
@@ -284,17 +285,18 @@ impl Follower {
             self.apply_up_to(confirmed)?;
         }
         self.step = Step::Read;
-        self.mirror.tidy().map(|()| polled)
+        self.replicated_state.tidy().map(|()| polled)
     }
 
     fn apply_up_to(&mut self, number: i64) -> Result<(), StoreError> {
         while let Some((at, frame)) = self.unapplied.pop_front_if(|(at, _)| at.number <= number) {
-            frame.entries.iter().try_for_each(|entry| self.mirror.follow(entry))?;
+            frame.entries.iter().try_for_each(|entry| self.replicated_state.follow(entry))?;
             self.has_new_rules |= frame.entries.iter().any(|it| matches!(it, Entry::Rows(rows) if changes_rules(rows)));
             let commits =
                 frame.entries.iter().filter_map(|it| if let Entry::Rows(rows) = it { Some(rows) } else { None });
             if commits.clone().any(|rows| deletes_topic(rows)) && !is_in(Bug::DeletionLostInTakeOver) {
-                self.mirror.state.lock().last_deletion = Some(Deletion { frame: at.number, wall_ms: frame.wall_ms });
+                self.replicated_state.state.lock().last_deletion =
+                    Some(Deletion { frame: at.number, wall_ms: frame.wall_ms });
             }
             self.catalog_change = commits.map(|rows| catalog_change(rows)).fold(self.catalog_change, Ord::max);
             self.chain.confirmed = self.chain.confirmed.max(at);
@@ -304,9 +306,9 @@ impl Follower {
 
     /// Returns whether the journal ends with the last frame that this follower has read or formed.
     fn resync(&mut self) -> Result<bool, StoreError> {
-        match self.chain.resync(self.mirror.now().mono_ms)? {
+        match self.chain.resync(self.replicated_state.now().mono_ms)? {
             Resync::Continues { resent } => {
-                self.mirror.counters.resent_frames.fetch_add(resent, Ordering::Relaxed);
+                self.replicated_state.counters.resent_frames.fetch_add(resent, Ordering::Relaxed);
                 Ok(true)
             }
             Resync::Overtaken => {
@@ -328,7 +330,7 @@ impl Follower {
         match self.try_claim() {
             Ok(Some(claim)) => {
                 self.apply_up_to(i64::MAX)?;
-                Ok(Claimed::Won(Writer::new(self.mirror, self.chain, claim)))
+                Ok(Claimed::Won(Writer::new(self.replicated_state, self.chain, claim)))
             }
             Ok(None) => Ok(Claimed::NotYet(self, None)),
             Err(error @ StoreError::Busy(_)) => Ok(Claimed::NotYet(self, Some(error))),
@@ -341,14 +343,15 @@ impl Follower {
         if self.step != Step::Read && !self.resync()? {
             return Ok(None);
         }
-        let setup = &self.mirror.setup;
+        let setup = &self.replicated_state.setup;
         let end = self.chain.end();
         let at = Position { number: end.number + 1, writer: setup.writer, lap: end.lap };
         let wall_ms = setup.timing.now().wall_ms;
         let confirmed = self.chain.confirmed.number;
         // A newer release keeps the cluster's format, so that the one before it can still take over.
         let claimed = self.unapplied.iter().rev().find_map(|(_, frame)| frame.claimed_format());
-        let format = if is_in(Bug::ClaimInOwnFormat) { setup.format } else { claimed.unwrap_or(self.mirror.format()) };
+        let format =
+            if is_in(Bug::ClaimInOwnFormat) { setup.format } else { claimed.unwrap_or(self.replicated_state.format()) };
         // A claim that was found in the journal is confirmed by one more frame.
         let (claim, entries) = match self.step {
             Step::Claim(claim) => (claim, Vec::new()),
@@ -365,9 +368,9 @@ impl Follower {
     /// A young journal alone has the whole state. A leader with another bucket would trim it, and lose what is in this one.
     fn check_bucket(&self) -> Result<(), StoreError> {
         let mut unapplied = self.unapplied.iter().flat_map(|(_, frame)| &frame.entries);
-        let has_checkpoint =
-            self.mirror.counts().last_checkpoint.is_some() || unapplied.any(|it| matches!(it, Entry::Checkpoints(_)));
-        if has_checkpoint && !self.mirror.recognize_bucket()? {
+        let has_checkpoint = self.replicated_state.counts().last_checkpoint.is_some()
+            || unapplied.any(|it| matches!(it, Entry::Checkpoints(_)));
+        if has_checkpoint && !self.replicated_state.recognize_bucket()? {
             return Err(StoreError::Busy(WRONG_BUCKET.to_owned()));
         }
         Ok(())

@@ -20,19 +20,19 @@ pub struct ClusterRows {
 impl ClusterRows {
     /// Reads all rows, and sends the commit that begins this leader's incarnation.
     pub fn open(writer: &Arc<Writer>) -> Result<(Self, LoadedRows, Incarnations), StoreError> {
-        let mirror = &writer.mirror;
+        let replicated_state = &writer.replicated_state;
         let mut store = Self { writer: Arc::clone(writer), written: 0, before_deletion_wall_ms: None };
-        let wall_ms = mirror.setup.timing.now().wall_ms;
+        let wall_ms = replicated_state.setup.timing.now().wall_ms;
         let Startup { rows, starts, commit } =
-            mirror.with_replica(|replica| replica.startup(mirror.cluster_id(), wall_ms))?;
+            replicated_state.with_replica(|replica| replica.startup(replicated_state.cluster_id(), wall_ms))?;
         store.send(commit, false)?;
         Ok((store, rows, starts))
     }
 
     fn send(&mut self, commit: Vec<u8>, has_rules: bool) -> Result<(), StoreError> {
         let is_deletion = deletes_topic(&commit);
-        let mut state = self.writer.mirror.state.lock();
-        if state.queue.bytes.max(state.unfolded_bytes) > self.writer.mirror.sizes().max_waiting_bytes {
+        let mut state = self.writer.replicated_state.state.lock();
+        if state.queue.bytes.max(state.unfolded_bytes) > self.writer.replicated_state.sizes().max_waiting_bytes {
             return Err(StoreError::Busy("too many commits wait for the database or for the cache's disk".to_owned()));
         }
         state.send(Entry::Rows(commit)).map_err(|error| StoreError::from_sync("a commit", &error))?;
@@ -40,7 +40,7 @@ impl ClusterRows {
             state.queue.mark_rules();
         }
         if is_deletion {
-            self.before_deletion_wall_ms = Some(state.queue.mark_deletion(self.writer.mirror.now().wall_ms));
+            self.before_deletion_wall_ms = Some(state.queue.mark_deletion(self.writer.replicated_state.now().wall_ms));
         }
         Ok(())
     }

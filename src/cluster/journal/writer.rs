@@ -23,7 +23,7 @@ use crate::journal::format::{Entry, Frame, ObjectName};
 use crate::journal::queue::{Taken, is_change};
 use crate::members::{Condition, Description, announce, stopped_row};
 use crate::services::backend::{Outage, Position, Roster, Row, SharedJournal, Unavailable};
-use crate::state::mirror::{Mirror, State};
+use crate::state::replicated_state::{ReplicatedState, State};
 
 const LONGEST_PAUSE_MS: u64 = 250;
 pub const DEPOSED: &str = "another broker has taken over";
@@ -39,9 +39,9 @@ impl State {
     }
 }
 
-/// The locks are taken in the order `appender`, the mirror's state.
+/// The locks are taken in the order `appender`, `ReplicatedState::state`.
 pub struct Writer {
-    pub(crate) mirror: Arc<Mirror>,
+    pub(crate) replicated_state: Arc<ReplicatedState>,
     /// Held during an append, so that one is in flight at a time.
     appender: Mutex<Appender>,
     /// The connection for all calls that must not delay an append.
@@ -129,12 +129,12 @@ impl Drop for OpenName {
 
 impl Writer {
     /// `chain` ends with this process's confirmed claim.
-    pub(crate) fn new(mirror: Arc<Mirror>, chain: Chain, claim: i64) -> Arc<Self> {
-        let setup = &mirror.setup;
+    pub(crate) fn new(replicated_state: Arc<ReplicatedState>, chain: Chain, claim: i64) -> Arc<Self> {
+        let setup = &replicated_state.setup;
         let at = chain.confirmed;
         let appender = Appender {
             chain,
-            format: mirror.format(),
+            format: replicated_state.format(),
             formed: Counted::default(),
             confirmed: Counted::default(),
             failures: 0,
@@ -142,7 +142,7 @@ impl Writer {
             trimmed: None,
             last_cut: at,
         };
-        mirror.state.lock().unconfirmed.confirm(0, at, setup.timing.now().wall_ms);
+        replicated_state.state.lock().unconfirmed.confirm(0, at, setup.timing.now().wall_ms);
         let names = Names { next: ObjectName { claim, counter: 0, writer: setup.writer }, open: SortedSet::new() };
         Arc::new(Self {
             appender: Mutex::new(appender),
@@ -168,12 +168,12 @@ impl Writer {
             outage: Mutex::new(None),
             ended: OnceLock::new(),
             fate: OnceLock::new(),
-            mirror,
+            replicated_state,
         })
     }
 
-    pub fn mirror(&self) -> &Arc<Mirror> {
-        &self.mirror
+    pub fn replicated_state(&self) -> &Arc<ReplicatedState> {
+        &self.replicated_state
     }
 
     /// Returns when all entries that were queued at the call are confirmed, and a frame that was formed after it. A
@@ -182,7 +182,7 @@ impl Writer {
     /// # Errors
     /// `Deposed` or `Broken`, if this process no longer leads or its cache has failed.
     pub fn confirm(&self) -> Result<(), StoreError> {
-        let state = self.mirror.state.lock();
+        let state = self.replicated_state.state.lock();
         let entries = state.queue.pushed;
         let frames = state.queue.frames;
         drop(state);
@@ -195,42 +195,47 @@ impl Writer {
             }
             // A command has somebody who waits for it, and who can correct the cause.
             if let Err(Unavailable { why, outage: Outage::Lasting }) = &attempt
-                && self.mirror.setup.contact.is_none()
+                && self.replicated_state.setup.contact.is_none()
             {
                 self.end(why);
             }
             appender.failures = if attempt.is_ok() { 0 } else { appender.failures.saturating_add(1) };
             if appender.failures > 1 {
-                self.mirror.setup.timing.pause((u64::from(appender.failures) * 10).min(LONGEST_PAUSE_MS));
+                self.replicated_state.setup.timing.pause((u64::from(appender.failures) * 10).min(LONGEST_PAUSE_MS));
             }
         }
         Ok(())
     }
 
     fn attempt(&self, appender: &mut Appender) -> Result<(), Unavailable> {
-        let began_mono_ms = self.mirror.setup.timing.now().mono_ms;
+        let began_mono_ms = self.replicated_state.setup.timing.now().mono_ms;
         if appender.failures > 0 && self.resync(appender)? {
             return Ok(());
         }
         let row = self.form(appender);
         let bytes = row.body.len() as u64;
-        if bytes > 2 * self.mirror.sizes().frame_bytes as u64 {
-            let until_mono_ms = began_mono_ms.saturating_add_unsigned(bytes / self.mirror.sizes().slowest_bytes_per_ms);
+        if bytes > 2 * self.replicated_state.sizes().frame_bytes as u64 {
+            let until_mono_ms =
+                began_mono_ms.saturating_add_unsigned(bytes / self.replicated_state.sizes().slowest_bytes_per_ms);
             self.sending_until_mono_ms.store(until_mono_ms, Ordering::Relaxed);
         }
         if !appender.chain.append(row)? {
             return Err(Unavailable::new("the journal does not end with this broker's last frame".to_owned()));
         }
         self.sending_until_mono_ms.store(i64::MIN, Ordering::Relaxed);
-        if bytes >= self.mirror.sizes().frame_bytes as u64 / 2 {
-            self.meter.lock().measure(bytes, began_mono_ms, self.mirror.now().mono_ms);
+        if bytes >= self.replicated_state.sizes().frame_bytes as u64 / 2 {
+            self.meter.lock().measure(bytes, began_mono_ms, self.replicated_state.now().mono_ms);
         }
         if appender.confirmed.entries < appender.formed.entries {
             self.filled_frame.store(appender.chain.confirmed.number, Ordering::Relaxed);
         }
         appender.confirmed = appender.formed;
-        let Now { mono_ms, wall_ms } = self.mirror.now();
-        self.mirror.state.lock().unconfirmed.confirm(appender.confirmed.entries, appender.chain.confirmed, wall_ms);
+        let Now { mono_ms, wall_ms } = self.replicated_state.now();
+        self.replicated_state.state.lock().unconfirmed.confirm(
+            appender.confirmed.entries,
+            appender.chain.confirmed,
+            wall_ms,
+        );
         self.confirmed.store(appender.chain.confirmed.number, Ordering::Relaxed);
         self.renewed_mono_ms.store(began_mono_ms, Ordering::Relaxed);
         self.confirmed_mono_ms.store(mono_ms, Ordering::Relaxed);
@@ -242,13 +247,13 @@ impl Writer {
     /// Returns whether the attempt is over.
     fn resync(&self, appender: &mut Appender) -> Result<bool, Unavailable> {
         appender.resyncs += 1;
-        match appender.chain.resync(self.mirror.now().mono_ms)? {
+        match appender.chain.resync(self.replicated_state.now().mono_ms)? {
             Resync::Continues { .. } if is_in(Bug::FoundFrameConfirmed) => {
                 appender.confirmed = appender.formed;
                 appender.chain.confirmed = appender.chain.end();
             }
             Resync::Continues { resent } => {
-                self.mirror.counters.resent_frames.fetch_add(resent, Ordering::Relaxed);
+                self.replicated_state.counters.resent_frames.fetch_add(resent, Ordering::Relaxed);
                 return Ok(false);
             }
             Resync::Overtaken | Resync::Trimmed => {
@@ -261,9 +266,9 @@ impl Writer {
 
     /// A frame's bytes are fixed from here on. After a failure it is empty, so that unconfirmed frames cannot pile up.
     fn form(&self, appender: &mut Appender) -> Row {
-        let setup = &self.mirror.setup;
+        let setup = &self.replicated_state.setup;
         let end = appender.chain.end();
-        let mut state = self.mirror.state.lock();
+        let mut state = self.replicated_state.state.lock();
         let queue = &mut state.queue;
         let Taken { entries, begins_with_deletion, ends_at_cut } =
             if appender.failures == 0 { queue.take(setup.sizes.frame_bytes) } else { Taken::default() };
@@ -319,7 +324,7 @@ impl Writer {
 
     /// Confirms all entries and a last one, after which a follower takes over at once. No thread may send any more.
     pub fn resign(&self) -> Result<(), StoreError> {
-        self.mirror.state.lock().queue.push(Some(Entry::Resign));
+        self.replicated_state.state.lock().queue.push(Some(Entry::Resign));
         let confirmed = self.confirm();
         if confirmed.is_ok() {
             self.fate.get_or_init(|| Fate::HandedOn);
@@ -330,24 +335,26 @@ impl Writer {
 
     /// Removes this broker's row, once it has ended.
     pub fn withdraw(&self) -> Result<(), Unavailable> {
-        self.control.lock().withdraw(self.mirror.setup.node, self.mirror.setup.writer)
+        self.control.lock().withdraw(self.replicated_state.setup.node, self.replicated_state.setup.writer)
     }
 
     /// Returns the other members after a resignation. With a condition, it also renews this broker's row as a follower's.
     pub fn remaining_members(&self, renewal: Option<Condition>) -> Result<Vec<Description>, Unavailable> {
         let mut control = self.control.lock();
         let roster = match renewal {
-            Some(condition) => announce(&mut **control, &self.mirror.setup, false, self.position(), condition)?,
+            Some(condition) => {
+                announce(&mut **control, &self.replicated_state.setup, false, self.position(), condition)?
+            }
             None => control.announce(None, false)?,
         };
         let mut members = Description::all(&roster);
-        members.retain(|member| member.writer != self.mirror.setup.writer);
+        members.retain(|member| member.writer != self.replicated_state.setup.writer);
         Ok(members)
     }
 
     /// Keeps of a stopped broker's row only that it is registered, and since when it is gone.
     pub fn note_stopped(&self, node: i32) -> Result<(), Unavailable> {
-        self.control.lock().forget(node, Some(&stopped_row(self.mirror.now().wall_ms)))
+        self.control.lock().forget(node, Some(&stopped_row(self.replicated_state.now().wall_ms)))
     }
 
     /// Removes the row of a broker, unless that runs.
@@ -357,9 +364,9 @@ impl Writer {
 
     /// Sends the claim from which on the cluster writes `format`. Releases that lack it stop there.
     pub fn raise_format(&self, format: u8) -> io::Result<()> {
-        let mut state = self.mirror.state.lock();
-        let format = format.clamp(state.format, self.mirror.setup.format);
-        state.send(Entry::Claim { node: self.mirror.setup.node, format })
+        let mut state = self.replicated_state.state.lock();
+        let format = format.clamp(state.format, self.replicated_state.setup.format);
+        state.send(Entry::Claim { node: self.replicated_state.setup.node, format })
     }
 
     /// Makes every [`confirm`](Self::confirm) fail from now on, also one that is retrying.
@@ -389,7 +396,7 @@ impl Writer {
 
     /// Fails if the process must restart.
     pub fn check(&self) -> Result<(), StoreError> {
-        self.ended.get().map_or_else(|| self.mirror.cache.check(), |error| Err(error.clone()))
+        self.ended.get().map_or_else(|| self.replicated_state.cache.check(), |error| Err(error.clone()))
     }
 
     /// Renews this broker's row and measures the journal. If the cluster is halted, this leader ends.
@@ -399,7 +406,7 @@ impl Writer {
         if let Some(error) = self.ended.get() {
             return Err(Unavailable::new(error.why().to_owned()));
         }
-        let roster = announce(&mut **control, &self.mirror.setup, true, self.position(), condition)?;
+        let roster = announce(&mut **control, &self.replicated_state.setup, true, self.position(), condition)?;
         if let Some(halt) = &roster.halted {
             self.end_with(Fate::InDoubt, StoreError::Broken(halt.advice()));
         }
@@ -454,7 +461,7 @@ impl Writer {
 
     /// The time since then.
     pub fn silent_ms(&self) -> i64 {
-        self.mirror.now().mono_ms.saturating_sub(self.renewed_mono_ms())
+        self.replicated_state.now().mono_ms.saturating_sub(self.renewed_mono_ms())
     }
 
     /// When the database last confirmed a frame. Its answer may have been delayed, so no lease can rest on this.
@@ -464,7 +471,7 @@ impl Writer {
 
     /// Whether a large entry is on its way. A follower that took over now would meet the same entry.
     pub fn is_sending(&self) -> bool {
-        self.mirror.now().mono_ms < self.sending_until_mono_ms.load(Ordering::Relaxed)
+        self.replicated_state.now().mono_ms < self.sending_until_mono_ms.load(Ordering::Relaxed)
     }
 
     /// Why the last append has failed, if it has.
@@ -489,13 +496,13 @@ impl Writer {
 
     /// A number that rises whenever a file or a row changes.
     pub fn changes(&self) -> u64 {
-        self.mirror.state.lock().queue.changes
+        self.replicated_state.state.lock().queue.changes
     }
 
     /// How many `Stored` and `Paged` entries are in no frame yet.
     #[cfg(feature = "testing")]
     pub fn queued_pieces(&self) -> usize {
-        let state = self.mirror.state.lock();
+        let state = self.replicated_state.state.lock();
         state
             .queue
             .entries
@@ -506,6 +513,6 @@ impl Writer {
 
     #[cfg(feature = "testing")]
     pub fn is_author_of(&self, manifest: &str) -> bool {
-        manifest.contains(&format!("-{:020}-", self.mirror.setup.writer))
+        manifest.contains(&format!("-{:020}-", self.replicated_state.setup.writer))
     }
 }

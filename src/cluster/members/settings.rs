@@ -7,7 +7,7 @@ use oncelog_store::names::{ACLS_ENFORCED, ACLS_STRICT};
 
 use crate::journal::format::{Entry, decode_list};
 use crate::journal::writer::Writer;
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 
 /// The keys of the values that decide what a principal may do.
 const AUTHORIZATION: &str = "acl.";
@@ -130,7 +130,7 @@ impl Settings {
     }
 }
 
-impl Mirror {
+impl ReplicatedState {
     /// The least that a broker must enforce in order to lead.
     pub fn strictness(&self) -> Strictness {
         let state = self.state.lock();
@@ -142,7 +142,7 @@ impl Mirror {
 impl Writer {
     /// Sends the entries after which the cluster is this strict.
     pub fn set_strictness(&self, strictness: Strictness) -> Result<(), StoreError> {
-        let mut state = self.mirror.state.lock();
+        let mut state = self.replicated_state.state.lock();
         for (level, name) in Strictness::MARKS {
             let entry = match (state.directory.dirs().contains_key(name), strictness >= level) {
                 (false, true) => Entry::CreateDir(name.to_owned()),

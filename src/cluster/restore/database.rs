@@ -12,7 +12,7 @@ use crate::checkpoints::tails::{Deletion, Saved, successor};
 use crate::journal::format::{Entry, Frame, Retained};
 use crate::services::backend::{Bounds, Halt, Objects, Position, Row, SharedJournal, Timeline};
 use crate::services::bucket::Bucket;
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 use crate::{FIRST_RETRY_MS, Progress, Setup};
 
 pub(super) const LEADING: &str = "a broker is leading this cluster: stop all brokers first";
@@ -200,33 +200,33 @@ impl Database {
         Ok(self.journal.halt(halt)?)
     }
 
-    /// Applies the frames after `base` and up to a time to a mirror of that checkpoint. Nothing is written to the database
+    /// Applies the frames after `base` and up to a time to a replicated state of that checkpoint. Nothing is written to the database
     /// or the bucket.
     ///
     /// # Errors
     /// `Damaged` if no broker can get there either, and another error if the fault is this machine's.
     pub(super) fn replay(
         &mut self,
-        mirror: &Mirror,
+        replicated_state: &ReplicatedState,
         base: Retained,
         until_wall_ms: i64,
         progress: &dyn Fn(Progress<'_>),
     ) -> Result<Reached, StoreError> {
-        let reached = self.apply_frames(mirror, base, until_wall_ms, progress);
-        match reached.and_then(|reached| mirror.with_replica(Replica::verify).map(|()| reached)) {
-            Err(StoreError::Broken(why)) if mirror.has_met_a_bad_entry() => Err(StoreError::damaged(why)),
+        let reached = self.apply_frames(replicated_state, base, until_wall_ms, progress);
+        match reached.and_then(|reached| replicated_state.with_replica(Replica::verify).map(|()| reached)) {
+            Err(StoreError::Broken(why)) if replicated_state.has_met_a_bad_entry() => Err(StoreError::damaged(why)),
             reached => reached,
         }
     }
 
     fn apply_frames(
         &mut self,
-        mirror: &Mirror,
+        replicated_state: &ReplicatedState,
         base: Retained,
         until_wall_ms: i64,
         progress: &dyn Fn(Progress<'_>),
     ) -> Result<Reached, StoreError> {
-        let mut replay = Replay::new(mirror, &mirror.bucket, base);
+        let mut replay = Replay::new(replicated_state, &replicated_state.bucket, base);
         let mut end = base.at;
         let mut wall_ms = base.wall_ms;
         let mut last_deletion = None;
@@ -253,9 +253,9 @@ impl Database {
                 let why = format!("no frame of the database's journal continues frame {}", end.number);
                 return Err(StoreError::damaged(why));
             }
-            mirror.tidy()?;
+            replicated_state.tidy()?;
         }
-        Ok(Reached { wall_ms, gap_wall_ms: replay.gap_wall_ms, last_deletion, format: mirror.format() })
+        Ok(Reached { wall_ms, gap_wall_ms: replay.gap_wall_ms, last_deletion, format: replicated_state.format() })
     }
 
     /// Saves the state before a deletion, unless the last leader has.

@@ -32,16 +32,16 @@ pub struct EmergencySnapshot {
 impl EmergencySnapshot {
     /// Holds all that the bucket lacks of the confirmed state.
     pub fn begin(writer: &Writer) -> Result<Self, StoreError> {
-        let mirror = &writer.mirror;
-        let mut replica = mirror.replica.lock();
-        let mut state = mirror.state.lock();
+        let replicated_state = &writer.replicated_state;
+        let mut replica = replicated_state.replica.lock();
+        let mut state = replicated_state.state.lock();
         let commits = state.take_confirmed_commits();
         let mut confirmed = state.confirmed();
         let next_file = state.directory.next_file;
         drop(state);
         replica.apply(&commits)?;
         replica.verify()?;
-        let mut objects = copy_meta(mirror).map_err(unreadable)?;
+        let mut objects = copy_meta(replicated_state).map_err(unreadable)?;
         drop(replica);
 
         let own = Retained { at: confirmed.at, wall_ms: confirmed.wall_ms, floor: writer.floor(), is_root: false };
@@ -53,11 +53,11 @@ impl EmergencySnapshot {
                 let path = format!("{dir}/{name}");
                 let content = confirmed.files.remove(&number);
                 let content = content.ok_or_else(|| StoreError::Broken(format!("the confirmed {path} is unknown")))?;
-                parts.extend(list_file(&mut manifest, path, number, &content, mirror.sizes())?);
+                parts.extend(list_file(&mut manifest, path, number, &content, replicated_state.sizes())?);
             }
             manifest.dirs.push(dir);
         }
-        objects.extend(into_objects(parts, |part| length(&part.range), mirror.sizes()));
+        objects.extend(into_objects(parts, |part| length(&part.range), replicated_state.sizes()));
         Ok(Self { own, manifest, objects })
     }
 
@@ -70,14 +70,17 @@ impl EmergencySnapshot {
     /// step can be repeated.
     pub fn step(&mut self, writer: &Writer) -> Result<bool, StoreError> {
         if self.objects.is_empty() {
-            writer.mirror.witnessed(&|| writer.mirror.bucket.put_rescue(self.own.at, &self.manifest))?;
-            writer.mirror.counters.rescue_wall_ms.store(self.own.wall_ms, Ordering::Relaxed);
+            writer
+                .replicated_state
+                .witnessed(&|| writer.replicated_state.bucket.put_rescue(self.own.at, &self.manifest))?;
+            writer.replicated_state.counters.rescue_wall_ms.store(self.own.wall_ms, Ordering::Relaxed);
             return Ok(true);
         }
-        let next = self.objects.split_off(self.objects.len().saturating_sub(writer.mirror.sizes().uploads));
+        let next = self.objects.split_off(self.objects.len().saturating_sub(writer.replicated_state.sizes().uploads));
         let mut outcome = Ok(false);
-        for (uploaded, parts) in
-            writer.mirror.in_parallel(next, |parts| (upload(&writer.mirror, writer.open_name().name, &parts), parts))
+        for (uploaded, parts) in writer
+            .replicated_state
+            .in_parallel(next, |parts| (upload(&writer.replicated_state, writer.open_name().name, &parts), parts))
         {
             match uploaded {
                 Ok(pieces) => pieces.into_iter().for_each(|(file, piece)| self.manifest.put(file, piece)),

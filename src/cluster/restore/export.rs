@@ -23,7 +23,7 @@ use crate::restore::refused;
 use crate::services::backend::Halt;
 use crate::services::bucket::Bucket;
 use crate::state::file::{ReplicatedFile, Source, read_held};
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 use crate::state::spans::{Span, Spans, length};
 use crate::{Progress, Setup};
 
@@ -48,15 +48,15 @@ pub fn export(
     to: &dyn Disk,
     progress: &dyn Fn(Progress<'_>),
 ) -> Result<Exported, StoreError> {
-    let (mirror, wall_ms) = match at_wall_ms {
+    let (replicated_state, wall_ms) = match at_wall_ms {
         Some(at_wall_ms) => at_checkpoint(setup, at_wall_ms)?,
         None => at_present(setup, progress)?,
     };
-    mirror.with_replica(Replica::verify)?;
+    replicated_state.with_replica(Replica::verify)?;
     let unwritten = |error| StoreError::from_write("the export", &error);
     copy_meta(setup, to).map_err(unwritten)?;
 
-    let state = mirror.state.lock();
+    let state = replicated_state.state.lock();
     let mut files = Vec::new();
     for (dir, names) in state
         .directory
@@ -74,8 +74,8 @@ pub fn export(
     let mut copy_next = |next: &mut Vec<Part>| {
         progress(Progress::Bytes { doing: "downloading", done, total });
         done += next.iter().map(|part| length(&part.range)).sum::<u64>();
-        mirror
-            .in_parallel(std::mem::take(next), |part| part.copy(&mirror.bucket))
+        replicated_state
+            .in_parallel(std::mem::take(next), |part| part.copy(&replicated_state.bucket))
             .into_iter()
             .collect::<Result<(), _>>()
     };
@@ -83,7 +83,7 @@ pub fn export(
         let file = to.create(Path::new(path)).map_err(unwritten)?;
         let mut at = 0;
         while let Some(part) =
-            Part::at(&mirror, replicated, at, &file).map_err(|error| StoreError::from_read(path, &error))?
+            Part::at(&replicated_state, replicated, at, &file).map_err(|error| StoreError::from_read(path, &error))?
         {
             at = part.range.end;
             next.push(part);
@@ -96,17 +96,17 @@ pub fn export(
     copy_next(&mut next)?;
     progress(Progress::Bytes { doing: "downloading", done: total, total });
     let paths = std::iter::once(META.to_owned()).chain(files.into_iter().map(|(path, _)| path)).collect();
-    Ok(Exported { cluster_id: mirror.cluster_id().to_owned(), wall_ms, paths })
+    Ok(Exported { cluster_id: replicated_state.cluster_id().to_owned(), wall_ms, paths })
 }
 
-fn at_checkpoint(setup: &Setup, at_wall_ms: i64) -> Result<(Arc<Mirror>, i64), StoreError> {
+fn at_checkpoint(setup: &Setup, at_wall_ms: i64) -> Result<(Arc<ReplicatedState>, i64), StoreError> {
     let bucket = find_bucket(&setup.objects, None)?.used_by(setup);
     let (moment, manifest) = choose(&bucket, at_wall_ms)?;
     Ok((Arc::new(moment.load(setup, &bucket, manifest)?), moment.wall_ms))
 }
 
 /// A follower's repair would write to the database, so the first error ends this.
-fn at_present(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<(Arc<Mirror>, i64), StoreError> {
+fn at_present(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<(Arc<ReplicatedState>, i64), StoreError> {
     let mut journal = (setup.connect)();
     let Some(identity) = journal.identity()? else {
         return refused("the database holds no cluster: check cluster.database, or choose a checkpoint with --at");
@@ -128,7 +128,7 @@ fn at_present(setup: &Setup, progress: &dyn Fn(Progress<'_>)) -> Result<(Arc<Mir
         }
     }
     // A leader that has died may have acknowledged its last frame, which no later one shows to be confirmed.
-    follower.into_last_read().map(|mirror| (mirror, wall_ms))
+    follower.into_last_read().map(|replicated_state| (replicated_state, wall_ms))
 }
 
 fn copy_meta(setup: &Setup, to: &dyn Disk) -> io::Result<()> {
@@ -157,7 +157,12 @@ struct Part {
 }
 
 impl Part {
-    fn at(mirror: &Mirror, replicated: &ReplicatedFile, at: u64, to: &Arc<dyn File>) -> io::Result<Option<Self>> {
+    fn at(
+        replicated_state: &ReplicatedState,
+        replicated: &ReplicatedFile,
+        at: u64,
+        to: &Arc<dyn File>,
+    ) -> io::Result<Option<Self>> {
         let (end, from) = match replicated.locate(at)? {
             Source::Local(local, end) => {
                 let mut held = Spans::default();
@@ -165,7 +170,7 @@ impl Part {
                 (end, Origin::Held(held))
             }
             Source::Bucket(span, _) => {
-                let Span { range, value } = mirror.piece_at(&span, at, Priority::Sequential)?;
+                let Span { range, value } = replicated_state.piece_at(&span, at, Priority::Sequential)?;
                 (range.end, Origin::Piece(value))
             }
             Source::End => return Ok(None),

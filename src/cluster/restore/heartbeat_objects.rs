@@ -98,7 +98,7 @@ impl HeartbeatObject {
 impl Writer {
     /// Whether the bucket has a sign of a leader that came after this one.
     pub fn has_later_sign(&self) -> Result<bool, Unavailable> {
-        Ok(self.mirror.bucket.signs()?.iter().any(|name| name.claim > self.floor().claim))
+        Ok(self.replicated_state.bucket.signs()?.iter().any(|name| name.claim > self.floor().claim))
     }
 }
 
@@ -121,17 +121,24 @@ impl HeartbeatWriter {
 
     /// Puts the next sign, and then deletes the one before. Garbage collection deletes what a failure leaves.
     pub fn sign(&mut self, writer: &Writer, is_cut_off: bool) -> Result<(), Unavailable> {
-        let mirror = &writer.mirror;
+        let replicated_state = &writer.replicated_state;
         let name = ObjectName { counter: self.next_counter, ..writer.floor() };
         self.next_counter += 1;
-        let wall_ms = mirror.now().wall_ms;
-        let state = mirror.state.lock();
+        let wall_ms = replicated_state.now().wall_ms;
+        let state = replicated_state.state.lock();
         let at = state.unconfirmed.last_confirmed();
         let last_change = Some(state.queue.last_change);
         drop(state);
-        let sign = HeartbeatObject { node: mirror.setup.node, at, wall_ms, pace: self.pace, is_cut_off, last_change };
-        mirror.bucket.put_sign(name, sign.encode(name))?;
-        mirror.counters.sign_wall_ms.store(sign.wall_ms, Ordering::Relaxed);
-        mirror.bucket.delete_signs(self.last.replace(name).as_slice())
+        let sign = HeartbeatObject {
+            node: replicated_state.setup.node,
+            at,
+            wall_ms,
+            pace: self.pace,
+            is_cut_off,
+            last_change,
+        };
+        replicated_state.bucket.put_sign(name, sign.encode(name))?;
+        replicated_state.counters.sign_wall_ms.store(sign.wall_ms, Ordering::Relaxed);
+        replicated_state.bucket.delete_signs(self.last.replace(name).as_slice())
     }
 }

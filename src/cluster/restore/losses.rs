@@ -4,7 +4,7 @@ use oncelog_engine::SortedMap;
 
 use crate::cache::view::segments;
 use crate::journal::format::FileNumber;
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 
 /// The records that a partition loses.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,9 +23,9 @@ pub(super) struct Segment {
 /// The segments of each partition by name, which is in the order of their offsets.
 pub(super) type Segments = SortedMap<String, SortedMap<String, Segment>>;
 
-pub(super) fn of_mirror(mirror: &Mirror) -> Segments {
+pub(super) fn of_replicated_state(replicated_state: &ReplicatedState) -> Segments {
     let mut all = Segments::new();
-    for (dir, files) in mirror.state.lock().directory.dirs().iter() {
+    for (dir, files) in replicated_state.state.lock().directory.dirs().iter() {
         let own = segments(files)
             .map(|(name, replicated)| (name.clone(), Segment { file: replicated.number, bytes: replicated.size() }));
         all.insert(dir.clone(), own.collect());

@@ -17,8 +17,8 @@ use super::{RescueUse, RestoreRequest, refused};
 use crate::Progress;
 use crate::cache::view::View;
 use crate::services::backend::Halt;
-use crate::state::mirror::Mirror;
 use crate::state::notes::Doubt;
+use crate::state::replicated_state::ReplicatedState;
 
 /// After a week without a restore, a fail-over that was in doubt counts as one without a loss.
 const DOUBT_MS: i64 = 7 * 86_400_000;
@@ -30,9 +30,9 @@ pub(super) struct Notes {
 }
 
 /// The loss is unknown if its note cannot be read, or if an earlier release has set the mark without one.
-pub(super) fn notes_in(mirror: &Arc<Mirror>) -> Vec<LossNote> {
-    let is_marked = mirror.is_marked_restored();
-    match restored::notes(&View::for_reading(mirror, LOSS_NOTES)) {
+pub(super) fn notes_in(replicated_state: &Arc<ReplicatedState>) -> Vec<LossNote> {
+    let is_marked = replicated_state.is_marked_restored();
+    match restored::notes(&View::for_reading(replicated_state, LOSS_NOTES)) {
         Ok(notes) if !(is_marked && notes.is_empty()) => notes,
         Ok(_) | Err(_) => vec![LossNote::unknown(0)],
     }
@@ -107,10 +107,10 @@ fn add_visible_ends(
         return Ok(true);
     }
     (states.progress)(Progress::Stage("finding where the logs have ended"));
-    let mirror = states.load_for_repair(&latest.source)?;
+    let replicated_state = states.load_for_repair(&latest.source)?;
     let mut is_all_read = true;
     for dir in differing {
-        let view: Arc<dyn Disk> = Arc::new(View::for_reading(&mirror, dir));
+        let view: Arc<dyn Disk> = Arc::new(View::for_reading(&replicated_state, dir));
         match last_write(&view, Path::new(dir)) {
             Ok(last) => note.raise_end(dir.clone(), last.end),
             Err(StoreError::Damaged(_)) => is_all_read = false,

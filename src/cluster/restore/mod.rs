@@ -273,8 +273,8 @@ fn plan<'a>(
         objections.raise(why)?;
     }
     if request.force {
-        let mirror = plan.states.load_for_repair(&plan.chosen.state.source)?;
-        plan.outcome.repairs = gaps::foresee(mirror, request.chosen, progress)?;
+        let replicated_state = plan.states.load_for_repair(&plan.chosen.state.source)?;
+        plan.outcome.repairs = gaps::foresee(replicated_state, request.chosen, progress)?;
     }
     if !plan.outcome.repairs.is_empty() {
         plan.outcome.fenced = Fenced::Everybody;

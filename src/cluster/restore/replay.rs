@@ -1,4 +1,4 @@
-//! Applies the frames after a checkpoint to a command's mirror, although the bucket may lack objects that they name.
+//! Applies the frames after a checkpoint to a command's replicated state, although the bucket may lack objects that they name.
 //!
 //! A frame says where the bucket has bytes only after their upload. In a copy that lags, those objects may be absent, while
 //! earlier frames have the bytes themselves. Such an entry is left out, so the bytes stay in the cache and are uploaded
@@ -10,10 +10,10 @@ use oncelog_store::StoreError;
 
 use crate::journal::format::{Entry, Frame, ObjectName, Retained};
 use crate::services::bucket::Bucket;
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 
 pub(crate) struct Replay<'a> {
-    mirror: &'a Mirror,
+    replicated_state: &'a ReplicatedState,
     bucket: &'a Bucket,
     /// The objects that are there, from the checkpoint's floor up to `unlisted`. Frames name no earlier ones.
     present: SortedSet<ObjectName>,
@@ -24,10 +24,17 @@ pub(crate) struct Replay<'a> {
 }
 
 impl<'a> Replay<'a> {
-    /// `mirror` has the state of `base`.
-    pub(crate) fn new(mirror: &'a Mirror, bucket: &'a Bucket, base: Retained) -> Self {
+    /// `replicated_state` has the state of `base`.
+    pub(crate) fn new(replicated_state: &'a ReplicatedState, bucket: &'a Bucket, base: Retained) -> Self {
         let unlisted = Some(base.floor);
-        Self { mirror, bucket, present: SortedSet::new(), unlisted, absent: SortedSet::new(), gap_wall_ms: None }
+        Self {
+            replicated_state,
+            bucket,
+            present: SortedSet::new(),
+            unlisted,
+            absent: SortedSet::new(),
+            gap_wall_ms: None,
+        }
     }
 
     pub(crate) fn apply(&mut self, frame: &Frame) -> Result<(), StoreError> {
@@ -36,12 +43,12 @@ impl<'a> Replay<'a> {
                 && !self.has(piece.object)?
             {
                 self.absent.insert(piece.object);
-                let replicated = self.mirror.state.lock().directory.file(*file).cloned();
+                let replicated = self.replicated_state.state.lock().directory.file(*file).cloned();
                 let sent = replicated.map_or(used.end, |replicated| replicated.content.lock().sent);
                 if sent < used.end {
                     self.gap_wall_ms.get_or_insert(frame.wall_ms);
                     let used = used.start.max(sent)..used.end;
-                    self.mirror.follow(&Entry::Stored { file: *file, used, piece: *piece })?;
+                    self.replicated_state.follow(&Entry::Stored { file: *file, used, piece: *piece })?;
                 }
                 continue;
             }
@@ -51,7 +58,7 @@ impl<'a> Replay<'a> {
                     continue;
                 }
             }
-            self.mirror.follow(entry)?;
+            self.replicated_state.follow(entry)?;
         }
         Ok(())
     }

@@ -22,8 +22,8 @@ use crate::checkpoints::tails::{Moment, empty_cache};
 use crate::journal::format::{ObjectName, Retained};
 use crate::services::backend::{Position, Timeline};
 use crate::services::bucket::Bucket;
-use crate::state::mirror::Mirror;
 use crate::state::notes::Doubt;
+use crate::state::replicated_state::ReplicatedState;
 use crate::{Progress, Setup};
 
 /// Where a state is. Each is a prefix of the journal.
@@ -60,7 +60,7 @@ pub(super) struct State {
 /// The state in the cache, which has room for one.
 struct Loaded {
     source: Source,
-    mirror: Arc<Mirror>,
+    replicated_state: Arc<ReplicatedState>,
     reached: Option<Reached>,
 }
 
@@ -118,27 +118,27 @@ impl<'a> States<'a> {
         }
     }
 
-    /// Returns a mirror for the caller to change, in which an unreadable object fails only the reads of its own log.
-    pub(super) fn load_for_repair(&mut self, source: &Source) -> Result<Arc<Mirror>, StoreError> {
+    /// Returns a replicated state for the caller to change, in which an unreadable object fails only the reads of its own log.
+    pub(super) fn load_for_repair(&mut self, source: &Source) -> Result<Arc<ReplicatedState>, StoreError> {
         self.unload();
-        Ok(self.build(source, &self.survey.bucket.clone().passing_unreadable())?.mirror)
+        Ok(self.build(source, &self.survey.bucket.clone().passing_unreadable())?.replicated_state)
     }
 
     fn build(&mut self, source: &Source, bucket: &Bucket) -> Result<Loaded, StoreError> {
         empty_cache(self.setup)?;
         let manifest = self.manifest(source)?;
-        let mirror = match source {
+        let replicated_state = match source {
             Source::Saved(moment) => moment.load(self.setup, bucket, manifest)?,
             Source::Rescue(_) | Source::Journal { .. } => {
-                Mirror::load(self.setup.clone(), bucket.clone(), Some(manifest))?
+                ReplicatedState::load(self.setup.clone(), bucket.clone(), Some(manifest))?
             }
         };
         let mut reached = None;
         if let Source::Journal { base, until_wall_ms } = source {
             let Some(database) = &mut self.survey.database else { return refused("the database holds no cluster") };
-            reached = Some(database.replay(&mirror, *base, *until_wall_ms, self.progress)?);
+            reached = Some(database.replay(&replicated_state, *base, *until_wall_ms, self.progress)?);
         }
-        Ok(Loaded { source: source.clone(), mirror: Arc::new(mirror), reached })
+        Ok(Loaded { source: source.clone(), replicated_state: Arc::new(replicated_state), reached })
     }
 
     /// # Errors
@@ -147,7 +147,7 @@ impl<'a> States<'a> {
         let loaded = self.load(&source)?;
         (self.progress)(Progress::Stage("checking that the bucket has all objects"));
         let (manifest, live_bytes) = if source.has_frames() {
-            let (manifest, bytes) = outline(&loaded.mirror);
+            let (manifest, bytes) = outline(&loaded.replicated_state);
             (manifest, bytes + self.manifest(&source)?.meta_bytes())
         } else {
             let manifest = self.manifest(&source)?;
@@ -159,18 +159,18 @@ impl<'a> States<'a> {
             Source::Rescue(own) => own.wall_ms,
             Source::Journal { base, .. } => loaded.reached.map_or(base.wall_ms, |reached| reached.wall_ms),
         };
-        let timeline = loaded.mirror.state.lock().directory.timeline();
+        let timeline = loaded.replicated_state.state.lock().directory.timeline();
         let state = State {
             source,
             wall_ms,
             live_bytes,
             missing_objects: self.survey.bucket.usage_of(&manifest)?.missing,
-            segments: Arc::new(losses::of_mirror(&loaded.mirror)),
-            access: loaded.mirror.with_replica(Replica::client_rules)?.access,
-            topics: loaded.mirror.logs()?.0.topics.into(),
+            segments: Arc::new(losses::of_replicated_state(&loaded.replicated_state)),
+            access: loaded.replicated_state.with_replica(Replica::client_rules)?.access,
+            topics: loaded.replicated_state.logs()?.0.topics.into(),
             timeline,
-            notes: notes_in(&loaded.mirror).into(),
-            doubt: loaded.mirror.doubt(),
+            notes: notes_in(&loaded.replicated_state).into(),
+            doubt: loaded.replicated_state.doubt(),
             reached: loaded.reached,
         };
         self.loaded = Some(loaded);
@@ -224,10 +224,10 @@ impl<'a> States<'a> {
         if !source.has_frames() {
             return self.manifest(source);
         }
-        let Loaded { mirror, .. } = self.load(source)?;
+        let Loaded { replicated_state, .. } = self.load(source)?;
         (self.progress)(Progress::Stage("uploading the records that no checkpoint has"));
         // The frames name checkpoints that the bucket may lack.
-        mirror.state.lock().checkpoints.clear();
-        upload_state(&mirror, ObjectName { claim, counter: 0, writer: self.setup.writer })
+        replicated_state.state.lock().checkpoints.clear();
+        upload_state(&replicated_state, ObjectName { claim, counter: 0, writer: self.setup.writer })
     }
 }

@@ -10,7 +10,7 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 
 use crate::journal::format::ObjectName;
 use crate::services::backend::{Position, Unavailable};
-use crate::state::mirror::Mirror;
+use crate::state::replicated_state::ReplicatedState;
 
 #[derive(Default)]
 pub(crate) struct Witness {
@@ -29,7 +29,7 @@ fn advice(name: &str) -> String {
     )
 }
 
-impl Mirror {
+impl ReplicatedState {
     /// Returns whether the bucket is the one that this cluster writes to. Once it has shown a checkpoint, it is not asked again.
     pub fn recognize_bucket(&self) -> Result<bool, Unavailable> {
         let has_seen_checkpoint = self.witness.lock().has_seen_checkpoint;

@@ -13,7 +13,7 @@ use crate::checkpoints::lifetime::Lifetime;
 use crate::journal::format::{FileNumber, Piece, Place};
 use crate::state::spans::{Span, Spans};
 
-/// The locks are taken in the order `changing`, the mirror's state, `content`.
+/// The locks are taken in the order `changing`, `ReplicatedState::state`, `content`.
 pub(crate) struct ReplicatedFile {
     pub(crate) number: FileNumber,
     /// Held while the file is appended to, sent or truncated. Readers do not need it.

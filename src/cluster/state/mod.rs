@@ -2,7 +2,7 @@
 
 pub(crate) mod directory;
 pub(crate) mod file;
-pub(crate) mod mirror;
 pub(crate) mod notes;
+pub(crate) mod replicated_state;
 pub(crate) mod spans;
 pub(crate) mod unconfirmed;

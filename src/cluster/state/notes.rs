@@ -10,7 +10,7 @@ use crate::journal::format::Entry;
 use crate::journal::writer::Writer;
 use crate::services::backend::{Position, Timeline};
 use crate::state::directory::Directory;
-use crate::state::mirror::State;
+use crate::state::replicated_state::State;
 
 const TERM: &str = "term.";
 const TIMELINE: &str = "timeline.";
@@ -181,7 +181,7 @@ fn unsent(error: std::io::Error) -> StoreError {
 impl Writer {
     /// Notes the frame that this leader's claim follows. The last leader may upload a rescue after that frame is trimmed.
     pub fn note_predecessor(&self, last: Position) -> Result<(), StoreError> {
-        let mut state = self.mirror.state.lock();
+        let mut state = self.replicated_state.state.lock();
         for old in state.directory.terms().iter().rev().skip(MAX_TERMS - 1) {
             state.send(Entry::RemoveDir(old.name())).map_err(unsent)?;
         }
@@ -191,7 +191,7 @@ impl Writer {
     /// The note is confirmed only after all earlier frames, so a timeline that has it has lost none of them.
     pub fn note_timeline(&self, timeline: Timeline) -> Result<(), StoreError> {
         let name = |timeline: Timeline| name_of(TIMELINE, [timeline.system, timeline.number]);
-        let mut state = self.mirror.state.lock();
+        let mut state = self.replicated_state.state.lock();
         let old = state.directory.timeline().map(name);
         if old.as_ref().is_some_and(|old| *old != name(timeline)) {
             tracing::info!(timeline = timeline.number, "the cluster goes on with the database's new timeline");
@@ -201,7 +201,7 @@ impl Writer {
 
     /// A promoted replica cannot tell whether it was synchronous, so the next leader learns that from this note.
     pub fn note_standby(&self, is_synchronous: bool) -> Result<(), StoreError> {
-        let mut state = self.mirror.state.lock();
+        let mut state = self.replicated_state.state.lock();
         match (is_synchronous, state.directory.dirs().contains_key(NO_STANDBY)) {
             (false, false) => state.send(Entry::CreateDir(NO_STANDBY.to_owned())).map_err(unsent),
             (true, true) => state.send(Entry::RemoveDir(NO_STANDBY.to_owned())).map_err(unsent),
@@ -210,25 +210,26 @@ impl Writer {
     }
 
     pub fn last_purge_note(&self) -> Option<PurgeNote> {
-        self.mirror.state.lock().directory.notes(PURGE).find_map(PurgeNote::named)
+        self.replicated_state.state.lock().directory.notes(PURGE).find_map(PurgeNote::named)
     }
 
     pub(crate) fn note_purge(&self, note: PurgeNote) -> Result<(), StoreError> {
         let old = self.last_purge_note().map(PurgeNote::name);
-        replace(&mut self.mirror.state.lock(), old, note.name())
+        replace(&mut self.replicated_state.state.lock(), old, note.name())
     }
 
     /// Call this before recovery, which fences, and before the new timeline is noted. If this leader ends in between, the
     /// next one then finds the mark, or is in doubt itself.
     pub fn note_doubt(&self, mut doubt: Doubt) -> Result<(), StoreError> {
-        let mut state = self.mirror.state.lock();
+        let mut state = self.replicated_state.state.lock();
         let old = state.directory.doubt();
         let is_marked = state.directory.dirs().contains_key(RESTORED);
         // The last leader has served nobody if it has not removed the mark, so the earlier loss still counts.
         if let Some(unfinished) = old.filter(|old| old.fences && is_marked) {
             doubt = Doubt { since_wall_ms: doubt.since_wall_ms.min(unfinished.since_wall_ms), fences: true };
         }
-        let mut loss = PossibleLoss { since_wall_ms: doubt.since_wall_ms, found_wall_ms: self.mirror.now().wall_ms };
+        let mut loss =
+            PossibleLoss { since_wall_ms: doubt.since_wall_ms, found_wall_ms: self.replicated_state.now().wall_ms };
         let earlier = state.directory.possible_loss();
         // A second doubt must not hide one that nobody may have seen yet.
         if let Some(earlier) = earlier

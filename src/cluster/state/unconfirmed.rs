@@ -12,7 +12,7 @@ use crate::journal::format::{Entry, FileNumber};
 use crate::services::backend::Position;
 use crate::state::directory::{Dir, Directory};
 use crate::state::file::{Content, ReplicatedFile};
-use crate::state::mirror::State;
+use crate::state::replicated_state::State;
 
 /// The files of a directory, by name.
 type Names = SortedMap<String, FileNumber>;

@@ -85,11 +85,11 @@ impl ClusterView {
                 read_bytes: member.condition.served.map(|served| served.bytes),
             }
         };
-        let mirror = leadership.writer.mirror();
+        let replicated_state = leadership.writer.replicated_state();
         let view = leadership.membership.view();
         Self {
-            leader: mirror.node_id(),
-            format: mirror.format(),
+            leader: replicated_state.node_id(),
+            format: replicated_state.format(),
             members: view.members.iter().map(member).collect(),
             differences: view.findings(),
         }
@@ -129,13 +129,13 @@ async fn hand_over(call: Call) -> RouteResult {
     let requester = call.requester()?;
     let named = successor(call.query()).map_err(ApiError::invalid)?;
     let candidates = audit(&requester, "handover", leadership.request_handover(named).await)?;
-    Ok(json(StatusCode::ACCEPTED, &Handover { from: leadership.writer.mirror().node_id(), candidates }))
+    Ok(json(StatusCode::ACCEPTED, &Handover { from: leadership.writer.replicated_state().node_id(), candidates }))
 }
 
 async fn upgrade(call: Call) -> RouteResult {
     let leadership = leadership(&call)?;
     let requester = call.requester()?;
-    let previous_format = leadership.writer.mirror().format();
+    let previous_format = leadership.writer.replicated_state().format();
     let format = audit(&requester, "upgrade", leadership.upgrade())?;
     let is_confirmed = call.ops()?.broker.confirm_lead().await;
     if is_confirmed { ok(&Upgrade { previous_format, format }) } else { Err(ApiError::unavailable(SHUTTING_DOWN)) }

@@ -28,8 +28,8 @@ pub(super) const READS: &[ReadRoute] = &[
 
 fn back_ends(leadership: &Leadership, metrics: &Metrics) -> Value {
     let writer = &leadership.writer;
-    let counts = writer.mirror().counts();
-    let limits = writer.mirror().limits();
+    let counts = writer.replicated_state().counts();
+    let limits = writer.replicated_state().limits();
     let ClusterView { format, members, differences, .. } = ClusterView::of(leadership);
     json!({
         "format": format,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use oncelog_clock::Clock;
-use oncelog_cluster::{CacheScrub, Mirror};
+use oncelog_cluster::{CacheScrub, ReplicatedState};
 use oncelog_config::Storage;
 use oncelog_engine::{Offset, PartitionId};
 use oncelog_store::StoreError;
@@ -42,7 +42,7 @@ pub struct Scrubber {
     settings: Storage,
     disk: Arc<dyn Disk>,
     /// `None` on a single node.
-    mirror: Option<Arc<Mirror>>,
+    replicated_state: Option<Arc<ReplicatedState>>,
     router: Arc<Router>,
     clock: Clock,
     sleeper: Sleeper,
@@ -56,7 +56,7 @@ impl Scrubber {
     pub fn new(
         settings: Storage,
         disk: Arc<dyn Disk>,
-        mirror: Option<Arc<Mirror>>,
+        replicated_state: Option<Arc<ReplicatedState>>,
         router: Arc<Router>,
         sleeper: Sleeper,
     ) -> Self {
@@ -66,7 +66,7 @@ impl Scrubber {
         Self {
             settings,
             disk,
-            mirror,
+            replicated_state,
             router,
             stored_mono_ms: now.mono_ms,
             started_wall_ms: now.wall_ms,
@@ -128,7 +128,7 @@ impl Scrubber {
     }
 
     fn scrub_cached(&self) -> Result<(), Stopped> {
-        let Some(mut scrub) = self.mirror.clone().map(CacheScrub::new) else { return Ok(()) };
+        let Some(mut scrub) = self.replicated_state.clone().map(CacheScrub::new) else { return Ok(()) };
         let mut failures = 0;
         loop {
             let pause = match scrub.step() {

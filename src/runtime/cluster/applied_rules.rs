@@ -26,13 +26,13 @@ impl AppliedRules {
         let frame = writer.rules_frame();
         let mut next = self.next.lock();
         if next.is_none() && !self.are_rules_in_force(frame) && writer.position() > frame {
-            *next = Some((frame, writer.mirror().now().mono_ms));
+            *next = Some((frame, writer.replicated_state().now().mono_ms));
         }
     }
 
     pub(crate) fn check(&self, writer: &Writer, members: &[Description]) {
-        let now = writer.mirror().now();
-        let own = writer.mirror().writer_id();
+        let now = writer.replicated_state().now();
+        let own = writer.replicated_state().writer_id();
         let is_harmless = |member: &Description, (frame, since_mono_ms): (i64, i64)| {
             let lease_ms =
                 member.contact.as_ref().filter(|_| !is_in(Bug::SilentMemberNotAwaited)).map(|it| it.lease_ms);

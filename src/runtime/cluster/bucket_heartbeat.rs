@@ -28,7 +28,7 @@ impl BucketHeartbeat {
     pub fn step(&mut self) -> u64 {
         let writer = &self.leadership.writer;
         // A new cluster's prefix stays empty until there is something to restore.
-        if writer.mirror().counts().last_checkpoint.is_none() {
+        if writer.replicated_state().counts().last_checkpoint.is_none() {
             return POLL_MS;
         }
         let had_successor = has_successor(&self.leadership.membership.view(), Standing::Warm);
@@ -40,7 +40,7 @@ impl BucketHeartbeat {
         };
         self.outage.set(signed.as_ref().err().map(|error| error.why().to_owned()));
         // An empty mount point takes every sign.
-        let loss = match (signed.is_ok() && !writer.mirror().lacks_manifest(), had_successor) {
+        let loss = match (signed.is_ok() && !writer.replicated_state().lacks_manifest(), had_successor) {
             (true, _) => BucketLoss::None,
             (false, false) => BucketLoss::Seen,
             (false, true) => BucketLoss::Alone,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use oncelog_cluster::Mirror;
+use oncelog_cluster::ReplicatedState;
 
 use super::{BucketAccess, Description, KnownMembers, Membership, Standing};
 
@@ -50,13 +50,13 @@ impl BucketOutage {
 
 /// A follower's tests.
 pub struct BucketProbe {
-    mirror: Arc<Mirror>,
+    replicated_state: Arc<ReplicatedState>,
     membership: Arc<Membership>,
 }
 
 impl BucketProbe {
-    pub fn new(mirror: Arc<Mirror>, membership: Arc<Membership>) -> Self {
-        Self { mirror, membership }
+    pub fn new(replicated_state: Arc<ReplicatedState>, membership: Arc<Membership>) -> Self {
+        Self { replicated_state, membership }
     }
 
     /// Returns the pause before the next step.
@@ -64,7 +64,7 @@ impl BucketProbe {
         let pause_ms = self.recognize_bucket();
         let is_asked = self.membership.view().leader().is_some_and(|it| it.condition.bucket == BucketAccess::Fails);
         if is_asked || self.membership.bucket_access() == BucketAccess::Fails {
-            self.membership.set_probed(Some(self.mirror.probe_bucket().map_err(|error| error.why)));
+            self.membership.set_probed(Some(self.replicated_state.probe_bucket().map_err(|error| error.why)));
             PROBE_MS
         } else {
             self.membership.set_probed(None);
@@ -75,11 +75,11 @@ impl BucketProbe {
     /// A follower that has joined before the first checkpoint must see one in the bucket before it claims. It looks as soon as
     /// there is one, because the bucket may be away by the time of the claim. Returns the pause before the next step.
     fn recognize_bucket(&self) -> u64 {
-        if self.mirror.last_checkpoint_at().is_none() {
+        if self.replicated_state.last_checkpoint_at().is_none() {
             return POLL_MS;
         }
         // The claim asks again, and reports what is still wrong then.
-        match self.mirror.recognize_bucket() {
+        match self.replicated_state.recognize_bucket() {
             Ok(true) => POLL_MS,
             Ok(false) => PROBE_MS,
             Err(why) => {

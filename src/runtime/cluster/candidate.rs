@@ -93,7 +93,7 @@ impl Candidate {
         config: Arc<Config>,
         metrics: Arc<Metrics>,
     ) -> Box<Self> {
-        let now = follower.mirror().now();
+        let now = follower.replicated_state().now();
         let lease_ms = config.cluster.lease_ms;
         let election_check = ElectionCheck::new(&config.cluster);
         Box::new(Self {
@@ -136,13 +136,13 @@ impl Candidate {
 
     /// Takes the logs that have been opened, and returns those that are to be.
     pub fn exchange_logs(&mut self, opened: impl Iterator<Item = Opened>) -> Vec<Opening> {
-        opened.for_each(|opened| self.logs.finish(opened, self.follower.mirror().now()));
+        opened.for_each(|opened| self.logs.finish(opened, self.follower.replicated_state().now()));
         std::mem::take(&mut self.openings)
     }
 
     /// Leaves the roster, so that clients are no longer sent here and a restart gets the row at once.
     pub fn withdraw(mut self) -> Result<(), Unavailable> {
-        let writer = self.follower.mirror().writer_id();
+        let writer = self.follower.replicated_state().writer_id();
         self.follower.withdraw(writer)
     }
 
@@ -245,7 +245,7 @@ impl Candidate {
 
     fn note_frame(&mut self) {
         self.election_check.end_watch();
-        self.last_frame_mono_ms = self.follower.mirror().now().mono_ms;
+        self.last_frame_mono_ms = self.follower.replicated_state().now().mono_ms;
         self.claim_mono_ms = self.last_frame_mono_ms + self.lease_ms;
         self.step_mono_ms = Some(self.last_frame_mono_ms);
         let is_behind = self.lag_ms() > self.lease_ms;
@@ -258,7 +258,7 @@ impl Candidate {
     }
 
     fn behind_ms(&self, renewal: &Renewal) -> i64 {
-        renewal.behind_since_mono_ms.map_or(0, |since_ms| self.follower.mirror().now().mono_ms - since_ms)
+        renewal.behind_since_mono_ms.map_or(0, |since_ms| self.follower.replicated_state().now().mono_ms - since_ms)
     }
 
     fn is_due(&self, now: Now) -> bool {
@@ -281,8 +281,8 @@ impl Candidate {
     fn deference_ms(&self, view: &KnownMembers) -> i64 {
         let resigned = self.follower.is_vacant().then(|| self.follower.last_read().writer);
         let standing = if self.membership.can_lead_at_once() { Standing::Warm } else { Standing::Cold };
-        let mirror = self.follower.mirror();
-        match who_claims_first(view, mirror.node_id(), mirror.writer_id(), standing, resigned) {
+        let replicated_state = self.follower.replicated_state();
+        match who_claims_first(view, replicated_state.node_id(), replicated_state.writer_id(), standing, resigned) {
             First::This => 0,
             First::Better => HEAD_START_MS.min(self.lease_ms / 4),
             First::NamedOrWarm => self.lease_ms,
@@ -301,7 +301,7 @@ impl Candidate {
             }
         }
         let view = self.membership.view();
-        let writer = self.follower.mirror().writer_id();
+        let writer = self.follower.replicated_state().writer_id();
         let own = view.members.iter().find(|member| member.writer == writer);
         // Two rows show that the leader has another node id, so clients can tell the two apart.
         let is_admitted = own.is_some() && !self.membership.eligibility().is_refused();
@@ -324,7 +324,7 @@ impl Candidate {
             bucket: self.membership.bucket_access(),
             round_trip_us: self.round_trip_us,
             successor: None,
-            possible_loss: self.follower.mirror().possible_loss(),
+            possible_loss: self.follower.replicated_state().possible_loss(),
             is_recovering: false,
             joined_at: self.joined_at.unwrap_or(0),
         }
@@ -337,7 +337,7 @@ impl Candidate {
         self.metrics.keep_topics(|name| catalog.topic(name.as_str()).is_some());
         let roster = self.follower.announce(self.condition())?;
         self.election_check.timeline = roster.timeline;
-        report(self.follower.mirror(), Some(&roster), &self.membership, &self.metrics);
+        report(self.follower.replicated_state(), Some(&roster), &self.membership, &self.metrics);
         // An announcement precedes every claim, so the claim follows the very frame that was assessed.
         let access = self.membership.rules().map(|rules| Arc::clone(&rules.access));
         self.membership.set_ineligible(assess(
@@ -346,8 +346,8 @@ impl Candidate {
             &self.membership.view(),
             access.as_deref(),
         ));
-        let node = self.follower.mirror().node_id();
-        let writer = self.follower.mirror().writer_id();
+        let node = self.follower.replicated_state().node_id();
+        let writer = self.follower.replicated_state().writer_id();
         let has_row = roster.members.iter().any(|member| member.writer == writer);
         if !has_row && self.membership.view().is_open {
             return Err(StoreError::Deposed(format!("two processes have node id {node}, and {DEPOSED}")));
@@ -365,7 +365,7 @@ impl Candidate {
             let took_us = self.membership.timing().mono_us() - began_us;
             self.round_trip_us = Some(self.round_trip_us.map_or(took_us, |known| took_us.min(known + known / 8 + 1)));
             let behind_since_mono_ms =
-                (last > self.follower.last_read().number).then(|| self.follower.mirror().now().mono_ms);
+                (last > self.follower.last_read().number).then(|| self.follower.replicated_state().now().mono_ms);
             self.renewal = Some(Renewal { last, behind_since_mono_ms, end_mono_ms, has_row });
         }
         Ok(())

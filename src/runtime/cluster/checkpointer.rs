@@ -81,7 +81,7 @@ pub struct Checkpointer {
 impl Checkpointer {
     /// The last checkpoint may be an earlier leader's. Its age counts, so that frequent take-overs cannot put the next off.
     pub fn new(leadership: Arc<Leadership>, schedule: Schedule, metrics: Arc<Metrics>, now: Now) -> Self {
-        let last = leadership.writer.mirror().counts().last_checkpoint;
+        let last = leadership.writer.replicated_state().counts().last_checkpoint;
         let age_ms = last.map_or(IDLE_MS, |last| now.wall_ms.saturating_sub(last.wall_ms).clamp(0, IDLE_MS));
         Self {
             leadership,
@@ -146,15 +146,15 @@ impl Checkpointer {
 
     /// Checks the bucket if that is due, or if it has lacked the checkpoint before.
     fn is_checkpoint_missing(&mut self, now: Now) -> bool {
-        let mirror = self.leadership.writer.mirror();
-        if now.mono_ms >= self.check_mono_ms || mirror.missing_checkpoint().is_some() {
+        let replicated_state = self.leadership.writer.replicated_state();
+        if now.mono_ms >= self.check_mono_ms || replicated_state.missing_checkpoint().is_some() {
             self.check_mono_ms = now.mono_ms + self.schedule.interval_ms.min(CHECK_MS);
-            if let Err(why) = mirror.check_bucket() {
-                // The mirror reports a missing checkpoint, and the next checkpoint reports a bucket that is away.
+            if let Err(why) = replicated_state.check_bucket() {
+                // The replicated state reports a missing checkpoint, and the next checkpoint reports a bucket that is away.
                 tracing::debug!(%why, "the bucket is checked again later");
             }
         }
-        mirror.missing_checkpoint().is_some()
+        replicated_state.missing_checkpoint().is_some()
     }
 
     /// The next checkpoint would save them too, but the operator may want that state back sooner.
@@ -179,7 +179,7 @@ impl Checkpointer {
         }
         self.save_deletions(now)?;
         let writer = &self.leadership.writer;
-        if let Err(why) = writer.mirror().list_unreadable(&mut self.listed_unreadable) {
+        if let Err(why) = writer.replicated_state().list_unreadable(&mut self.listed_unreadable) {
             tracing::debug!(%why, "the unreadable objects are listed later");
         }
         if let Some(running) = &mut self.running {
@@ -220,8 +220,9 @@ impl Checkpointer {
     /// Returns whether no trim is left to do.
     fn trim(&mut self) -> bool {
         let writer = &self.leadership.writer;
-        let trimmed =
-            self.untrimmed.map_or(Ok(true), |at| writer.mirror().check_bucket().and_then(|()| writer.trim(at)));
+        let trimmed = self
+            .untrimmed
+            .map_or(Ok(true), |at| writer.replicated_state().check_bucket().and_then(|()| writer.trim(at)));
         let is_trimmed = trimmed == Ok(true);
         self.failed_trims = if is_trimmed { 0 } else { self.failed_trims.saturating_add(1) };
         let why = || trimmed.err().map_or_else(|| TABLE_IN_USE.to_owned(), |error| error.why);
@@ -245,7 +246,7 @@ impl Checkpointer {
             self.collecting = Collection::begin(writer, &finished).inspect_err(warn).into_iter().next();
             if now.mono_ms >= self.inventory_mono_ms {
                 self.inventory_mono_ms = now.mono_ms + INVENTORY_MS;
-                self.inventory = Some(Inventory::begin(writer.mirror()));
+                self.inventory = Some(Inventory::begin(writer.replicated_state()));
             }
         }
         let Some(collection) = &mut self.collecting else { return self.count_objects() };
@@ -277,8 +278,11 @@ impl Checkpointer {
     /// Runs a few steps of the inventory if one is under way, and returns the pause before the next.
     fn count_objects(&mut self) -> u64 {
         let Some(inventory) = &mut self.inventory else { return POLL_MS };
-        let mirror = self.leadership.writer.mirror();
-        match (0..COLLECTION_STEPS).map(|_| inventory.step(mirror)).find(|stepped| !matches!(stepped, Ok(false))) {
+        let replicated_state = self.leadership.writer.replicated_state();
+        match (0..COLLECTION_STEPS)
+            .map(|_| inventory.step(replicated_state))
+            .find(|stepped| !matches!(stepped, Ok(false)))
+        {
             None => return 0,
             Some(Ok(_)) => {}
             // The next checkpoint reports a bucket that is away.
@@ -294,10 +298,10 @@ impl Checkpointer {
         let (cut_mono_ms, appended, changes) = self.last_cut;
         let Schedule { interval_ms, journal_bytes, history_ms } = self.schedule;
         let interval_ms = match self.unchanged >= IDLE_CHECKPOINTS && changes == Some(writer.changes()) {
-            _ if writer.journal_bytes() > journal_bytes / 2 || writer.mirror().is_cache_full() => {
+            _ if writer.journal_bytes() > journal_bytes / 2 || writer.replicated_state().is_cache_full() => {
                 interval_ms.min(URGENT_MS)
             }
-            _ if writer.mirror().has_new_faulty_objects() => interval_ms.min(URGENT_MS),
+            _ if writer.replicated_state().has_new_faulty_objects() => interval_ms.min(URGENT_MS),
             true => interval_ms.max(IDLE_MS.min(history_ms / 4)),
             false => interval_ms,
         };

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use oncelog_cluster::backend::Timeline;
-use oncelog_cluster::{Behind, ClusterDisk, Doubt, Evidence, Follower, HeartbeatObject, Mirror, Writer};
+use oncelog_cluster::{Behind, ClusterDisk, Doubt, Evidence, Follower, HeartbeatObject, ReplicatedState, Writer};
 use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_engine::Now;
 use oncelog_engine::known_bugs::{Bug, is_in};
@@ -27,12 +27,12 @@ const IF_A_COPY: &str = "If it is a copy that lacks the commits of a later leade
                          `oncelog cluster restore --gap OFFSETS`";
 
 /// Returns `None` if the bucket fails or takes too long. The claim goes ahead then, and the leader compares later.
-pub type ReadEvidence = Box<dyn Fn(&Arc<Mirror>) -> Option<Evidence> + Send>;
+pub type ReadEvidence = Box<dyn Fn(&Arc<ReplicatedState>) -> Option<Evidence> + Send>;
 
 /// Waits for the bucket as long as that takes.
-pub fn read_evidence(mirror: &Arc<Mirror>) -> Option<Evidence> {
+pub fn read_evidence(replicated_state: &Arc<ReplicatedState>) -> Option<Evidence> {
     let failed = |error: &StoreError| tracing::debug!(%error, "the bucket is compared with the database later");
-    mirror.read_evidence().inspect_err(failed).into_iter().next()
+    replicated_state.read_evidence().inspect_err(failed).into_iter().next()
 }
 
 pub(super) struct ElectionCheck {
@@ -101,7 +101,7 @@ impl ElectionCheck {
             let hides_loss = |evidence: &Evidence| {
                 self.behind.is_some() && self.evidence.sign().is_some() && evidence.has_unread_sign()
             };
-            if let Some(evidence) = (self.read)(follower.mirror()).filter(|evidence| !hides_loss(evidence)) {
+            if let Some(evidence) = (self.read)(follower.replicated_state()).filter(|evidence| !hides_loss(evidence)) {
                 self.evidence = evidence;
                 is_fresh = true;
             }
@@ -119,7 +119,7 @@ impl ElectionCheck {
             return Ok(None);
         }
         if follower.is_vacant() {
-            if !follower.mirror().is_marked_restored() {
+            if !follower.replicated_state().is_marked_restored() {
                 self.finding = if follower.is_at_rest() { Finding::Moved } else { Finding::ReplacedWhileVacant };
             }
             return Ok(None);
@@ -139,7 +139,7 @@ impl ElectionCheck {
         if self.watch.is_some_and(|watch| now.mono_ms < watch.until_mono_ms) {
             return Ok(Some(WATCHING.to_owned()));
         }
-        let checkpoint_wall_ms = follower.mirror().counts().last_checkpoint.map_or(0, |last| last.wall_ms);
+        let checkpoint_wall_ms = follower.replicated_state().counts().last_checkpoint.map_or(0, |last| last.wall_ms);
         let since_wall_ms = sign.map_or(checkpoint_wall_ms, |sign| sign.wall_ms);
         // A sign that cannot be read may be the one that shows a loss.
         self.finding =
@@ -177,7 +177,7 @@ impl ElectionCheck {
             };
             tracing::warn!(since_unix_ms = doubt.since_wall_ms, timeline = self.timeline.number, "{DOUBT}: {action}");
             if doubt.fences {
-                let note = LossNote::unknown(writer.mirror().now().wall_ms);
+                let note = LossNote::unknown(writer.replicated_state().now().wall_ms);
                 let note = LossNote { since_wall_ms: Some(doubt.since_wall_ms), ..note };
                 restored::put_note(&ClusterDisk::new(Arc::clone(writer)), &note)?;
             }

@@ -21,10 +21,11 @@ pub(super) fn assess(
     view: &KnownMembers,
     access: Option<&Access>,
 ) -> Option<Ineligible> {
-    let contact = follower.mirror().contact()?;
+    let contact = follower.replicated_state().contact()?;
     let lax =
         lax_acls(contact.settings.as_ref()?.strictness, follower.strictness()).filter(|_| !config.cluster.relax_acls);
-    lax.or_else(|| shared_address(follower.mirror().node_id(), contact, view)).or_else(|| declarations(config, access?))
+    lax.or_else(|| shared_address(follower.replicated_state().node_id(), contact, view))
+        .or_else(|| declarations(config, access?))
 }
 
 fn declarations(config: &Config, access: &Access) -> Option<Ineligible> {

@@ -57,14 +57,14 @@ impl EmergencySnapshotter {
                     let risk = "if the database is lost, so is all since the last checkpoint";
                     return tracing::error!(%error, "this leader ends without having saved its state: {risk}");
                 }
-                Err(_) => self.leadership.writer.mirror().pause(RETRY_MS),
+                Err(_) => self.leadership.writer.replicated_state().pause(RETRY_MS),
             }
         }
     }
 
     /// Before the first checkpoint no client has been served.
     fn has_unsaved(&self) -> bool {
-        !self.leadership.is_saved() && self.leadership.writer.mirror().counts().last_checkpoint.is_some()
+        !self.leadership.is_saved() && self.leadership.writer.replicated_state().counts().last_checkpoint.is_some()
     }
 
     fn try_step(&mut self) -> Result<(), StoreError> {

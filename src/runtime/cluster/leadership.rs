@@ -110,7 +110,7 @@ impl Leadership {
     pub fn new(writer: Arc<Writer>, membership: Arc<Membership>, settings: &Cluster) -> Self {
         let lease_ms = settings.lease_ms;
         let wants_standby = settings.database_replication == DatabaseReplication::Standby;
-        let last_read_mono_ms = Some(writer.mirror().now().mono_ms);
+        let last_read_mono_ms = Some(writer.replicated_state().now().mono_ms);
         let roster_gaps = Mutex::new(RosterGaps { last_read_mono_ms, ..RosterGaps::default() });
         let leadership = Self {
             writer,
@@ -170,7 +170,7 @@ impl Leadership {
 
     /// Call this often, on a thread that never waits for the database.
     pub fn check_lease(&self) {
-        let mono_ms = self.writer.mirror().now().mono_ms;
+        let mono_ms = self.writer.replicated_state().now().mono_ms;
         let outage = self.is_cut_off().then(|| self.outage()).flatten();
         // Followers do not replace a leader whose appends are slow but succeed.
         let is_only_slow = mono_ms - self.writer.confirmed_mono_ms() < self.lease_ms + GRACE_MS;
@@ -189,7 +189,7 @@ impl Leadership {
     }
 
     fn note_others(&self, view: &KnownMembers, is_roster_whole: bool) {
-        let own = self.writer.mirror().writer_id();
+        let own = self.writer.replicated_state().writer_id();
         let mut others = self.others.lock();
         if is_roster_whole {
             others.clear();
@@ -202,7 +202,7 @@ impl Leadership {
     /// Records a member's word that it lacks the database. Returns whether it should keep its clients, because this
     /// leader lacks the database too and keeps its own.
     pub fn note_without_database(&self, certificate: [u8; 32]) -> bool {
-        let mono_ms = self.writer.mirror().now().mono_ms;
+        let mono_ms = self.writer.replicated_state().now().mono_ms;
         let mut without_database = self.without_database.lock();
         without_database.retain(|_, told_ms| mono_ms - *told_ms <= self.lease_ms);
         without_database.insert(certificate, mono_ms);
@@ -252,15 +252,15 @@ impl Leadership {
             bucket: if self.lacks_bucket() { BucketAccess::Fails } else { BucketAccess::Untried },
             successor,
             is_recovering: self.membership.lead() == Lead::Recovering,
-            possible_loss: self.writer.mirror().possible_loss(),
+            possible_loss: self.writer.replicated_state().possible_loss(),
             ..Condition::default()
         });
         let roster = answer.iter().next();
-        report(self.writer.mirror(), roster, &self.membership, metrics);
+        report(self.writer.replicated_state(), roster, &self.membership, metrics);
         if let Some(roster) = roster {
             let view = self.membership.view();
             self.applied_rules.check(&self.writer, &view.members);
-            let is_roster_whole = self.roster_gaps.lock().note_roster(self.writer.mirror().now().mono_ms);
+            let is_roster_whole = self.roster_gaps.lock().note_roster(self.writer.replicated_state().now().mono_ms);
             self.note_others(&view, is_roster_whole);
             self.update_strictness(roster, &view, is_roster_whole)?;
             // This leader has outlived a fail-over, so the next one need not be in doubt.
@@ -275,7 +275,7 @@ impl Leadership {
         }
         // The ports go by this lease until recovery has ended.
         self.membership.renew(self.writer.renewed_mono_ms().saturating_add(self.lease_ms));
-        metrics.set_checkpoint_missing(self.writer.mirror().missing_checkpoint().is_some());
+        metrics.set_checkpoint_missing(self.writer.replicated_state().missing_checkpoint().is_some());
         metrics.set_database_behind(self.writer.waiting_rescue().is_some(), self.writer.waiting_rescue());
         metrics.set_leading(!self.is_cut_off(), self.writer.journal_bytes());
         let lacks = roster.map(|roster| self.wants_standby && !roster.has_synchronous_standby);
@@ -288,7 +288,7 @@ impl Leadership {
     /// The cluster becomes stricter once all its live members are. It becomes less strict under a leader that is, which
     /// only `cluster.relax_acls` allows.
     fn update_strictness(&self, roster: &Roster, view: &KnownMembers, is_roster_whole: bool) -> Result<(), StoreError> {
-        let stored = self.writer.mirror().strictness();
+        let stored = self.writer.replicated_state().strictness();
         let own = self.membership.settings().strictness;
         let of_members: Vec<_> = view.members.iter().filter_map(|member| Some(member.settings()?.strictness)).collect();
         let least = of_members.iter().copied().fold(own, Ord::min);
@@ -310,7 +310,7 @@ impl Leadership {
     /// A stopped broker lingers first, is then only registered, and is forgotten in the end.
     fn tidy_roster(&self, roster: &Roster, view: &KnownMembers) -> Result<(), Unavailable> {
         let requested = std::mem::take(&mut *self.to_unregister.lock());
-        let wall_ms = self.writer.mirror().now().wall_ms;
+        let wall_ms = self.writer.replicated_state().now().wall_ms;
         for row in &roster.absent {
             let stopped_ms = stopped_since(row).map(|since_ms| wall_ms.saturating_sub(since_ms));
             if requested.contains(&row.node) || stopped_ms.is_some_and(|ms| ms >= REGISTERED_MS) {
@@ -359,8 +359,8 @@ impl Leadership {
             let warm = view.followers().filter(|(member, _)| member.condition.standing == Standing::Warm);
             warm.map(|(member, _)| member.node).filter(|node| named.is_none_or(|named| named == *node)).collect()
         };
-        let own_node = self.writer.mirror().node_id();
-        let writer = self.writer.mirror().writer_id();
+        let own_node = self.writer.replicated_state().node_id();
+        let writer = self.writer.replicated_state().writer_id();
         if named == Some(own_node) {
             return Err(format!("node {own_node} leads already"));
         }
@@ -417,7 +417,7 @@ impl Leadership {
     /// one, and makes sure that the bucket has not just come back for all.
     pub fn must_make_way(&self) -> bool {
         let loss = *self.bucket_loss.lock();
-        let is_urgent = self.writer.journal_bytes() > self.writer.mirror().limits().journal_bytes / 2;
+        let is_urgent = self.writer.journal_bytes() > self.writer.replicated_state().limits().journal_bytes / 2;
         match loss {
             BucketLoss::Seen | BucketLoss::Alone if is_urgent => has_successor(&self.membership.view(), Standing::Cold),
             BucketLoss::Alone => has_successor(&self.membership.view(), Standing::Warm),
@@ -435,7 +435,7 @@ impl Leadership {
     /// Sends the claim of the newest format that a member knows, and returns that format. Fails if another lacks it.
     pub fn upgrade(&self) -> Result<u8, String> {
         let members = self.membership.view().members;
-        let current = self.writer.mirror().format();
+        let current = self.writer.replicated_state().format();
         let newest = members.iter().map(|member| member.format).fold(current, u8::max);
         if let Some(old) = members.iter().find(|it| it.format < newest && !is_in(Bug::UpgradedWithoutAllMembers)) {
             let Description { node, release, .. } = old;
@@ -512,7 +512,7 @@ impl Leadership {
             self.problem(upkeep).map(|why| format!("the journal grows, because {}: {why}", upkeep.phrases().0))
         };
         let of_members = self.membership.view().findings().into_iter().chain(self.isolated_follower());
-        let of_journal: Vec<String> = match self.writer.mirror().missing_checkpoint() {
+        let of_journal: Vec<String> = match self.writer.replicated_state().missing_checkpoint() {
             Some(why) => vec![format!("the journal is kept, because {why}")],
             None => Upkeep::ALL.into_iter().filter_map(grows).collect(),
         };

@@ -7,7 +7,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use oncelog_cluster::{Follower, Freshness, Mirror, VIEW_SETTINGS, View};
+use oncelog_cluster::{Follower, Freshness, ReplicatedState, VIEW_SETTINGS, View};
 use oncelog_engine::catalog::{Catalog, Topic};
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::log::Incarnations;
@@ -37,12 +37,12 @@ const FAILED_RETRY_MS: i64 = 5_000;
 pub struct Opening {
     part: PartitionId,
     shared: Arc<SharedPartition>,
-    mirror: Arc<Mirror>,
+    replicated_state: Arc<ReplicatedState>,
     view: Arc<View>,
     topic: Arc<Topic>,
     row: PartitionRow,
     starts: Incarnations,
-    /// Whether the mirror had notes of a loss when the view was made. Only then can it have an unfinished gap.
+    /// Whether the replicated state had notes of a loss when the view was made. Only then can it have an unfinished gap.
     had_loss_notes: bool,
 }
 
@@ -94,9 +94,14 @@ impl Opening {
 
     /// This blocks.
     pub fn run(self) -> Opened {
-        let began = self.mirror.now();
+        let began = self.replicated_state.now();
         let log = self.open(began);
-        Opened { part: self.part, shared: self.shared, log, took_ms: self.mirror.now().mono_ms - began.mono_ms }
+        Opened {
+            part: self.part,
+            shared: self.shared,
+            log,
+            took_ms: self.replicated_state.now().mono_ms - began.mono_ms,
+        }
     }
 
     fn open(&self, now: Now) -> Result<Box<OpenLog>, StoreError> {
@@ -206,12 +211,12 @@ impl LogFollower {
         self.take_wanted(now);
         let matters = if self.has_logs() { CatalogChange::Partitions } else { CatalogChange::Topics };
         if self.unread >= matters && now.mono_ms >= self.rests_until_mono_ms {
-            self.read_catalog(follower.mirror())?;
+            self.read_catalog(follower.replicated_state())?;
         }
         let rows = &self.rows;
         let logs = &self.membership.logs;
         // A gap that is half made would carry a reader across whom it must refuse.
-        let awaits_gaps = self.has_logs() && follower.mirror().is_marked_restored();
+        let awaits_gaps = self.has_logs() && follower.replicated_state().is_marked_restored();
         self.logs.retain(|part, log| {
             let is_readable = !awaits_gaps && log.follow(rows.get(part), now);
             if !is_readable {
@@ -224,16 +229,25 @@ impl LogFollower {
             return Ok(Vec::new());
         };
         let catalog = logs.catalog();
-        let mirror = follower.mirror();
+        let replicated_state = follower.replicated_state();
         let opening = |(part, log): (&PartitionId, &mut Followed)| {
             let topic = Arc::clone(catalog.part(*part)?.0);
             let row = *rows.get(part)?;
-            let view = Arc::new(View::for_reading(mirror, &partition_dir(topic.name.as_str(), row.index)));
+            let view = Arc::new(View::for_reading(replicated_state, &partition_dir(topic.name.as_str(), row.index)));
             let shared = Arc::clone(&log.shared);
             let starts = starts.at(topic.leader_epoch(starts.current()));
             log.rests_until_mono_ms = None;
-            let had_loss_notes = mirror.has_loss_notes();
-            Some(Opening { part: *part, shared, mirror: Arc::clone(mirror), view, topic, row, starts, had_loss_notes })
+            let had_loss_notes = replicated_state.has_loss_notes();
+            Some(Opening {
+                part: *part,
+                shared,
+                replicated_state: Arc::clone(replicated_state),
+                view,
+                topic,
+                row,
+                starts,
+                had_loss_notes,
+            })
         };
         Ok(self.logs.iter_mut().filter(|(_, log)| log.is_due(now)).filter_map(opening).collect())
     }
@@ -256,12 +270,12 @@ impl LogFollower {
         }
     }
 
-    fn read_catalog(&mut self, mirror: &Mirror) -> Result<(), StoreError> {
-        let began = mirror.now();
-        let (rows, starts) = mirror.logs()?;
-        let incarnation = mirror.incarnation()?;
+    fn read_catalog(&mut self, replicated_state: &ReplicatedState) -> Result<(), StoreError> {
+        let began = replicated_state.now();
+        let (rows, starts) = replicated_state.logs()?;
+        let incarnation = replicated_state.incarnation()?;
         let catalog = Arc::new(Catalog::of(rows.topics));
-        let highest_epoch = mirror.highest_epoch()?;
+        let highest_epoch = replicated_state.highest_epoch()?;
         self.rows = rows.parts.into_iter().collect();
         self.starts = Some(starts);
         self.unread = CatalogChange::None;
@@ -275,7 +289,7 @@ impl LogFollower {
             state.void(part);
             self.logs.remove(&part);
         }
-        let ended_ms = mirror.now().mono_ms;
+        let ended_ms = replicated_state.now().mono_ms;
         self.rests_until_mono_ms = ended_ms + PAUSE_FACTOR * (ended_ms - began.mono_ms);
         Ok(())
     }

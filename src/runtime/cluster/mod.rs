@@ -52,7 +52,7 @@ pub use oncelog_store::meta::ClientRules;
 
 use oncelog_clock::Clock;
 use oncelog_cluster::backend::Roster;
-use oncelog_cluster::{Mirror, Timing, Transfers};
+use oncelog_cluster::{ReplicatedState, Timing, Transfers};
 use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_metrics::{ClusterGauges, Metrics};
@@ -94,12 +94,12 @@ fn announce_ms(lease_ms: i64) -> i64 {
 }
 
 /// Publishes what leaders and followers both know.
-fn report(mirror: &Mirror, roster: Option<&Roster>, membership: &Membership, metrics: &Metrics) {
-    let counts = mirror.counts();
+fn report(replicated_state: &ReplicatedState, roster: Option<&Roster>, membership: &Membership, metrics: &Metrics) {
+    let counts = replicated_state.counts();
     let served = membership.logs.served();
     metrics.set_cluster(&ClusterGauges {
-        node_id: mirror.node_id(),
-        format: mirror.format(),
+        node_id: replicated_state.node_id(),
+        format: replicated_state.format(),
         followed_partitions: served.partitions,
         served_bytes: served.bytes,
         cache_bytes: counts.cache_bytes,
@@ -112,10 +112,10 @@ fn report(mirror: &Mirror, roster: Option<&Roster>, membership: &Membership, met
         checkpoint_wall_ms: counts.last_checkpoint.map(|checkpoint| checkpoint.wall_ms),
         sign_wall_ms: counts.sign_wall_ms,
         rescue_wall_ms: counts.rescue_wall_ms,
-        doubt_wall_ms: mirror.doubt().map(|doubt| doubt.since_wall_ms),
-        possible_loss_wall_ms: mirror.possible_loss().map(|loss| loss.since_wall_ms),
+        doubt_wall_ms: replicated_state.doubt().map(|doubt| doubt.since_wall_ms),
+        possible_loss_wall_ms: replicated_state.possible_loss().map(|loss| loss.since_wall_ms),
     });
-    membership.set_faulty_objects(mirror.faulty_objects());
+    membership.set_faulty_objects(replicated_state.faulty_objects());
     if let Some(roster) = roster {
         membership.set_members(roster);
         metrics.set_differences(membership.view().differences.len());

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use oncelog_cluster::{Mirror, Warmer};
+use oncelog_cluster::{ReplicatedState, Warmer};
 
 use super::Membership;
 
@@ -17,8 +17,8 @@ pub struct Warming {
 }
 
 impl Warming {
-    pub fn new(mirror: Arc<Mirror>, membership: Arc<Membership>) -> Self {
-        Self { warmer: Warmer::new(mirror), membership }
+    pub fn new(replicated_state: Arc<ReplicatedState>, membership: Arc<Membership>) -> Self {
+        Self { warmer: Warmer::new(replicated_state), membership }
     }
 
     /// Returns the pause before the next step. A failure of the cache also shows in the follower's next poll.

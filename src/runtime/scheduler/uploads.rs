@@ -79,7 +79,7 @@ impl<T> State<T> {
             bytes += writer.unsent_bytes(offer.file);
             pieces += 1;
             waited_ms = waited_ms.max(mono_ms - offer.mono_ms);
-            if bytes >= writer.mirror().sizes().pack_bytes() {
+            if bytes >= writer.replicated_state().sizes().pack_bytes() {
                 return Some(at + 1);
             }
         }
@@ -93,7 +93,7 @@ impl<T> State<T> {
         for offer in &mut self.waiting {
             let kind = *offer.kind.get_or_insert_with(|| Kind {
                 lifetime: writer.lifetime_of(offer.file),
-                is_small: writer.unsent_bytes(offer.file) < writer.mirror().sizes().least_plain_piece_bytes,
+                is_small: writer.unsent_bytes(offer.file) < writer.replicated_state().sizes().least_plain_piece_bytes,
             });
             if !kinds.contains(&kind) {
                 kinds.push(kind);

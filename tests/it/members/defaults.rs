@@ -47,7 +47,7 @@ fn a_follower_from_before_the_first_checkpoint_claims_without_the_bucket() {
         while follower.poll().unwrap().frames > 0 {}
 
         (0..failures).for_each(|_| own.objects.inject(BucketFault::Refused));
-        let probe = BucketProbe::new(Arc::clone(follower.mirror()), membership);
+        let probe = BucketProbe::new(Arc::clone(follower.replicated_state()), membership);
         for _ in 0..3 {
             probe.step();
         }

@@ -243,7 +243,7 @@ fn requests_that_meet_a_slow_handover_are_answered_by_the_successor() {
 
     // The successor's claim passes, and its recovery takes longer than a former leader's ports stay open otherwise.
     let leadership = leader.running().broker.leadership().unwrap();
-    let (own, seen) = (leadership.writer.mirror().writer_id(), Mutex::new(0));
+    let (own, seen) = (leadership.writer.replicated_state().writer_id(), Mutex::new(0));
     let (slow, is_slow) = channel();
     leader.back_ends.journal.before_append(Some(Arc::new(move |row: &Row| {
         let mut seen = seen.lock();

@@ -42,7 +42,7 @@ fn await_warning(leader: &TestBroker, warning: &str) {
 }
 
 fn strictness(leader: &TestBroker) -> Strictness {
-    leader.running().broker.leadership().unwrap().writer.mirror().strictness()
+    leader.running().broker.leadership().unwrap().writer.replicated_state().strictness()
 }
 
 fn strict(config: &mut Config) {
@@ -86,8 +86,8 @@ fn the_cluster_becomes_stricter_once_all_its_live_members_are_and_stays_so() {
     eventually("a member less", || (metric(first.admin(), "oncelog_cluster_members") == 2.0).then_some(()));
     first.stop();
     let running = strict.runtime.block_on(strict.started).unwrap().unwrap();
-    let mirror = running.broker.leadership().unwrap().writer.mirror();
-    eventually("a strict cluster", || (mirror.strictness() == Strictness::Strict).then_some(()));
+    let replicated_state = running.broker.leadership().unwrap().writer.replicated_state();
+    eventually("a strict cluster", || (replicated_state.strictness() == Strictness::Strict).then_some(()));
     strict.runtime.block_on(running.stop()).unwrap();
     await_unready(&spawn(&first, 2, |_| {}), "this broker has acl.enabled = false");
 }

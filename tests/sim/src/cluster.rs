@@ -320,11 +320,12 @@ impl Cluster {
             }
             4 if self.dice.once_in(8) => self.leader().writer.confirm().map(|()| Did::Other),
             _ => {
-                let (evicts, mirror) = (self.dice.once_in(rates.evictions), Arc::clone(self.leader().writer.mirror()));
+                let (evicts, replicated_state) =
+                    (self.dice.once_in(rates.evictions), Arc::clone(self.leader().writer.replicated_state()));
                 if evicts {
-                    mirror.evict_down_to(0);
+                    replicated_state.evict_down_to(0);
                 }
-                mirror.tidy().map(|()| Did::Other)
+                replicated_state.tidy().map(|()| Did::Other)
             }
         };
         if self.dice.once_in(5) {

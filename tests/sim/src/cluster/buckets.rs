@@ -128,15 +128,15 @@ impl World {
     }
 
     fn read(&self) {
-        self.leader.leadership.writer.mirror().evict_down_to(0);
+        self.leader.leadership.writer.replicated_state().evict_down_to(0);
         let read = read_file(&self.leader.disk, Path::new(LOG), u64::MAX);
         is_done(read.map(|bytes| assert_eq!(bytes, self.confirmed[LOG])));
     }
 
     fn run_until_checkpoint(&mut self) {
-        let mirror = Arc::clone(self.leader.leadership.writer.mirror());
+        let replicated_state = Arc::clone(self.leader.leadership.writer.replicated_state());
         let began_ms = self.now.wall_ms;
-        while mirror.counts().last_checkpoint.is_none_or(|last| last.wall_ms <= began_ms) {
+        while replicated_state.counts().last_checkpoint.is_none_or(|last| last.wall_ms <= began_ms) {
             self.tick();
             assert!(self.now.wall_ms < began_ms + 60 * SCHEDULE.interval_ms, "no checkpoint is taken");
         }

@@ -145,7 +145,7 @@ impl World {
         assert_eq!(files.content(Path::new(LOG)).unwrap(), expected.log, "the export as of {wall_ms}");
         alone.restore(Some(wall_ms)).unwrap();
         let (writer, _) = alone.take_over();
-        let counter = writer.mirror().rows().unwrap().id_counters.next_part;
+        let counter = writer.replicated_state().rows().unwrap().id_counters.next_part;
         let log = read_file(&ClusterDisk::new(writer), Path::new(LOG), u64::MAX).unwrap();
         assert_eq!(&State { log, counter }, expected, "the restore as of {wall_ms}");
     }

@@ -158,9 +158,10 @@ impl World {
         }
         while self.leader.checkpointer.step(self.now).unwrap() == 0 {}
         self.cluster.objects.clear_faults();
-        let mirror = self.leader.writer.mirror();
-        self.cuts.extend(mirror.counts().last_checkpoint.filter(|last| !last.is_root).map(|last| last.wall_ms));
-        mirror.tidy().unwrap();
+        let replicated_state = self.leader.writer.replicated_state();
+        self.cuts
+            .extend(replicated_state.counts().last_checkpoint.filter(|last| !last.is_root).map(|last| last.wall_ms));
+        replicated_state.tidy().unwrap();
         self.cluster.poll_follower();
     }
 
@@ -305,7 +306,7 @@ impl World {
     fn check_missed_deadline(&mut self) {
         let [kept, deleted] = [self.create(), self.create()];
         Pack::of(&self.leader.writer, &self.leader.writer.bulk_files()).unwrap().unwrap().upload().unwrap();
-        self.leader.writer.mirror().evict_down_to(0);
+        self.leader.writer.replicated_state().evict_down_to(0);
         self.cluster.objects.with(|objects| {
             let object = objects.values_mut().find(|bytes| marks_in(bytes).any(|mark| mark == kept)).unwrap();
             *object = marks(deleted, 10).into();

@@ -374,8 +374,8 @@ fn is_between(before: &State, found: &State, after: &State) -> bool {
 
 /// Reads everything, with as little of it in the cache as may be.
 fn state_of(writer: &Arc<Writer>) -> State {
-    writer.mirror().evict_down_to(0);
-    let (disk, rows) = (ClusterDisk::new(Arc::clone(writer)), writer.mirror().rows().unwrap());
+    writer.replicated_state().evict_down_to(0);
+    let (disk, rows) = (ClusterDisk::new(Arc::clone(writer)), writer.replicated_state().rows().unwrap());
     let dirs: BTreeSet<String> =
         disk.list(Path::new("")).unwrap().into_iter().filter(|name| name.contains('-')).collect();
     let paths = dirs

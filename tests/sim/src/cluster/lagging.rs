@@ -392,7 +392,7 @@ impl World {
     fn check_state(&self, site: &mut Cluster, restored: &Restored) -> usize {
         assert_eq!(restored.fenced, Fenced::Everybody);
         let (writer, _) = site.take_over();
-        let transfers = usize::try_from(writer.mirror().rows().unwrap().id_counters.next_part).unwrap();
+        let transfers = usize::try_from(writer.replicated_state().rows().unwrap().id_counters.next_part).unwrap();
         let disk = ClusterDisk::new(Arc::clone(&writer));
         let logs = LOGS.map(|path| read_file(&disk, Path::new(path), u64::MAX).expect("records of a whole state"));
         let ends = |count: usize| self.transfers[..count.min(self.transfers.len())].last().map_or([0, 0], |it| it.ends);

@@ -46,8 +46,8 @@ fn join(cluster: &mut Cluster, node: i32, metrics: &Arc<Metrics>) -> Member {
     process.node = node;
     process.settings = Some(Arc::default());
     let (follower, membership) = (Follower::start(&process.setup()).unwrap(), cluster.membership());
-    let probe = BucketProbe::new(Arc::clone(follower.mirror()), Arc::clone(&membership));
-    let warming = Warming::new(Arc::clone(follower.mirror()), Arc::clone(&membership));
+    let probe = BucketProbe::new(Arc::clone(follower.replicated_state()), Arc::clone(&membership));
+    let warming = Warming::new(Arc::clone(follower.replicated_state()), Arc::clone(&membership));
     let candidate = Candidate::new(follower, Arc::clone(&membership), Arc::new(Config::builtin()), Arc::clone(metrics));
     Member { process, membership, candidate: Some(candidate), probe, warming }
 }

@@ -191,8 +191,8 @@ fn warming(seed: u64) {
     let (parts, producer) = (world.harness.topic("t", 3), world.harness.init("a"));
     let process = world.process(2, FORMAT);
     let mut follower = Follower::start(&process.setup()).unwrap();
-    let (mirror, mut sequences) = (Arc::clone(follower.mirror()), [0; 3]);
-    let mut warmer = Warmer::new(Arc::clone(&mirror));
+    let (replicated_state, mut sequences) = (Arc::clone(follower.replicated_state()), [0; 3]);
+    let mut warmer = Warmer::new(Arc::clone(&replicated_state));
     for _ in 0..3 {
         for _ in 0..10 + world.roll(30) {
             let at = world.cluster.borrow_mut().dice.index(parts.len());
@@ -205,15 +205,15 @@ fn warming(seed: u64) {
         world.checkpoint();
         world.tick();
         catch_up(&mut follower).unwrap();
-        mirror.evict_down_to(0);
+        replicated_state.evict_down_to(0);
         while warmer.step().unwrap() > 0 {}
     }
-    let misses = mirror.counts().misses;
+    let misses = replicated_state.counts().misses;
     assert!(misses > 0, "warming has downloaded nothing");
-    assert_eq!((warmer.step().unwrap(), mirror.counts().misses), (0, misses), "a warm cache is warmed again");
+    assert_eq!((warmer.step().unwrap(), replicated_state.counts().misses), (0, misses), "a warm cache is warmed again");
     world.take_over(follower, process);
     parts.iter().for_each(|part| world.harness.load(*part));
-    assert_eq!(mirror.counts().misses, misses, "a warm follower downloads when it takes over");
+    assert_eq!(replicated_state.counts().misses, misses, "a warm follower downloads when it takes over");
 }
 
 fn lingering(seed: u64) {
@@ -272,7 +272,7 @@ fn formats(seed: u64) {
     let (mut old, _) = start(&world, 3, FORMAT).unwrap();
     world.leadership.announce(&world.metrics).unwrap();
     assert!(world.leadership.upgrade().is_err_and(|why| why.contains("node 3")), "the format is raised too early");
-    old.withdraw(old.mirror().writer_id()).unwrap();
+    old.withdraw(old.replicated_state().writer_id()).unwrap();
     world.leadership.announce(&world.metrics).unwrap();
     assert_eq!(world.leadership.upgrade(), Ok(NEXT));
     world.tick();
@@ -285,5 +285,8 @@ fn formats(seed: u64) {
     let (follower, process) = start(&world, 6, NEXT).unwrap();
     world.take_over(follower, process);
     world.harness.load(part);
-    assert_eq!((world.leadership.writer.mirror().format(), world.harness.read_committed(part).len()), (NEXT, 3));
+    assert_eq!(
+        (world.leadership.writer.replicated_state().format(), world.harness.read_committed(part).len()),
+        (NEXT, 3)
+    );
 }

@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use oncelog_cluster::backend::Outage;
-use oncelog_cluster::{Bucket, CacheScrub, LogRepair, Mirror, RestoreRequest, Writer, preview, restore};
+use oncelog_cluster::{Bucket, CacheScrub, LogRepair, ReplicatedState, RestoreRequest, Writer, preview, restore};
 use oncelog_config::Config;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer};
 use oncelog_metrics::Metrics;
@@ -143,8 +143,8 @@ impl World<'_> {
         Arc::clone(&self.cluster.borrow_mut().leader().writer)
     }
 
-    fn mirror(&self) -> Arc<Mirror> {
-        Arc::clone(self.writer().mirror())
+    fn replicated_state(&self) -> Arc<ReplicatedState> {
+        Arc::clone(self.writer().replicated_state())
     }
 
     fn start_clients(&mut self) {
@@ -203,7 +203,7 @@ impl World<'_> {
 
     /// Only the brokers' own timers see the time pass, so no transaction expires.
     fn skip(&mut self, ms: i64) {
-        let mut now = self.mirror().now();
+        let mut now = self.replicated_state().now();
         now.mono_ms += ms;
         now.wall_ms += ms.min(SCHEDULE.interval_ms);
         self.cluster.borrow().set_time(now);
@@ -211,22 +211,22 @@ impl World<'_> {
 
     /// Runs a checkpoint, and the collection after it.
     fn checkpoint(&mut self) {
-        let mirror = self.mirror();
-        let before = mirror.counts().last_checkpoint;
+        let replicated_state = self.replicated_state();
+        let before = replicated_state.counts().last_checkpoint;
         // Without a heartbeat, the cut would be the frame that begins a lap, which the next trim removes.
         self.writer().confirm().unwrap();
         for _ in 0..100 {
             self.skip(SCHEDULE.interval_ms);
-            while self.checkpointer.step(mirror.now()).unwrap() == 0 {}
-            if mirror.counts().last_checkpoint != before {
+            while self.checkpointer.step(replicated_state.now()).unwrap() == 0 {}
+            if replicated_state.counts().last_checkpoint != before {
                 return;
             }
         }
-        panic!("checkpoints have stopped: {:?}", mirror.faulty_objects());
+        panic!("checkpoints have stopped: {:?}", replicated_state.faulty_objects());
     }
 
     fn take_over(&mut self) {
-        self.harness.now.wall_ms = self.mirror().now().wall_ms + 1_000;
+        self.harness.now.wall_ms = self.replicated_state().now().wall_ms + 1_000;
         self.harness.kill_and_restart();
         for part in self.parts.clone() {
             self.harness.load(part);
@@ -324,18 +324,18 @@ impl World<'_> {
         }
         let fault = self.dice.pick(&[Fault::Missing, Fault::Missing, Fault::Wrong, Fault::Unreadable(Outage::Failed)]);
         self.choose_with_records(3).iter().for_each(|name| self.strike(name, fault));
-        let mirror = self.mirror();
+        let replicated_state = self.replicated_state();
         if fault == Fault::Missing && self.dice.once_in(2) {
             self.skip(DAY_MS);
             self.checkpoint();
         } else {
-            let mut scrub = CacheScrub::new(Arc::clone(&mirror));
+            let mut scrub = CacheScrub::new(Arc::clone(&replicated_state));
             while scrub.step().unwrap().is_some() {}
         }
-        self.totals.uploaded_again += mirror.faulty_objects().len();
+        self.totals.uploaded_again += replicated_state.faulty_objects().len();
         self.work(5);
         self.checkpoint();
-        assert_eq!(mirror.faulty_objects(), [""; 0], "cached records are not uploaded again");
+        assert_eq!(replicated_state.faulty_objects(), [""; 0], "cached records are not uploaded again");
     }
 
     /// It may be a manifest, or have pages or `meta.db`.
@@ -360,7 +360,7 @@ impl World<'_> {
             self.work(5);
             self.checkpoint();
         }
-        assert_eq!(self.mirror().counts().lost_pieces, 0, "an unreadable object counts as lost");
+        assert_eq!(self.replicated_state().counts().lost_pieces, 0, "an unreadable object counts as lost");
         if !self.failed_reads().is_empty() {
             self.checkpoint();
             let named = Bucket::new(Arc::new(objects.clone()), ID).still_unreadable().unwrap();

@@ -65,9 +65,10 @@ pub struct Reading {
 impl Cluster {
     /// Lets one follower poll, open and follow logs, and serve a consumer.
     pub(super) fn step_reading(&mut self, harness: &Harness) {
-        let members: Vec<i64> = self.followers.iter().map(|(follower, _)| follower.mirror().writer_id()).collect();
+        let members: Vec<i64> =
+            self.followers.iter().map(|(follower, _)| follower.replicated_state().writer_id()).collect();
         self.reading.readers.retain(|writer, _| members.contains(writer));
-        let leader = self.leader().writer.mirror().writer_id();
+        let leader = self.leader().writer.replicated_state().writer_id();
         self.reading.check(harness, leader);
         let parts: Vec<PartitionId> = harness.parts.keys().copied().collect();
         if members.is_empty() || parts.is_empty() {

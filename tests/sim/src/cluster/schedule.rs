@@ -149,7 +149,7 @@ impl World {
         self.run_for(4 * SCHEDULE.interval_ms);
         let began = self.writer().position();
         self.run_for(4 * SCHEDULE.interval_ms);
-        let (leadership, last) = (&self.leader().leadership, self.writer().mirror().counts().last_checkpoint);
+        let (leadership, last) = (&self.leader().leadership, self.writer().replicated_state().counts().last_checkpoint);
         assert!(last.is_some_and(|last| self.now.wall_ms - last.wall_ms <= SCHEDULE.interval_ms), "{last:?}");
         assert!(self.cluster.journal.positions()[0].number > began, "the journal is not trimmed");
         assert_eq!((leadership.alarms(), leadership.outage()), (Vec::new(), None));
@@ -174,7 +174,9 @@ impl World {
             objects.inject(dice.pick(&[BucketFault::Refused, BucketFault::AnswerLost]));
             let position = writer.position();
             match checkpointer.take_last() {
-                Ok(()) => assert!(writer.mirror().last_checkpoint_at().is_some_and(|at| at.number > position)),
+                Ok(()) => {
+                    assert!(writer.replicated_state().last_checkpoint_at().is_some_and(|at| at.number > position))
+                }
                 Err(error) => assert!(!error.is_fatal(), "the last checkpoint ends the leader: {error}"),
             }
             objects.clear_faults();

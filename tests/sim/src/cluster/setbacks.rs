@@ -42,12 +42,12 @@ pub struct DatabaseCopy {
 impl DatabaseCopy {
     /// Whether the writer can append all later frames again.
     fn is_repaired_by(&self, writer: &Writer) -> bool {
-        if writer.mirror().writer_id() != self.writer || writer.check().is_err() {
+        if writer.replicated_state().writer_id() != self.writer || writer.check().is_err() {
             return false;
         }
         let frames = (writer.position() - self.position).unsigned_abs();
         let bytes = writer.appended_bytes() - self.appended_bytes + 200 * frames;
-        bytes < writer.mirror().limits().copies_bytes as u64 / 2
+        bytes < writer.replicated_state().limits().copies_bytes as u64 / 2
     }
 }
 
@@ -104,7 +104,7 @@ impl Cluster {
     /// Returns `None` if a fault prevents it, or if there is no checkpoint, before which no client is served.
     pub(crate) fn copy_database(&mut self, harness: &mut Harness) -> Option<DatabaseCopy> {
         let writer = Arc::clone(&self.leader().writer);
-        if writer.mirror().counts().last_checkpoint.is_none() {
+        if writer.replicated_state().counts().last_checkpoint.is_none() {
             self.copy_bucket(harness)?;
         }
         // A broker's leader notes the timeline with each announcement. The first may meet a broken connection.
@@ -121,7 +121,7 @@ impl Cluster {
         let (position, appended_bytes) = (writer.position(), writer.appended_bytes());
         Some(DatabaseCopy {
             journal: self.journal.fork(),
-            writer: writer.mirror().writer_id(),
+            writer: writer.replicated_state().writer_id(),
             position,
             appended_bytes,
             was_synchronous,
@@ -232,7 +232,10 @@ impl Setback<'_> {
         }
         let is_marked = restored::is_marked(&ClusterDisk::new(Arc::clone(&writer))).unwrap();
         if is_marked && fate == Fate::Vanished {
-            assert!(writer.mirror().possible_loss().is_some(), "clients are fenced in doubt, and nobody is told");
+            assert!(
+                writer.replicated_state().possible_loss().is_some(),
+                "clients are fenced in doubt, and nobody is told"
+            );
         }
         self.cluster.successor = Some(self.cluster.won(writer, process));
         // With a trace of the last frame, no broker leads unless the journal has that.
@@ -260,8 +263,9 @@ impl Setback<'_> {
                 }
                 if let Some((writer, process)) = self.await_leader() {
                     // Both copies can lack all traces of a later leader. The new one's warning then asks for a gap.
-                    let lacks_leader = database.is_some_and(|copy| copy.writer != leader.writer.mirror().writer_id());
-                    if lacks_leader && self.leader_after_vacancy == Some(writer.mirror().writer_id()) {
+                    let lacks_leader =
+                        database.is_some_and(|copy| copy.writer != leader.writer.replicated_state().writer_id());
+                    if lacks_leader && self.leader_after_vacancy == Some(writer.replicated_state().writer_id()) {
                         gap_size = GapSize::Offsets(ADVISED_GAP);
                     }
                     self.sign(&writer);
@@ -319,7 +323,7 @@ impl Setback<'_> {
         old.process.cache.faults().clear();
         let fate = match self.cluster.dice.pick(&[Fate::Survives, Fate::Rescued, Fate::Signed, Fate::Vanished]) {
             // A later leader would have given a sign at its claim.
-            Fate::Vanished if writer.mirror().writer_id() == copy.writer => return Fate::Vanished,
+            Fate::Vanished if writer.replicated_state().writer_id() == copy.writer => return Fate::Vanished,
             Fate::Survives if copy.is_repaired_by(writer) => Fate::Survives,
             Fate::Rescued if is_rescued(writer) => return Fate::Rescued,
             Fate::Survives | Fate::Rescued | Fate::Signed | Fate::Vanished => Fate::Signed,
@@ -366,7 +370,7 @@ impl Setback<'_> {
                 let was_vacant = candidate.is_vacant();
                 match candidate.step(self.now) {
                     Ok(Candidacy::Leads(writer)) if was_vacant => {
-                        self.leader_after_vacancy = Some(writer.mirror().writer_id());
+                        self.leader_after_vacancy = Some(writer.replicated_state().writer_id());
                         return Some((writer, process));
                     }
                     Ok(Candidacy::Leads(writer)) => return Some((writer, process)),

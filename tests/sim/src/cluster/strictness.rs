@@ -88,9 +88,12 @@ impl World {
         self.cluster.set_time(self.now);
         for role in roles.iter().filter(|role| has_announced(role)) {
             let Role::Leads(leadership) = role else { continue };
-            let before = leadership.writer.mirror().strictness();
+            let before = leadership.writer.replicated_state().strictness();
             drop(leadership.announce(&self.metrics));
-            assert!(leadership.writer.mirror().strictness() <= before, "members are shut out after an outage");
+            assert!(
+                leadership.writer.replicated_state().strictness() <= before,
+                "members are shut out after an outage"
+            );
         }
         roles
     }
@@ -127,12 +130,12 @@ impl World {
 
     /// A leader dies right after a confirmed group, which no later one shows to be confirmed.
     fn lead(&mut self, leadership: Box<Leadership>, dies: bool) -> Role {
-        let mirror = Arc::clone(leadership.writer.mirror());
-        let before = mirror.strictness();
+        let replicated_state = Arc::clone(leadership.writer.replicated_state());
+        let before = replicated_state.strictness();
         if leadership.announce(&self.metrics).and_then(|()| leadership.writer.confirm()).is_err() {
             return Role::Down;
         }
-        self.confirmed = mirror.strictness();
+        self.confirmed = replicated_state.strictness();
         let has_risen = self.confirmed > before;
         for member in leadership.membership.view().members.iter().filter(|_| has_risen) {
             assert!(member.settings().unwrap().strictness >= self.confirmed, "node {} is shut out", member.node);

@@ -79,8 +79,8 @@ impl Model {
             self.tick();
             self.change()?;
             if self.dice.once_in(5) {
-                self.writer.mirror().evict_down_to(0);
-                self.writer.mirror().tidy()?;
+                self.writer.replicated_state().evict_down_to(0);
+                self.writer.replicated_state().tidy()?;
             }
         }
         // After a flush that has confirmed a part of its bytes, the model does not know the confirmed state.

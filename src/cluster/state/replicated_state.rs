@@ -35,7 +35,7 @@ use crate::state::unconfirmed::Unconfirmed;
 use crate::{Limits, Setup};
 
 /// The locks are taken in the order `replica`, `state`.
-pub struct Mirror {
+pub struct ReplicatedState {
     pub(crate) setup: Setup,
     pub(crate) bucket: Bucket,
     pub(crate) cache: Arc<Cache>,
@@ -63,7 +63,7 @@ pub(crate) struct State {
     pub(crate) checkpoints: Vec<Retained>,
     /// The newest one that this broker has applied or formed.
     pub(crate) last_deletion: Option<Deletion>,
-    /// The files with the ends of the pieces that a follower has learned of since it last [tidied](Mirror::tidy).
+    /// The files with the ends of the pieces that a follower has learned of since it last [tidied](ReplicatedState::tidy).
     new_pieces: Vec<(Arc<ReplicatedFile>, u64)>,
     /// The leader's entries that are in no frame yet. They are queued under the same lock as they are applied.
     pub(crate) queue: Queue,
@@ -86,7 +86,7 @@ pub(crate) struct Counters {
     pub(crate) rescue_wall_ms: AtomicI64,
 }
 
-/// What a mirror can tell without I/O.
+/// What a replicated state can tell without I/O.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Counts {
     pub cache_bytes: u64,
@@ -126,7 +126,7 @@ impl State {
         self.take_commits(self.unfolded.len().saturating_sub(self.unconfirmed.commits))
     }
 
-    /// Keeps [`Mirror::tidy`] from folding, so that the replica can be brought to exactly this point later.
+    /// Keeps [`ReplicatedState::tidy`] from folding, so that the replica can be brought to exactly this point later.
     pub(crate) fn mark_cut(&mut self) {
         self.before_cut = Some(self.unfolded.len());
     }
@@ -145,7 +145,7 @@ impl State {
     }
 }
 
-impl Mirror {
+impl ReplicatedState {
     /// Starts from a checkpoint, or from nothing. Of the checkpoint's bytes only `meta.db` is downloaded.
     pub(crate) fn load(setup: Setup, bucket: Bucket, manifest: Option<Manifest>) -> Result<Self, StoreError> {
         let (replica, state) = match manifest {
