@@ -21,8 +21,8 @@ use oncelog_wire::fields::USUAL_RESPONSE_BYTES;
 use oncelog_wire::guard::earlier::{Earlier, is_rewritten, rewrite};
 use oncelog_wire::{Api, codes};
 
-use super::allotment::Wait;
 use super::refusal_log::Subject;
+use super::reservation::Wait;
 use super::rights::RightsCache;
 use super::service::{Handled, Incoming, MAX_REMEMBERED_ID_BYTES, Peer};
 use super::traces::{Trace, TraceFact};
@@ -165,7 +165,7 @@ impl Call {
 
     /// Gives back the budgets that other requests queue for, if there is other memory for this one.
     pub(super) fn begin_waiting(&self, wait: Wait) -> bool {
-        self.peer.state.allotment.lock().upgrade().is_none_or(|allotment| allotment.begin_waiting(wait))
+        self.peer.state.reservation.lock().upgrade().is_none_or(|reservation| reservation.begin_waiting(wait))
     }
 
     /// Reserves a [fair share](oncelog_runtime::reading::log_reads::Reads::fair_share) of `wanted` bytes for records.
@@ -187,8 +187,8 @@ impl Call {
     pub(super) async fn parked<T>(&self, ctx: &Ctx, reply: impl Future<Output = T>) -> T {
         *self.body.lock() = Bytes::new();
         let mut reply = pin!(reply);
-        let allotment = self.peer.state.allotment.lock().upgrade();
-        if allotment.as_ref().is_some_and(|allotment| !allotment.is_small()) {
+        let reservation = self.peer.state.reservation.lock().upgrade();
+        if reservation.as_ref().is_some_and(|reservation| !reservation.is_small()) {
             tokio::select! {
                 biased;
                 reply = &mut reply => return reply,
@@ -196,8 +196,8 @@ impl Call {
                 _ = ctx.broker.describe_txns(Vec::new()) => {}
             }
         }
-        if let Some(allotment) = allotment {
-            allotment.release();
+        if let Some(reservation) = reservation {
+            reservation.release();
         }
         reply.await
     }

@@ -8,8 +8,8 @@ use oncelog_runtime::broker::response_memory::Lane;
 use oncelog_runtime::reading::log_reads::Reserved;
 use oncelog_wire::Api;
 
-use super::allotment::Wait;
 use super::ctx::{Call, Close, Ctx, HandlerResult, unencodable};
+use super::reservation::Wait;
 use super::service::Handled;
 use super::{metadata, offset_fetch, produce};
 

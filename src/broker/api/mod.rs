@@ -7,7 +7,6 @@
 mod acls;
 mod add_offsets_to_txn;
 mod add_partitions_to_txn;
-pub(crate) mod allotment;
 mod alter_configs;
 mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
@@ -62,6 +61,7 @@ pub mod presence;
 mod produce;
 mod refusal_log;
 mod refused;
+pub(crate) mod reservation;
 mod rights;
 pub(crate) mod routing;
 mod sasl;

@@ -12,8 +12,8 @@ use oncelog_runtime::scheduler::rounds::{Placement, Rounds};
 use oncelog_wire::Api;
 use oncelog_wire::fetch_response::Payload;
 
-use super::allotment::Allotment;
 use super::presence::Presence;
+use super::reservation::MemoryReservation;
 use super::stuck_producer::AwaitedOffsets;
 use super::throttle::Mute;
 use bytes::Bytes;
@@ -60,7 +60,7 @@ pub struct ConnectionState {
     pub presence: Presence,
     pub placement: Arc<Placement>,
     /// The memory of the request in progress, if it may wait. Such a request is the only one of its connection.
-    pub allotment: Mutex<Weak<Allotment>>,
+    pub reservation: Mutex<Weak<MemoryReservation>>,
     /// The name and version of the client's software, from its first ApiVersions request that has them.
     pub software: OnceLock<(String, String)>,
     /// The client as its first transactional request named it. Later requests rarely use another client id.

@@ -8,7 +8,7 @@
 //!    response (`api/large_responses.rs`). These have budgets of their own.
 
 use super::limits::NetLimits;
-use crate::api::allotment::{Allotment, WaitingPools};
+use crate::api::reservation::{MemoryReservation, WaitingPools};
 use bytes::{Bytes, BytesMut};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -28,7 +28,7 @@ pub struct RequestBudget {
     long: BytePool,
     decoded_short: BytePool,
     decoded: BytePool,
-    /// For the requests that wait with an [`Allotment`].
+    /// For the requests that wait with a [`MemoryReservation`].
     waiting: Arc<WaitingPools>,
     logins: BytePool,
 }
@@ -51,7 +51,7 @@ pub(super) enum RequestMemory {
         /// `None` if the frame's permit is bound to its bytes.
         _frame: Option<BudgetPermit>,
     },
-    Allotted(Arc<Allotment>),
+    Reserved(Arc<MemoryReservation>),
 }
 
 impl RequestBudget {
@@ -84,14 +84,14 @@ impl RequestBudget {
     }
 
     /// Combines the permits of a request that may wait. What it keeps meanwhile is larger than its decoded form.
-    pub(super) fn allotment(
+    pub(super) fn reservation(
         &self,
         permits: [BudgetPermit; 2],
         frame_bytes: usize,
         decoded_bytes: usize,
     ) -> RequestMemory {
         let bytes = decoded_bytes.saturating_add(frame_bytes).saturating_mul(2);
-        RequestMemory::Allotted(Arc::new(Allotment::new(
+        RequestMemory::Reserved(Arc::new(MemoryReservation::new(
             permits.map(|permit| permit.0),
             bytes,
             Arc::clone(&self.waiting),

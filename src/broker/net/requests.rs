@@ -11,8 +11,8 @@ use super::connection::Activity;
 use super::listener::{Network, stopped};
 use super::pipeline::Pipeline;
 use super::session::SaslSession;
-use crate::api::allotment::is_allotted;
 use crate::api::presence::Presence;
+use crate::api::reservation::has_reservation;
 use crate::api::service::{Incoming, MAX_REMEMBERED_ID_BYTES, Peer};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use std::future::Future;
@@ -211,7 +211,7 @@ async fn read_request<R: AsyncRead + Unpin>(
     net.observer.queued(queued);
     let (frame, unbound) = match reader.tiny_frame(kind.api(), length) {
         Some(frame) => (frame, Some(memory)),
-        None if is_allotted(kind.api()) => (reader.frame_in_time(kind, length, net).await?.freeze(), Some(memory)),
+        None if has_reservation(kind.api()) => (reader.frame_in_time(kind, length, net).await?.freeze(), Some(memory)),
         None => match reader.wide_frame(kind.api(), length) {
             Some(frame) => (memory.bind(frame), None),
             None => (memory.bind(reader.frame_in_time(kind, length, net).await?), None),
@@ -236,7 +236,7 @@ async fn read_request<R: AsyncRead + Unpin>(
         None => reader.while_connected(pool.take(size.work_bytes), Some(&request)).await?,
     };
     let memory = match unbound {
-        Some(frame) if is_allotted(api) => net.budget.allotment([frame, decoded], length, size.decoded_bytes),
+        Some(frame) if has_reservation(api) => net.budget.reservation([frame, decoded], length, size.decoded_bytes),
         frame => RequestMemory::Decoded { _permit: decoded, _frame: frame },
     };
     Ok(FrameAction::Dispatch { request, memory, is_long })

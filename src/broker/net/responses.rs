@@ -96,8 +96,8 @@ fn is_given_up(ready: &ReadyRequest, peer: &Peer) -> bool {
 fn start(ready: ReadyRequest, peer: &Arc<Peer>, net: &Network) -> (RequestSlot, RequestState) {
     let (api, version, correlation_id, state, memory) = match ready.action {
         FrameAction::Dispatch { request, memory, is_long } => {
-            if let RequestMemory::Allotted(allotment) = &memory {
-                *peer.state.allotment.lock() = Arc::downgrade(allotment);
+            if let RequestMemory::Reserved(reservation) = &memory {
+                *peer.state.reservation.lock() = Arc::downgrade(reservation);
             }
             let api = request.api;
             let version = request.version;

@@ -6,9 +6,9 @@ mod checks;
 mod history;
 pub(crate) mod lead;
 mod moving;
-mod patience;
 mod replica;
 mod restore;
+mod retries;
 mod status;
 
 use std::io::{self, Write};
@@ -134,7 +134,7 @@ fn with_cache<T>(
         Progress::Stage(text) => display.stage(text),
         Progress::Bytes { doing, done, total } => display.share(doing, done, total, &super::size::decimal(total)),
     };
-    let outcome = back_ends.setup(config, &dir, &clock).and_then(|setup| work(&patience::waiting(setup), &show));
+    let outcome = back_ends.setup(config, &dir, &clock).and_then(|setup| work(&retries::waiting(setup), &show));
     drop(display);
     // NFS keeps a directory that has an open file.
     drop(lock);

@@ -14,7 +14,7 @@ use oncelog_engine::Offset;
 use oncelog_engine::access::Acl;
 use oncelog_server::open_bucket;
 
-use super::patience::waiting_target;
+use super::retries::waiting_target;
 use super::{timestamp, with_cache};
 use crate::cli::backup::{GapFlags, effect_on_offsets};
 use crate::cli::doctor::DoctorError;

@@ -51,11 +51,11 @@ pub(super) async fn run(mut copier: Copier<'_>, config: &Config, even_active: bo
 }
 
 async fn read_state(copier: &mut Copier<'_>, config: &Config) -> Result<State, Failure> {
-    let mut patience = copier.patience();
+    let mut retries = copier.retries();
     loop {
         match Box::pin(State::read(&mut copier.source, copier.selection, config)).await {
             Ok(state) => return Ok(state),
-            Err(failure) => patience.wait(failure, &copier.display).await?,
+            Err(failure) => retries.wait(failure, &copier.display).await?,
         }
     }
 }

@@ -13,8 +13,8 @@ mod last_pass;
 mod listing;
 mod log_copy;
 mod passes;
-mod patience;
 mod queues;
+mod retries;
 mod selection;
 mod source_rows;
 mod target;
@@ -39,7 +39,7 @@ use super::{Credentials, size, values};
 use failure::Failure;
 use listing::Asked;
 use passes::{Copier, Depth};
-use patience::Patience;
+use retries::RetryPolicy;
 use selection::Selection;
 use source_rows::State;
 use target::Target;
@@ -126,12 +126,12 @@ impl Import {
         let mut source = self.connect().await?;
         let clock = Clock::system();
         let limit = (!self.follow).then_some(self.timeout);
-        let mut patience = Patience::new(&clock, limit);
+        let mut retries = RetryPolicy::new(&clock, limit);
         let display = Display::new(clock.clone());
         let source_id = loop {
             match self.check_source(&mut source, root, config).await {
                 Ok(id) => break id,
-                Err(failure) => patience.wait(failure, &display).await?,
+                Err(failure) => retries.wait(failure, &display).await?,
             }
         };
         let target = Target::open(root, &source_id, clock.now().wall_ms)?;

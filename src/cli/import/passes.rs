@@ -13,7 +13,7 @@ use oncelog_store::StoreError;
 use super::failure::Failure;
 use super::listing::{self, Asked, Obsolete, Selected};
 use super::log_copy::{Fetched, LogCopy};
-use super::patience::Patience;
+use super::retries::RetryPolicy;
 use super::selection::Selection;
 use super::target::Target;
 use super::topics;
@@ -95,7 +95,7 @@ impl<'a> Copier<'a> {
     /// Tries until a pass is complete.
     pub(super) async fn pass(&mut self, depth: Depth) -> Result<(), Failure> {
         self.copied.values_mut().for_each(|copied| copied.writers.clear());
-        let mut patience = self.patience();
+        let mut retries = self.retries();
         loop {
             let began = self.clock.now();
             let bytes_before = self.bytes;
@@ -104,14 +104,14 @@ impl<'a> Copier<'a> {
                 Err(failure) => failure,
             };
             if self.bytes > bytes_before {
-                patience.renew();
+                retries.renew();
             }
-            patience.wait(failure, &self.display).await?;
+            retries.wait(failure, &self.display).await?;
         }
     }
 
-    pub(super) fn patience(&self) -> Patience {
-        Patience::new(&self.clock, self.timeout)
+    pub(super) fn retries(&self) -> RetryPolicy {
+        RetryPolicy::new(&self.clock, self.timeout)
     }
 
     async fn try_pass(&mut self, depth: Depth) -> Result<(), Failure> {

@@ -22,7 +22,7 @@ use super::last_pass::lines;
 use super::listing::{self, Asked, Selected};
 use super::log_copy::{self, Fetched};
 use super::passes::fetch;
-use super::patience::Patience;
+use super::retries::RetryPolicy;
 use super::selection::Selection;
 use crate::cli::progress::Display;
 use crate::cli::verify::{self, Checker, Overlay, StoredPartition, VerifyError};
@@ -105,12 +105,12 @@ impl Verifier<'_> {
         tally.report()
     }
 
-    fn patience(&self) -> Patience {
-        Patience::new(&self.clock, Some(self.timeout))
+    fn retries(&self) -> RetryPolicy {
+        RetryPolicy::new(&self.clock, Some(self.timeout))
     }
 
     async fn topics(&mut self, expects_some: bool, display: &Display) -> Result<Selected, Failure> {
-        let mut patience = self.patience();
+        let mut retries = self.retries();
         loop {
             let listed = match self.source.id().await {
                 Ok(id) => listing::selected(&mut self.source, &id, self.selection, Asked::AllBrokers).await,
@@ -122,7 +122,7 @@ impl Verifier<'_> {
             };
             match listed {
                 Ok(topics) => return Ok(topics),
-                Err(failure) => patience.wait(failure, display).await?,
+                Err(failure) => retries.wait(failure, display).await?,
             }
         }
     }
@@ -134,11 +134,11 @@ impl Verifier<'_> {
         display: &Display,
         tally: &mut Tally,
     ) -> Result<(), Failure> {
-        let mut patience = self.patience();
+        let mut retries = self.retries();
         let source = loop {
             match self.offsets(name).await {
                 Ok(offsets) => break offsets,
-                Err(failure) => patience.wait(failure, display).await?,
+                Err(failure) => retries.wait(failure, display).await?,
             }
         };
         let shared = source.start.max(copy.offsets.start)..source.end.min(copy.offsets.end);
@@ -151,12 +151,12 @@ impl Verifier<'_> {
             };
             match fetched {
                 Ok(fetched) => {
-                    patience.renew();
+                    retries.renew();
                     let known_end = fetched.end().unwrap_or(shared.end);
                     comparison.feed(side, fetched.into_batches(), known_end);
                 }
                 Err(failure) => {
-                    patience.wait(failure, display).await?;
+                    retries.wait(failure, display).await?;
                     // If this fails too, the next fetch reports it.
                     if let Ok(now) = self.offsets(name).await {
                         comparison.skip_to(now.start);

@@ -1,17 +1,17 @@
 //! The rules of log compaction (T-550 to T-558): when a log is due, and which records stay.
 //!
 //! A *pass* first reads the *dirty* records, which no earlier pass has covered, into a [`KeyMap`]. It then sends every
-//! batch from the start of the log through a [`Sieve`]. If the map fills up, the pass sorts the keys on disk instead, and
+//! batch from the start of the log through a [`RecordFilter`]. If the map fills up, the pass sorts the keys on disk instead, and
 //! notes which records are [`Superseded`].
 
+mod filter;
 mod key_map;
 mod progress;
-mod sieve;
 mod superseded;
 
+pub use filter::{Fate, FilterError, FilterRules, LastWrite, Place, RecordFilter};
 pub use key_map::KeyMap;
 pub use progress::Progress;
-pub use sieve::{Fate, LastWrite, Place, Sieve, SieveError, SieveRules};
 pub use superseded::Superseded;
 
 use crate::Offset;
@@ -36,7 +36,7 @@ pub struct Compaction {
     /// `None` means no limit.
     pub max_lag_ms: Option<i64>,
     pub delete_retention_ms: i64,
-    /// See [`SieveRules::follow_up_ms`].
+    /// See [`FilterRules::follow_up_ms`].
     pub follow_up_ms: i64,
     pub segment_bytes: u64,
     pub segment_ms: i64,

@@ -17,8 +17,8 @@ use oncelog_wire::fetch_response::Payload;
 
 use super::FetchLimits;
 use super::open::{CountedBytes, FetchTarget, OpenTarget, TargetState};
-use crate::api::allotment::Wait;
 use crate::api::ctx::{Call, FetchCtx};
+use crate::api::reservation::Wait;
 use crate::api::service::Piece;
 
 /// The size of each read while counting towards `min_bytes`.

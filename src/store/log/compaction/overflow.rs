@@ -5,7 +5,7 @@
 
 use oncelog_engine::batch::Header;
 use oncelog_engine::batch::thin::{KeyId, each_record};
-use oncelog_engine::compaction::{KeyMap, SieveError, Superseded};
+use oncelog_engine::compaction::{FilterError, KeyMap, Superseded};
 use oncelog_engine::{Offset, SortedMap};
 
 use super::pass::PassLimits;
@@ -50,7 +50,7 @@ impl Overflow {
                     result = self.insert(key, number);
                 }
             });
-            read.map_err(|error| batches.chain.segment.damaged(batches.pos, &SieveError::Records(error).to_string()))?;
+            read.map_err(|error| batches.chain.segment.damaged(batches.pos, &FilterError::Records(error).to_string()))?;
         }
         result.map(|()| true)
     }

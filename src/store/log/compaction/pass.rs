@@ -5,7 +5,7 @@ use std::sync::Arc;
 use oncelog_engine::batch::Header;
 use oncelog_engine::batch::thin::each_record;
 use oncelog_engine::compaction::{
-    Compaction, Fate, KeyMap, LastWrite, Place, Progress, Sieve, SieveError, SieveRules, Superseded,
+    Compaction, Fate, FilterError, FilterRules, KeyMap, LastWrite, Place, Progress, RecordFilter, Superseded,
 };
 use oncelog_engine::log::segments::relative;
 use oncelog_engine::{Offset, SortedMap};
@@ -58,14 +58,14 @@ pub struct Pass {
     end: Offset,
     /// The end of the last segment that is known to have gaps.
     gaps_end: Offset,
-    rules: SieveRules,
+    rules: FilterRules,
     /// The offset at which the map was full, once it has been.
     full_at: Option<Offset>,
     has_mapped_again: bool,
     /// See [`Overflow::firsts`].
     firsts: SortedMap<Offset, i64>,
     aborted: AbortedLookup,
-    sieve: Sieve,
+    filter: RecordFilter,
     phase: Phase,
     /// The position in `segments` of the segment that is being read, or that is next.
     at: usize,
@@ -89,8 +89,8 @@ enum Phase {
 /// Consecutive segments that become one.
 struct Merge {
     first: usize,
-    /// The sieve as it was before the merge.
-    sieve: Sieve,
+    /// The filter as it was before the merge.
+    filter: RecordFilter,
     /// Most segments of a compacted log do not change. So nothing is written until a change shows, and the merge is then
     /// read again from its start.
     output: Option<Output>,
@@ -111,7 +111,7 @@ impl Pass {
     ) -> Self {
         let segments = reader.shared.segments();
         let before = *reader.shared.progress.lock();
-        let rules = SieveRules {
+        let rules = FilterRules {
             map: KeyMap::new(limits.map_bytes, limits.seed),
             superseded: Superseded::default(),
             map_end: end,
@@ -136,7 +136,7 @@ impl Pass {
             gaps_end: before.gaps_end,
             end,
             aborted: AbortedLookup::default(),
-            sieve: Sieve::default(),
+            filter: RecordFilter::default(),
             phase: Phase::Mapping,
             batches: None,
             replaced: Vec::new(),
@@ -224,8 +224,9 @@ impl Pass {
                     full_at = Some(record.offset);
                 }
             });
-            mapped
-                .map_err(|error| batches.chain.segment.damaged(batches.pos, &SieveError::Records(error).to_string()))?;
+            mapped.map_err(|error| {
+                batches.chain.segment.damaged(batches.pos, &FilterError::Records(error).to_string())
+            })?;
         }
         match full_at {
             Some(offset) if self.full_at.replace(offset).is_some() => return Ok(self.end_mapping(offset)),
@@ -311,13 +312,13 @@ impl Pass {
     /// Begins the next merge, or returns the pass's last change if there is none.
     fn begin_merge(&mut self) -> Step {
         if self.segment(self.at, self.rules.map_end).is_some() {
-            let merge = Merge { first: self.at, sieve: self.sieve.clone(), output: None, files: Vec::new() };
+            let merge = Merge { first: self.at, filter: self.filter.clone(), output: None, files: Vec::new() };
             self.phase = Phase::Sifting(Some(Box::new(merge)));
             return Step::Read(0);
         }
         let clean_end = self.rules.map_end.max(self.before.clean_end);
-        let goal_end = self.end.saturating_add(self.sieve.keeps_last.into());
-        let progress = Progress { clean_end, goal_end, horizon_ms: self.sieve.horizon_ms, ..self.progress() };
+        let goal_end = self.end.saturating_add(self.filter.keeps_last.into());
+        let progress = Progress { clean_end, goal_end, horizon_ms: self.filter.horizon_ms, ..self.progress() };
         Step::Change(Box::new(Change::new(&self.reader, progress, None)))
     }
 
@@ -334,7 +335,7 @@ impl Pass {
         let first_record =
             self.firsts.get(&batches.chain.segment.base).map(|first| first.saturating_add(batches.records.start));
         let place = Place { is_aborted, ends_segment: batches.is_done() && !merges, first_record };
-        let fate = self.sieve.sift(batches.bytes()?, &header, place, &self.rules);
+        let fate = self.filter.apply(batches.bytes()?, &header, place, &self.rules);
         let fate = fate.map_err(|error| batches.chain.segment.damaged(batches.pos, &error.to_string()))?;
         // A rewritten segment has no transaction index, because no aborted record is left below its end (T-554).
         let has_index_entry = is_aborted && header.is_control();
@@ -344,7 +345,7 @@ impl Pass {
                 let location = &batches.chain.segment.location;
                 let base = batches.chain.segment.base;
                 merge.output = Some(Output::create(location, base, self.limits.low_free_bytes)?);
-                self.sieve = merge.sieve.clone();
+                self.filter = merge.filter.clone();
                 self.phase = Phase::Sifting(Some(merge));
                 return Ok(read_of(&header));
             }

@@ -23,7 +23,7 @@ pub enum LastWrite {
 }
 
 /// What holds for a whole pass.
-pub struct SieveRules {
+pub struct FilterRules {
     /// The latest offset of each key among the dirty records below `map_end`, without aborted ones (T-551).
     pub map: KeyMap,
     /// What takes the place of `map` if that is too small.
@@ -49,7 +49,7 @@ pub struct Place {
     /// Whether the batch is the last of the segment that is being written. It always stays, at least as a header. Each
     /// segment thus ends where the next begins, and a consumer always gets a batch that moves it on (T-556).
     pub ends_segment: bool,
-    /// The number of its first record in [`SieveRules::superseded`], if it has one.
+    /// The number of its first record in [`FilterRules::superseded`], if it has one.
     pub first_record: Option<i64>,
 }
 
@@ -61,7 +61,7 @@ pub enum Fate {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum SieveError {
+pub enum FilterError {
     #[error("the records cannot be read ({0:?})")]
     Records(RecordsError),
     #[error("the batch would grow too much if it were compressed again")]
@@ -70,7 +70,7 @@ pub enum SieveError {
 
 /// The state that a pass carries from batch to batch, across all segments (T-557).
 #[derive(Debug, Clone, Default)]
-pub struct Sieve {
+pub struct RecordFilter {
     /// The producers with a batch that no marker has followed yet, and whether any such batch stays.
     unended: SortedMap<i64, bool>,
     /// The earliest time at which a later pass has a delete horizon to give, or something to remove.
@@ -79,15 +79,15 @@ pub struct Sieve {
     pub keeps_last: bool,
 }
 
-impl Sieve {
+impl RecordFilter {
     /// Decides on the next batch of the log. All transactions that it belongs to must be complete.
-    pub fn sift(
+    pub fn apply(
         &mut self,
         batch: &[u8],
         header: &Header,
         place: Place,
-        rules: &SieveRules,
-    ) -> Result<Fate, SieveError> {
+        rules: &FilterRules,
+    ) -> Result<Fate, FilterError> {
         if header.is_control() {
             return self.marker(batch, header, place, rules);
         }
@@ -105,7 +105,13 @@ impl Sieve {
     }
 
     /// A record without a key stays. It was written before the topic was compacted, and nothing can replace it (C-78).
-    fn records(&mut self, batch: &[u8], header: &Header, place: Place, rules: &SieveRules) -> Result<Fate, SieveError> {
+    fn records(
+        &mut self,
+        batch: &[u8],
+        header: &Header,
+        place: Place,
+        rules: &FilterRules,
+    ) -> Result<Fate, FilterError> {
         let has_expired = header.has_delete_horizon() && header.base_timestamp <= rules.now_ms;
         let mut survivors = Survivors::default();
         let mut has_tombstone = false;
@@ -121,7 +127,7 @@ impl Sieve {
             self.keeps_last |= is_over && is_last;
             survivors.push(record, is_latest && (!is_over || is_last));
         })
-        .map_err(SieveError::Records)?;
+        .map_err(FilterError::Records)?;
         let mut horizon_ms = None;
         if has_tombstone && (header.has_delete_horizon() || header.last_offset() < rules.clean_end) {
             horizon_ms = self.schedule(header, rules);
@@ -136,7 +142,13 @@ impl Sieve {
     }
 
     /// A marker outlives all batches of its transaction by `delete.retention.ms` (T-552). Its key means nothing (T-553).
-    fn marker(&mut self, batch: &[u8], header: &Header, place: Place, rules: &SieveRules) -> Result<Fate, SieveError> {
+    fn marker(
+        &mut self,
+        batch: &[u8],
+        header: &Header,
+        place: Place,
+        rules: &FilterRules,
+    ) -> Result<Fate, FilterError> {
         let is_last_write = rules.producers.get(&header.producer_id) == Some(&LastWrite::Marker(header.producer_epoch));
         if let Some(has_batches) = self.unended.remove(&header.producer_id) {
             if !has_batches {
@@ -156,18 +168,18 @@ impl Sieve {
         }
         let Some(horizon_ms) = self.schedule(header, rules) else { return Ok(Fate::Kept) };
         let mut survivors = Survivors::default();
-        each_record(batch, header, |record| survivors.push(record, true)).map_err(SieveError::Records)?;
+        each_record(batch, header, |record| survivors.push(record, true)).map_err(FilterError::Records)?;
         rewritten(batch, header, &survivors, Some(horizon_ms))
     }
 
     /// Notes when the batch expires. Returns its delete horizon if it has none yet.
-    fn schedule(&mut self, header: &Header, rules: &SieveRules) -> Option<i64> {
+    fn schedule(&mut self, header: &Header, rules: &FilterRules) -> Option<i64> {
         let new = (!header.has_delete_horizon()).then(|| rules.now_ms.saturating_add(rules.delete_retention_ms));
         self.due_at(new.unwrap_or(header.base_timestamp));
         new
     }
 
-    fn follow_up(&mut self, rules: &SieveRules) {
+    fn follow_up(&mut self, rules: &FilterRules) {
         self.due_at(rules.now_ms.saturating_add(rules.follow_up_ms));
     }
 
@@ -181,10 +193,10 @@ fn rewritten(
     header: &Header,
     survivors: &Survivors,
     horizon_ms: Option<i64>,
-) -> Result<Fate, SieveError> {
+) -> Result<Fate, FilterError> {
     let max_bytes = batch.len().saturating_mul(2).saturating_add(MAX_GROWTH_BYTES);
-    match thin(batch, header, survivors, horizon_ms, max_bytes).map_err(SieveError::Records)? {
+    match thin(batch, header, survivors, horizon_ms, max_bytes).map_err(FilterError::Records)? {
         Recompressed::Batch(bytes) => Ok(Fate::Rewritten(bytes)),
-        Recompressed::TooLarge => Err(SieveError::TooLarge),
+        Recompressed::TooLarge => Err(FilterError::TooLarge),
     }
 }

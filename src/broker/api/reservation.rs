@@ -15,8 +15,8 @@ use super::large_responses::REPORTS;
 /// A request of up to this size needs nothing of the pool. A connection has one at a time, and connections are limited.
 const SMALL_BYTES: usize = 16 << 10;
 
-/// Whether requests of this API get an [`Allotment`].
-pub(crate) fn is_allotted(api: Api) -> bool {
+/// Whether requests of this API get a [`MemoryReservation`].
+pub(crate) fn has_reservation(api: Api) -> bool {
     [Api::Fetch, Api::ShareFetch, Api::JoinGroup, Api::SyncGroup, Api::Metadata, Api::OffsetFetch].contains(&api)
         || REPORTS.contains(&api)
 }
@@ -54,7 +54,7 @@ impl WaitingPools {
 
 /// Its memory is released on drop.
 #[derive(Debug)]
-pub struct Allotment {
+pub struct MemoryReservation {
     bytes: usize,
     pools: Arc<WaitingPools>,
     held: Mutex<Held>,
@@ -73,7 +73,7 @@ enum Held {
     Nothing,
 }
 
-impl Allotment {
+impl MemoryReservation {
     /// The request will need `bytes` of a pool while it waits.
     pub fn new(permits: [Option<OwnedSemaphorePermit>; 2], bytes: usize, pools: Arc<WaitingPools>) -> Self {
         Self { bytes, pools, held: Mutex::new(Held::Working { _permits: permits }) }
@@ -113,9 +113,10 @@ mod tests {
     #[test]
     fn long_polls_leave_room_for_requests_that_wait_for_memory() {
         let (pools, budget) = (Arc::new(WaitingPools::of(1 << 20)), Arc::new(Semaphore::new(3)));
-        let allotment =
-            || Allotment::new([Arc::clone(&budget).try_acquire_owned().ok(), None], 1 << 20, Arc::clone(&pools));
-        let (poll, first, second) = (allotment(), allotment(), allotment());
+        let reservation = || {
+            MemoryReservation::new([Arc::clone(&budget).try_acquire_owned().ok(), None], 1 << 20, Arc::clone(&pools))
+        };
+        let (poll, first, second) = (reservation(), reservation(), reservation());
         assert!(poll.begin_waiting(Wait::Records) && poll.begin_waiting(Wait::Memory));
         assert!(!first.begin_waiting(Wait::Records) && first.begin_waiting(Wait::Memory));
         assert!(!first.begin_waiting(Wait::Records) && !second.begin_waiting(Wait::Memory));

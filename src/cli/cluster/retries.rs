@@ -1,6 +1,6 @@
 //! Makes a command's calls wait through an outage of the database or the bucket. A move can take hours, and cannot resume.
 //!
-//! A call is repeated until it succeeds, its error is a lasting one, or the patience is used up.
+//! A call is repeated until it succeeds, its error is a lasting one, or its time for retries is over.
 
 use std::io::{self, IsTerminal, Write};
 use std::ops::Range;
@@ -18,9 +18,9 @@ use oncelog_cluster::{Bucket, FIRST_RETRY_MS, Setup, Timing};
 mod tests;
 
 /// How long one call is repeated.
-const PATIENCE_MS: i64 = 15 * 60_000;
+const RETRY_LIMIT_MS: i64 = 15 * 60_000;
 /// The same while the back end has never answered, which more likely means a wrong address.
-const FIRST_PATIENCE_MS: i64 = 10_000;
+const FIRST_RETRY_LIMIT_MS: i64 = 10_000;
 const LONGEST_PAUSE_MS: u64 = 5_000;
 /// The time between two lines about one outage.
 const REMINDER_MS: i64 = 30_000;
@@ -104,18 +104,18 @@ impl Waiter {
         let mono_ms = self.timing.now().mono_ms;
         let mut contact = self.contact.lock();
         contact.has_answered |= matches!(error.outage, Outage::Busy | Outage::Failed);
-        let patience_ms = match error.outage {
+        let retry_limit_ms = match error.outage {
             Outage::Lasting => return Err(error),
-            Outage::Unreachable if !contact.has_answered => FIRST_PATIENCE_MS,
-            Outage::Unreachable | Outage::Busy | Outage::Failed => PATIENCE_MS,
+            Outage::Unreachable if !contact.has_answered => FIRST_RETRY_LIMIT_MS,
+            Outage::Unreachable | Outage::Busy | Outage::Failed => RETRY_LIMIT_MS,
         };
         let waited_ms = mono_ms - began_mono_ms;
-        if waited_ms >= patience_ms {
+        if waited_ms >= retry_limit_ms {
             return Err(Unavailable::lasting(format!("gave up after {} s: {error}", waited_ms / 1_000)));
         }
         if contact.said_mono_ms.is_none_or(|said_ms| mono_ms - said_ms >= REMINDER_MS) {
             contact.said_mono_ms = Some(mono_ms);
-            (self.say)(&format!("waiting up to {} s, because {error}", (patience_ms - waited_ms) / 1_000));
+            (self.say)(&format!("waiting up to {} s, because {error}", (retry_limit_ms - waited_ms) / 1_000));
         }
         Ok(())
     }

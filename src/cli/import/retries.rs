@@ -9,14 +9,14 @@ use crate::cli::progress::Display;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-pub(super) struct Patience {
+pub(super) struct RetryPolicy {
     clock: Clock,
     /// How long attempts may fail without progress. `None` means for ever.
     limit: Option<Duration>,
     stuck_since_mono_ms: Option<i64>,
 }
 
-impl Patience {
+impl RetryPolicy {
     pub(super) fn new(clock: &Clock, limit: Option<Duration>) -> Self {
         Self { clock: clock.clone(), limit, stuck_since_mono_ms: None }
     }
