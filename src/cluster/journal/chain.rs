@@ -154,7 +154,7 @@ impl Chain {
     fn append_again(&mut self, next: usize) -> Result<Resync, Unavailable> {
         let mut resent = 0;
         for (after, row) in self.copies.range(next..) {
-            // The trim that allowed the frame to raise the lap may be lost too.
+            // A frame may rotate the journal's tables only after the oldest was emptied, and the database may have lost that too.
             let may_append =
                 row.at.lap == after.lap || is_in(Bug::LapRaisedWithoutTrim) || self.journal.trim(*after)?;
             if !(may_append && self.journal.append(*after, row)?) {
