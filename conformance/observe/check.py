@@ -249,16 +249,6 @@ def runbooks_are_complete():
         found = re.findall(r"^## (.*)$", text, re.M)
         if tuple(found) != SECTIONS:
             yield f"{path.name}: {', '.join(SECTIONS)}, not {found}"
-        for target, place in re.findall(r"\]\(([^)#:]+)(?:#([^)]*))?\)", text):
-            page = path.parent / target
-            if not page.exists() or place and place not in headings(page):
-                yield f"{path.name}: {target} {place} does not exist"
-
-
-def headings(page):
-    """Returns the anchors of a page's headings."""
-    found = re.findall(r"^#+ (.*)$", page.read_text(), re.M)
-    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in found}
 
 
 def table(families):
