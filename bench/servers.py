@@ -69,7 +69,7 @@ def install_kafka() -> str:
 
 
 def install_postgres() -> None:
-    _shell("install.sh", "compgen -G '/usr/lib/postgresql/*/bin/initdb' || program_from initdb postgresql")
+    _shell("install.sh", "install_postgres")
 
 
 def build_txbench(folder: Path) -> Path:

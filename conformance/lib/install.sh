@@ -42,6 +42,11 @@ program_from() {
     locked apt command -v "$1" > /dev/null || packages "${@:2}"
 }
 
+# Debian keeps PostgreSQL's programs off the path.
+install_postgres() {
+    locked apt compgen -G '/usr/lib/postgresql/*/bin/initdb' > /dev/null || program_from initdb postgresql
+}
+
 install_packages() {
     local missing=() package
     for package in "$@"; do

@@ -8,11 +8,6 @@ here=conformance/observe
 # shellcheck source=../lib/install.sh
 . conformance/lib/install.sh
 
-# Brokers in cluster mode need it. Debian keeps its programs off the path.
-install_postgres() {
-    compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || program_from initdb postgresql
-}
-
 # modules NAME: copies conformance/observe/NAME to the cache and installs its npm modules unless they are current.
 modules() {
     locked "$CACHE/$1" install_modules "$1"
