@@ -1,33 +1,50 @@
 """Servers that run for one test, on loopback. Their logs are in the test's `tmp_path`."""
 
-import shutil
-from collections.abc import Iterator
+import contextlib
+import itertools
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 from database import Database
-from launch import ENVIRONMENT, Broker, reserve_port
+from launch import ENVIRONMENT, PROCESSES, Broker, end_processes, reserve_port
 from members import Cluster
 
 from harness.toolchains import shell
 
 
+@pytest.fixture(autouse=True)
+def _no_process_outlives_its_test(tmp_path: Path) -> Iterator[None]:
+    """It asks for `tmp_path`, so that the processes end before that is removed."""
+    earlier = len(PROCESSES)
+    yield
+    end_processes(earlier)
+
+
 @pytest.fixture
-def broker(program: str, tmp_path: Path) -> Iterator[Broker]:
+def broker(program: str, tmp_path: Path) -> Broker:
     """A single node with default settings."""
     node = Broker([program], tmp_path / "broker", tmp_path / "broker.log")
     node.start()
-    yield node
-    node.end()
-    shutil.rmtree(node.data)
+    return node
 
 
 @pytest.fixture
-def database(tmp_path: Path) -> Iterator[Database]:
-    """A PostgreSQL server without a standby."""
-    shell("compgen -G '/usr/lib/postgresql/*/bin/initdb' || program_from initdb postgresql")
-    with Database(tmp_path / "postgres.log") as server:
-        yield server
+def new_database(tmp_path: Path) -> Iterator[Callable[[], Database]]:
+    """Each call starts a PostgreSQL server without a standby."""
+    numbers = itertools.count(1)
+
+    def start() -> Database:
+        shell("install_postgres")
+        return servers.enter_context(Database(tmp_path / f"postgres-{next(numbers)}.log"))
+
+    with contextlib.ExitStack() as servers:
+        yield start
+
+
+@pytest.fixture
+def database(new_database: Callable[[], Database]) -> Database:
+    return new_database()
 
 
 @pytest.fixture
@@ -37,13 +54,10 @@ def bucket(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def cluster(program: str, database: Database, bucket: Path, tmp_path: Path) -> Iterator[Cluster]:
+def cluster(program: str, database: Database, bucket: Path, tmp_path: Path) -> Cluster:
     """Three brokers. Node 1 leads, and the others are warm."""
     brokers = Cluster(program, tmp_path / "broker", database.settings(bucket), ENVIRONMENT)
     for member in brokers.members:
         member.settings.append(f"cluster.bind=127.0.0.1:{reserve_port()}")
     brokers.start()
-    yield brokers
-    for member in brokers.members:
-        member.end()
-        shutil.rmtree(member.data)
+    return brokers

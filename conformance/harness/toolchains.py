@@ -2,32 +2,39 @@
 
 import os
 import subprocess
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 CONFORMANCE = Path(__file__).resolve().parent.parent
 CACHE = Path(os.environ.get("ONCELOG_CONFORMANCE_CACHE") or Path.home() / ".cache/oncelog-conformance").resolve()
+# A test may remove the suites' own variables from its environment.
+_CALLERS_ENVIRONMENT = dict(os.environ)
 
 
 def shell(script: str, *arguments: str | Path) -> list[str]:
     """Runs a script that may call the functions of `lib`, and returns the lines that it prints."""
     sources = '. "$0/lib/launch.sh"; . "$0/lib/jvm/build.sh"'
     command = ["bash", "-c", f"{sources}; {script}", str(CONFORMANCE), *map(str, arguments)]
-    return subprocess.check_output(command, text=True).splitlines()
+    return subprocess.check_output(command, env=_CALLERS_ENVIRONMENT, text=True).splitlines()
 
 
 class Toolchains:
-    """Each method returns the command that starts a program. `name` is the program's place in the cache."""
+    """A language's method returns the command that starts a program. `name` is the program's place in the cache."""
 
     def go(self, name: str, module: Path) -> list[str]:
         return shell('go_program "$1" "$2"; echo "$2"', module, CACHE / name)
 
     def java(self, name: str, sources: Path, client: str) -> list[str]:
-        """Shares the jars of that client of the suite `clients`. The caller adds the main class."""
-        script = 'jars "$1" "$2"; compile "$3" "$1" "$4"; printf "%s\\n" "${java[@]}" -cp "$3:$1/*"'
-        pom = CONFORMANCE / "clients" / client / "pom.xml"
-        return shell(script, CACHE / client / "lib", pom, CACHE / name, sources)
+        """The caller adds the main class."""
+        script = 'compile "$1" "$2" "$3"; printf "%s\\n" "${java[@]}" -cp "$1:$2/*"'
+        return shell(script, CACHE / name, self.jars(client), sources)
+
+    def jars(self, client: str) -> Path:
+        """Returns the folder with the jars of that client of the suite `clients`, which it shares."""
+        shell('jars "$1" "$2"', CACHE / client / "lib", CONFORMANCE / "clients" / client / "pom.xml")
+        return CACHE / client / "lib"
 
     def node(self, script: Path, client: str) -> list[str]:
         """Shares the modules of that client of the suite `clients`."""
@@ -45,3 +52,19 @@ def program() -> str:
     """The broker that ONCELOG_BINARY names, or else a debug build."""
     [path] = shell('find_broker debug; echo "$broker"')
     return path
+
+
+@pytest.fixture
+def seed(pytestconfig: pytest.Config) -> int:
+    """The seed of a random test. A failure shows it."""
+    chosen: int | None = pytestconfig.option.seed
+    if chosen is None:
+        chosen = int(shell('echo "$TEST_SEED"')[0])
+    print("seed", chosen)
+    return chosen
+
+
+@pytest.fixture
+def run() -> Callable[[str], object]:
+    """Runs a suite that is a program of its own, from the top of the repository."""
+    return lambda command: subprocess.run(command.split(), env=_CALLERS_ENVIRONMENT, cwd=CONFORMANCE.parent, check=True)

@@ -64,7 +64,7 @@ class Process:
         self.child: subprocess.Popen[bytes] | None = None
         self._should_run = False
         self._log_start = 0
-        atexit.register(self.end)
+        PROCESSES.append(self)
 
     def spawn(self) -> subprocess.Popen[bytes]:
         """Starts the process without waiting for it."""
@@ -138,6 +138,19 @@ class Process:
 
     def __exit__(self, *_: object) -> None:
         self.end(signal.SIGTERM)
+
+
+# All that this program has created, oldest first.
+PROCESSES: list[Process] = []
+
+
+@atexit.register
+def end_processes(kept: int = 0) -> None:
+    """Kills all but the oldest `kept`, the newest first."""
+    with contextlib.ExitStack() as stack:
+        for process in PROCESSES[kept:]:
+            stack.callback(process.end)
+        del PROCESSES[kept:]
 
 
 class Broker(Process):

@@ -56,9 +56,12 @@ class Member(Broker):
         return Metrics(self.get("/metrics", timeout_s))
 
 
-def new_cluster() -> dict[str, str]:
-    """Creates a database, and returns the environment of the brokers that use it."""
-    script = ["bash", "-c", '. "$BACK_ENDS" && env -0']
+def new_cluster(servers: Path | None = None) -> dict[str, str]:
+    """Creates a database, and returns the environment of the brokers that use it.
+
+    `servers` is a file with the output of `back-ends serve`. The default is the one that BACK_ENDS names.
+    """
+    script = ["bash", "-c", '. "$0" && env -0', str(servers or os.environ["BACK_ENDS"])]
     pairs = (pair.partition("=") for pair in subprocess.check_output(script, text=True).split("\0") if pair)
     environment = {name: value for name, _, value in pairs}
     name = f"cluster_{uuid.uuid4().hex}"

@@ -20,7 +20,7 @@ def pytest_addoption(parser):
 
 def pytest_generate_tests(metafunc):
     repeat = metafunc.config.option.repeat
-    if repeat > 1:
+    if repeat > 1 and "repetition" in metafunc.fixturenames:
         metafunc.parametrize("repetition", range(repeat))
 
 

@@ -1,4 +1,7 @@
-"""What applications and their operators get from the topic `__transactions`."""
+"""What applications and their operators get from the topic `__transactions`.
+
+The test of the downgrade builds 0.5.0 from the git history.
+"""
 
 import random
 import subprocess

@@ -1,4 +1,15 @@
-"""Each test is one event, which all clients live through together. The only sleeps are the lengths of outages."""
+"""Pauses the broker in several ways while applications with default settings run, and prints what they experienced.
+
+Each test is one event, which all clients live through together. The only sleeps are the lengths of outages.
+
+--clients A,B       runs only these libraries or pipelines, such as sarama,java-consumer
+--short             plays three events with one pipeline of each of the five main clients
+--repeat N          plays each event N times
+--default-settings  leaves out the settings that some clients need while a single node is away
+--client-logs       turns the clients' debug logs on
+
+For slow flushes, strace must be allowed to attach to the broker.
+"""
 
 import signal
 import time

@@ -3,14 +3,13 @@
 import re
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 from checks import WAIT_S
-from harness.toolchains import shell
+from harness.toolchains import CONFORMANCE, shell
 from launch import ENVIRONMENT
 
-HERE = Path(__file__).parent
+PROGRAMS = CONFORMANCE / "lags"
 
 
 def lines_of(*command, text=""):
@@ -24,11 +23,11 @@ def lines_of(*command, text=""):
 def reader(request, toolchains):
     match request.param:
         case "java":
-            return [*toolchains.java("lags/classes", HERE / "java", "streams"), "conformance.Reader"]
+            return [*toolchains.java("lags/classes", PROGRAMS / "java", "streams"), "conformance.Reader"]
         case "librdkafka":
-            return [sys.executable, HERE / "reader.py"]
+            return [sys.executable, PROGRAMS / "reader.py"]
         case "franz-go":
-            return toolchains.go("lags/go", HERE / "go")
+            return toolchains.go("lags/go", PROGRAMS / "go")
 
 
 @pytest.mark.parametrize("skips_markers", ["false", "true"])
