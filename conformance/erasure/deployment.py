@@ -4,16 +4,16 @@ import contextlib
 import os
 import re
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from checks import CheckFailed, until
+from database import Database
 from launch import ENVIRONMENT, TIMEOUT_S
-from members import Member, new_cluster
+from members import Member
 
 HISTORY_S = 60
 CHECKPOINT_S = 4
-DATABASE = "ONCELOG_CLUSTER__DATABASE"
 CHECKS = ["topics.retention_check_interval_ms=1000", "topics.compaction_check_interval_ms=1000"]
 
 # The name and the content of each file or table.
@@ -32,20 +32,26 @@ def _files(folder: Path) -> Contents:
 class Deployment:
     """With no `members`, it is a single node."""
 
-    def __init__(self, program: str, folder: Path, members: int) -> None:
+    def __init__(self, program: str, folder: Path, members: int, new_database: Callable[[], Database]) -> None:
         self.folder = folder
         self.is_cluster = members > 0
         self.bucket = folder / "bucket"
         self.bucket.mkdir(parents=True)
         # The brokers share this dictionary, so a change applies to their next start.
-        self.environment = self._cluster_environment() if self.is_cluster else dict(ENVIRONMENT)
+        self.environment = ENVIRONMENT | (self._cluster_settings() if self.is_cluster else {})
+        if self.is_cluster:
+            self.use(new_database())
         nodes = range(1, max(members, 1) + 1)
         self.brokers = [Member(node, program, folder / "broker", CHECKS, self.environment) for node in nodes]
         self.address = ",".join(broker.address for broker in self.brokers)
 
-    def _cluster_environment(self) -> dict[str, str]:
-        shared = {name: text for name, text in new_cluster().items() if not name.startswith("ONCELOG_CLUSTER__BUCKET")}
-        return shared | {
+    def use(self, database: Database) -> None:
+        self.database = database
+        self.environment["ONCELOG_CLUSTER__DATABASE"] = database.url
+
+    def _cluster_settings(self) -> dict[str, str]:
+        return {
+            "ONCELOG_CLUSTER__DATABASE_REPLICATION": "none",
             "ONCELOG_CLUSTER__BUCKET": self.bucket.as_uri(),
             "ONCELOG_CLUSTER__HISTORY_MS": str(HISTORY_S * 1000),
             "ONCELOG_CLUSTER__CHECKPOINT_INTERVAL_MS": str(CHECKPOINT_S * 1000),
@@ -98,11 +104,7 @@ class Deployment:
     def rows(self) -> Contents:
         if not self.is_cluster:
             return
-        for table in self._query("SELECT tablename FROM pg_tables WHERE schemaname = 'oncelog'").split():
-            text = self._query(f"TABLE oncelog.{table}")
+        for table in self.database.sql("SELECT tablename FROM pg_tables WHERE schemaname = 'oncelog'").split():
+            text = self.database.sql(f"TABLE oncelog.{table}")
             binary = [bytes.fromhex(digits) for digits in re.findall(r"\\x([0-9a-f]*)", text)]
             yield f"table {table}", b"".join([text.encode(), *binary])
-
-    def _query(self, query: str) -> str:
-        command = ["psql", "-XAt", "-d", self.environment[DATABASE].rpartition("/")[2], "-c", query]
-        return subprocess.check_output(command, env=self.environment, text=True)

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from checks import until
 from confluent_kafka import OFFSET_END, Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
-from deployment import Contents, Deployment
+from erasure.deployment import Contents, Deployment
 from launch import TIMEOUT_S
 
 KEPT = "kept"

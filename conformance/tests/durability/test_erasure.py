@@ -1,28 +1,27 @@
-"""The scenarios. Each returns the seconds from its last event, such as a removal, until no mark is left."""
+"""Removes marked records by retention, DeleteRecords, compaction and the deletion of their topic.
+
+The marks must be found before the deadline, and in no object, table row or broker's file after it. A marked record that
+was kept stays. The tests mostly wait, so they run side by side, for about five minutes. The buckets are folders.
+
+--before PROGRAM   upgrades from this program instead of 0.3.0
+"""
 
 import datetime
-import os
-import sys
 import time
-import traceback
-from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
-from checks import CheckFailed, until
-from deployment import CHECKPOINT_S, DATABASE, HISTORY_S, Contents, Deployment
-from members import new_cluster
-from records import KEPT, REMOVED, TOPICS, create_topics, is_readable, remove, search, traffic, write
+import pytest
+from checks import until
+from erasure.deployment import CHECKPOINT_S, HISTORY_S, Contents, Deployment
+from erasure.records import KEPT, REMOVED, TOPICS, create_topics, is_readable, remove, search, traffic, write
+from harness.toolchains import shell
 
-PROGRAM = os.environ["BROKER_BIN"]
 CLUSTER_DEADLINE_S = 2 * HISTORY_S + 5 * CHECKPOINT_S
 # A node erases at most every five seconds, and a busy meta.db takes two such checks. The rest is for a slow machine.
 NODE_DEADLINE_S = 30
 
 
 def expect_all_marks(where: str, *places: Contents) -> None:
-    if missing := set(TOPICS) - set(search(TOPICS, *places)):
-        raise CheckFailed(f"the marks of {sorted(missing)} are not {where}")
+    assert set(search(TOPICS, *places)) == set(TOPICS), f"marks are not {where}"
 
 
 def await_checkpoint(deployment: Deployment) -> None:
@@ -58,7 +57,7 @@ def begin(deployment: Deployment) -> None:
     expect_all_marks("in the brokers' files", deployment.files())
 
 
-def await_erasure(deployment: Deployment) -> float:
+def await_erasure(deployment: Deployment) -> None:
     """The deadline runs from now. The broker's metric must report the erasure, and not before it is true."""
     began = time.time()
     deadline_s = CLUSTER_DEADLINE_S if deployment.is_cluster else NODE_DEADLINE_S
@@ -74,17 +73,13 @@ def await_erasure(deployment: Deployment) -> float:
         left = search(REMOVED, deployment.objects(), deployment.rows(), deployment.files())
         if not left:
             break
-        if waited_s > deadline_s:
-            raise CheckFailed(f"after {waited_s:.0f} s, marks are left: {left}")
+        assert waited_s <= deadline_s, f"marks are left: {left}"
         covered = deployment.objects(), deployment.rows(), deployment.journal_files()
-        if was_reported and (early := search(REMOVED, *covered)):
-            raise CheckFailed(f"oncelog_{metric} reports the erasure, but marks are left: {early}")
+        assert not (was_reported and search(REMOVED, *covered)), f"oncelog_{metric} reports the erasure too early"
         time.sleep(5 if deployment.is_cluster else 1)
     until(f"oncelog_{metric} reports the erasure", is_reported, deadline_s, poll_s=1)
     stored = deployment.objects() if deployment.is_cluster else deployment.files()
-    if not (search([KEPT], stored) and is_readable(deployment, KEPT)):
-        raise CheckFailed("the record that was kept is gone")
-    return waited_s
+    assert search([KEPT], stored) and is_readable(deployment, KEPT), "the record that was kept is gone"
 
 
 def remove_within_history(deployment: Deployment) -> None:
@@ -93,48 +88,59 @@ def remove_within_history(deployment: Deployment) -> None:
         expect_all_marks("in the bucket during the history", deployment.objects())
 
 
-def remove_again(deployment: Deployment) -> float:
+def remove_again(deployment: Deployment) -> None:
     deployment.start()
-    if missing := [topic for topic in TOPICS if not is_readable(deployment, topic)]:
-        raise CheckFailed(f"the restore has not brought back {missing}")
+    assert [topic for topic in TOPICS if not is_readable(deployment, topic)] == []
     remove_within_history(deployment)
-    return await_erasure(deployment)
+    await_erasure(deployment)
 
 
-def idle(deployment: Deployment) -> float:
+@pytest.fixture
+def deploy(program, tmp_path, new_database):
+    return lambda members: Deployment(program, tmp_path, members, new_database)
+
+
+@pytest.mark.parametrize("members", [0, 3], ids=["node", "cluster"])
+def test_idle(deploy, members):
+    deployment = deploy(members)
     begin(deployment)
     remove_within_history(deployment)
-    return await_erasure(deployment)
+    await_erasure(deployment)
 
 
-def busy(deployment: Deployment) -> float:
+@pytest.mark.parametrize("members", [0, 3], ids=["node", "cluster"])
+def test_busy(deploy, members):
+    deployment = deploy(members)
     begin(deployment)
     with traffic(deployment):
         remove_within_history(deployment)
-        return await_erasure(deployment)
+        await_erasure(deployment)
 
 
-def killed(deployment: Deployment) -> float:
+def test_node_killed_with_the_records_in_its_journal(deploy):
+    deployment = deploy(members=0)
     broker = deployment.leader()
     broker.settings.append("topics.retention_check_interval_ms=3600000")
     begin(deployment)
     broker.kill()
     expect_all_marks("in the journal", deployment.journal_files())
     broker.settings.pop()
-    return remove_again(deployment)
+    remove_again(deployment)
 
 
-def restored(deployment: Deployment) -> float:
+def test_node_restored_from_a_backup_with_the_records(deploy):
+    deployment = deploy(members=0)
     broker = deployment.leader()
     begin(deployment)
     deployment.run("backup", deployment.folder / "backup", "--admin", broker.admin_address)
     remove(deployment)
     broker.stop()
     deployment.run("restore", deployment.folder / "backup", broker.data, "--replace")
-    return remove_again(deployment)
+    remove_again(deployment)
 
 
-def take_over(deployment: Deployment) -> float:
+def test_take_over_before_the_deadline(deploy):
+    deployment = deploy(members=3)
     begin(deployment)
     remove_within_history(deployment)
     old = deployment.leader()
@@ -142,81 +148,42 @@ def take_over(deployment: Deployment) -> float:
     deployment.leader()
     # The cache of a stopped broker stays until it starts again.
     old.start()
-    return await_erasure(deployment)
+    await_erasure(deployment)
 
 
-def lost_database(deployment: Deployment) -> float:
+def test_lost_database_before_the_deadline(deploy, new_database):
+    deployment = deploy(members=1)
     begin(deployment)
     remove_within_history(deployment)
     await_checkpoint(deployment)
     deployment.end()
-    deployment.environment[DATABASE] = new_cluster()[DATABASE]
+    deployment.use(new_database())
     deployment.run("cluster", "restore", "--force")
     deployment.start()
-    return await_erasure(deployment)
+    await_erasure(deployment)
 
 
-def earlier_time(deployment: Deployment) -> float:
+def test_earlier_time_with_the_records(deploy):
+    deployment = deploy(members=1)
     begin(deployment)
     before = datetime.datetime.now(datetime.UTC).isoformat()
     remove_within_history(deployment)
     deployment.end()
     deployment.run("cluster", "restore", "--at", before)
-    return remove_again(deployment)
+    remove_again(deployment)
 
 
-def upgrade(deployment: Deployment) -> float:
+def test_upgrade_after_the_removal(deploy, program, pytestconfig):
+    # 0.3.0 is the last release that leaves deleted records in its bucket.
+    before = pytestconfig.option.before or shell('. "$0/lib/releases.sh"; earlier_release "${releases[3]}"')[0]
+    deployment = deploy(members=1)
     broker = deployment.brokers[0]
-    broker.program = [os.environ["BEFORE_BIN"]]
+    broker.program = [before]
     begin(deployment)
     remove(deployment)
     await_checkpoint(deployment)
     broker.stop()
     expect_all_marks("in the earlier release's bucket", deployment.objects())
-    broker.program = [PROGRAM]
+    broker.program = [program]
     broker.start()
-    return await_erasure(deployment)
-
-
-# Each has the number of its cluster's members, or 0 for a single node.
-SCENARIOS: dict[str, tuple[Callable[[Deployment], float], int]] = {
-    "node-idle": (idle, 0),
-    "node-busy": (busy, 0),
-    "node-killed": (killed, 0),
-    "node-restored": (restored, 0),
-    "cluster-idle": (idle, 3),
-    "cluster-busy": (busy, 3),
-    "take-over": (take_over, 3),
-    "lost-database": (lost_database, 1),
-    "earlier-time": (earlier_time, 1),
-    "upgrade": (upgrade, 1),
-}
-
-
-def passes(name: str) -> bool:
-    scenario, members = SCENARIOS[name]
-    deployment = Deployment(PROGRAM, Path(os.environ["WORK"], name), members)
-    try:
-        print(f"pass {name}: no mark is left after {scenario(deployment):.0f} s", flush=True)
-        return True
-    except CheckFailed as failure:
-        print(f"FAIL {name}: {failure}", flush=True)
-    except Exception:
-        print(f"FAIL {name}: {traceback.format_exc()}", flush=True)
-    finally:
-        deployment.end()
-    return False
-
-
-def main() -> int:
-    names = list(dict.fromkeys(sys.argv[1:] or SCENARIOS))
-    if unknown := set(names) - set(SCENARIOS):
-        print(f"unknown scenarios: {', '.join(sorted(unknown))}", file=sys.stderr)
-        return 2
-    with ThreadPoolExecutor(len(names)) as pool:
-        results = list(pool.map(passes, names))
-    return 0 if all(results) else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    await_erasure(deployment)
