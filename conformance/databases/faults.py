@@ -4,8 +4,8 @@ import json
 import time
 from collections.abc import Callable
 
+from databases.stage import Stage, has_ended
 from frameworks.scenarios import check
-from stage import Stage, has_ended
 
 
 def replace(stage: Stage, kind: str) -> None:

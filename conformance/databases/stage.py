@@ -16,7 +16,7 @@ from database import Database
 from frameworks.broker import Client, servers
 from frameworks.process import Process
 from frameworks.scenarios import WORK
-from programs import block, save
+from manual.programs import block, save
 
 PAGE = "guide/databases.md"
 RELAY, SINK = "From a table to a topic", "From a topic to a table"
@@ -43,7 +43,7 @@ class Stage:
         self.database, self.broker, self.chance = database, QuietClient(), random.Random(seed)
         self.current: dict[str, Process] = {}
         self._numbers = count(1)
-        self.start_database()
+        self.db = self.connect()
         self.broker.start()
         for script in (block(PAGE, RELAY, "sql"), block(PAGE, SINK, "sql")):
             self.db.execute(script)

@@ -1,19 +1,21 @@
-"""Plays the faults while the writers work, and then compares the topic and the sink's table with what has committed."""
+"""Runs the outbox relay and the sink of docs/guide/databases.md through kills, zombies and a crash of PostgreSQL.
 
-import argparse
-import os
-import sys
-import time
+Writers commit out of order and roll back meanwhile. A pass plays each fault once, in an order from the seed, and takes
+about a minute. The faults build on each other, so they are one test.
+
+--passes N        the number of passes
+--faults A,B      plays only these faults of databases/faults.py
+--naive VARIANT   takes a safeguard out of a program, so that the test must fail
+"""
+
 from collections.abc import Iterable
 
-from checks import CheckFailed
-from database import Database
-from faults import FAULTS
-from frameworks.scenarios import WORK, check, each_once
+from databases.faults import FAULTS
+from databases.stage import PAGE, RELAY, SINK, Stage
+from databases.writers import KEYS, Writers, write
+from frameworks.scenarios import each_once
+from manual.programs import block
 from members import Metrics
-from programs import block
-from stage import PAGE, RELAY, SINK, Stage
-from writers import KEYS, Writers, write
 
 ADVANCE = "db.execute(ADVANCE, [message.partition(), message.offset() + 1]).rowcount"
 # Each variant has a program, and replacements in its text.
@@ -57,8 +59,8 @@ def by_key(events: Iterable[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
     return sorted(events, key=lambda event: event[0])
 
 
-def verify(stage: Stage) -> int:
-    """Sends a last event after all others of each key, and returns the number of committed events."""
+def verify(stage: Stage) -> None:
+    """Sends a last event after all others of each key, and compares both copies with what has committed."""
     with stage.db.transaction():
         for key in KEYS:
             write(stage.db, key, " last")
@@ -78,51 +80,21 @@ def verify(stage: Stage) -> int:
         return labels in text and Metrics(text).sum("group_lag_records", labels) <= len(KEYS)
 
     stage.wait("the broker shows that the sink has caught up", has_caught_up)
-    return len(written)
 
 
-def play(stage: Stage, names: list[str], passes: int, seed: int) -> None:
-    writers = Writers(stage.database.url)
+def test_each_row_arrives_once_and_in_order(frameworks, database, seed, pytestconfig):
+    options = pytestconfig.option
+    faults = options.faults.split(",") if options.faults else list(FAULTS)
+    stage = Stage(database, texts(options.naive), seed)
+    writers = Writers(database.url)
     with writers.running(seed):
         stage.launch("relay")
         stage.launch("sink")
         stage.await_flow()
-        for _ in range(passes):
-            for name in stage.chance.sample(names, len(names)):
-                began = time.monotonic()
-                print(name, end=": ", flush=True)
+        for _ in range(options.passes):
+            for name in stage.chance.sample(faults, len(faults)):
+                print(name)
                 FAULTS[name](stage)
-                print(f"rows flow again after {time.monotonic() - began:.1f} s", flush=True)
         stage.wait("a row was overtaken, and one rolled back", lambda: writers.overtaken and writers.rolled_back)
-    rows, aborted = verify(stage), stage.broker.aborted("events")
-    check(aborted or "relay-before-commit" not in names, "the kill before a commit has left no aborted record")
-    print(
-        f"pass: {rows} rows once and in order; {len(writers.overtaken)} committed after a higher id was published, "
-        f"{len(writers.rolled_back)} rolled back, {aborted} records aborted"
-    )
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(prog="conformance/run databases")
-    parser.add_argument("--seed", type=int, default=os.environ["TEST_SEED"])
-    parser.add_argument("--passes", type=int, default=1)
-    parser.add_argument("--naive", choices=NAIVE)
-    parser.add_argument("faults", nargs="*")
-    options = parser.parse_args()
-    if set(options.faults) - set(FAULTS):
-        parser.error(f"the faults are {', '.join(FAULTS)}")
-    # A developer's PGHOSTADDR or PGSERVICE must not lead to another server.
-    for name in [name for name in os.environ if name.startswith("PG")]:
-        del os.environ[name]
-    print("seed", options.seed, flush=True)
-    database = Database(WORK / "postgres.log")
-    try:
-        stage = Stage(database, texts(options.naive), options.seed)
-        play(stage, options.faults or list(FAULTS), options.passes, options.seed)
-    except CheckFailed as failure:
-        sys.exit(f"FAIL with seed {options.seed}: {failure}")
-    finally:
-        database.__exit__()
-
-
-main()
+    verify(stage)
+    assert stage.broker.aborted("events") or "relay-before-commit" not in faults
