@@ -1,26 +1,30 @@
-"""Takes the guide's programs and the demo through a bad day, and then asks Prometheus which alerts have fired."""
+"""Runs the programs of the guide and `oncelog demo` beside a real Prometheus with the shipped alert rules.
 
-import argparse
+The programs and the broker are killed, transactions time out, and the input stops for a while. No critical alert may
+fire, and none at all may be left ten minutes of rule time after the programs have ended.
+
+--faster N   divides the durations of the rules. With the default of 6, the test takes about ten minutes.
+"""
+
 import json
 import os
 import re
 import signal
 import subprocess
-import sys
 import time
 from collections.abc import Callable
 from itertools import count
 
-import scale
-from broker import ObservedBroker, Prometheus
-from checks import WAIT_S, CheckFailed, until
+from checks import WAIT_S, until
 from database import Database
+from databases.stage import PAGE, RELAY, SINK, Stage, has_ended
 from frameworks.process import Process
 from frameworks.scenarios import WORK, check, same
-from programs import ROOT, block, command, save
-from stage import PAGE, RELAY, SINK, Stage, has_ended
+from harness.toolchains import shell
+from manual.programs import ROOT, block, command, save
+from observe import scale
+from observe.broker import ObservedBroker, Prometheus
 
-PROGRAM = os.environ["BROKER_BIN"]
 SOURCES = {
     "hello.py": ("guide/first-steps.md", "A producer", "python"),
     "consumer.py": ("guide/first-steps.md", "A consumer", "python"),
@@ -117,8 +121,8 @@ def use_secured(server: ObservedBroker) -> None:
     run_once("shop.py")
 
 
-def play(guide: Guide, demo_server: ObservedBroker, minute_s: float) -> None:
-    demo = Process("demo", [PROGRAM, "demo", "--bootstrap", demo_server.address])
+def play(program: str, guide: Guide, demo_server: ObservedBroker, minute_s: float) -> None:
+    demo = Process("demo", [program, "demo", "--bootstrap", demo_server.address])
     demo.start()
     run_once("hello.py")
     for kind in ("relay", "sink", "loop.py", "consumer.py", "Worker.java"):
@@ -135,8 +139,8 @@ def play(guide: Guide, demo_server: ObservedBroker, minute_s: float) -> None:
 
     print("the programs are killed", flush=True)
     guide.hold_commit("relay")
-    for program in (*guide.current.values(), demo):
-        program.kill()
+    for process in (*guide.current.values(), demo):
+        process.kill()
     guide.lift()
     demo.start()
     guide.await_all_programs()
@@ -156,8 +160,8 @@ def play(guide: Guide, demo_server: ObservedBroker, minute_s: float) -> None:
     guide.wait("the programs still run", lambda: True)
 
     print("the programs end", flush=True)
-    for program in guide.current.values():
-        program.end(signal.SIGTERM)
+    for process in guide.current.values():
+        process.end(signal.SIGTERM)
     same("the demo's exit code", 0, demo.stop())
     time.sleep(10 * minute_s)
 
@@ -183,32 +187,21 @@ def judge(prometheus: Prometheus, server: ObservedBroker, expected: set[str]) ->
     return wrong
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(prog="conformance/run alarms")
-    parser.add_argument("--faster", type=int, default=6)
-    factor = parser.parse_args().faster
+def test_a_bad_day_raises_no_alert_that_needs_nobody(frameworks, program, database, toolchains, pytestconfig):
+    shell("program_from prometheus prometheus")
+    toolchains.jars("security")
+    factor = pytestconfig.option.faster
     rules = WORK / "rules.yml"
     rules.write_text(scale.scaled((ROOT / "helm/oncelog/files/alerts/oncelog.rules.yml").read_text(), factor))
     (WORK / "secured.toml").write_text(block("guide/securing.md", "Set it up in five minutes", "toml"))
-    database = Database(WORK / "postgres.log")
-    try:
-        guide = Guide(database)
-        # The demo has a broker of its own, so that its alerts excuse none of the guide's programs.
-        demo = ObservedBroker([PROGRAM], WORK / "demo")
-        secured = ObservedBroker([PROGRAM, "--config", WORK / "secured.toml"], WORK / "secured")
-        # The two timeouts that the suite causes may be minutes of rule time apart.
-        expected = {guide.server: {"OncelogTimeoutAborts"}, demo: OF_THE_DEMO, secured: set()}
-        targets = [server.admin_address for server in expected]
-        with demo, secured, Prometheus(WORK / "prometheus", targets, rules, every_s=2) as prometheus:
-            use_secured(secured)
-            play(guide, demo, 60 / factor)
-            wrong = [line for server, names in expected.items() for line in judge(prometheus, server, names)]
-        check(not wrong, "; ".join(wrong))
-    except CheckFailed as failure:
-        sys.exit(f"FAIL: {failure}")
-    finally:
-        database.__exit__()
-    print("pass")
-
-
-main()
+    guide = Guide(database)
+    # The demo has a broker of its own, so that its alerts excuse none of the guide's programs.
+    demo = ObservedBroker([program], WORK / "demo")
+    secured = ObservedBroker([program, "--config", WORK / "secured.toml"], WORK / "secured")
+    # The two timeouts that the suite causes may be minutes of rule time apart.
+    expected = {guide.server: {"OncelogTimeoutAborts"}, demo: OF_THE_DEMO, secured: set()}
+    targets = [server.admin_address for server in expected]
+    with demo, secured, Prometheus(WORK / "prometheus", targets, rules, every_s=2) as prometheus:
+        use_secured(secured)
+        play(program, guide, demo, 60 / factor)
+        assert [line for server, names in expected.items() for line in judge(prometheus, server, names)] == []
