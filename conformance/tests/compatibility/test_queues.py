@@ -1,23 +1,46 @@
-"""The scenarios of share groups as queues."""
+"""Share groups as queues, and values that a schema registry describes.
 
-import argparse
+--cluster   three brokers, whose leader is killed
+--kills N   how often the broker is killed while a Java worker gives jobs up
+"""
+
 import json
-import os
 import random
 import subprocess
 import time
 from collections import Counter
 
+import pytest
 from checks import WAIT_S, until
 from confluent_kafka import AcknowledgeType, Producer, ShareConsumer
+from confluent_kafka.schema_registry import SchemaRegistryClient
+from confluent_kafka.serialization import MessageField, SerializationContext
+from frameworks.apicurio import Registry
 from frameworks.broker import Client, Record, servers
-from frameworks.process import Process, java
+from frameworks.process import Process
 from frameworks.scenarios import check, each_once, same
-from operator_tools import console, metric, oncelog
-from schemas import schemas
+from harness.toolchains import CONFORMANCE, shell
+from launch import ENVIRONMENT
+from members import Cluster
+from queues.operator_tools import console, metric, oncelog
+from queues.serializers import ORDER, avro, check_encoding, json_schema, protobuf, reasons
 
 KINDS = ["good"] * 6 + ["rejected"] * 3 + ["failing"]
 STATES = 10
+
+
+@pytest.fixture
+def start(frameworks, program, new_database, tmp_path, pytestconfig):
+    def start(name, *settings):
+        if pytestconfig.option.cluster:
+            shared = new_database().settings(tmp_path / f"{name}-bucket")
+            broker = Client(Cluster(program, tmp_path / name, [*shared, *settings], ENVIRONMENT))
+        else:
+            broker = Client(servers(name, settings))
+        broker.start()
+        return broker
+
+    return start
 
 
 def lags(broker, group):
@@ -25,16 +48,16 @@ def lags(broker, group):
     return {row["partition"]: (row["lag"], row["lag_to_end"]) for row in shown["offsets"]}
 
 
-def poison(given):
-    dice, jobs, broker = random.Random(given.seed), [], Client(servers("poison"))
-    broker.start()
+def test_poison_jobs_have_one_dead_letter_each_and_are_sent_back_once(start, toolchains, seed, pytestconfig):
+    java = toolchains.java("queues/classes", CONFORMANCE / "queues/src", "java")
+    dice, jobs, broker, kills = random.Random(seed), [], start("broker"), pytestconfig.option.kills
     broker.create("jobs", 3)
     broker.create("dlq.jobs", 2, {"errors.deadletterqueue.group.enable": "true"})
     letters = ["errors.deadletterqueue.topic.name=dlq.jobs", "errors.deadletterqueue.copy.record.enable=true"]
     oncelog(broker, "group", "set", "workers", "share.auto.offset.reset=earliest", *letters)
     # After a restart, the worker joins again at its next heartbeat.
     oncelog(broker, "group", "set", "workers", "share.heartbeat.interval.ms=200")
-    worker = Process("worker", java("conformance.Worker", broker.address))
+    worker = Process("worker", [*java, "conformance.Worker", broker.address])
     worker.start()
     producer = Producer({"bootstrap.servers": broker.address, "enable.idempotence": True, "log_level": 0,
                          "reconnect.backoff.max.ms": 100})  # fmt: skip
@@ -43,7 +66,7 @@ def poison(given):
         return {line.split()[1] for line in worker.output().splitlines() if line.startswith("accepted ")}
 
     interrupted = 0
-    for _ in range(given.kills):
+    for _ in range(kills):
         before = len(accepted())
         for _ in range(400):
             jobs.append(f"{dice.choice(KINDS)}-{len(jobs)}")
@@ -67,7 +90,7 @@ def poison(given):
             victim.start()
     until("all jobs are done", lambda: set(lags(broker, "workers").values()) == {(0, 0)})
     worker.kill()
-    check(interrupted >= given.kills / 2, f"only {interrupted} kills met unfinished work")
+    check(interrupted >= kills / 2, f"only {interrupted} kills met unfinished work")
     poisoned = sorted(job for job in jobs if not job.startswith("good"))
     for isolation in ("read_committed", "read_uncommitted"):
         each_once("dead letters", poisoned, sorted(it.value.decode() for it in broker.read("dlq.jobs", isolation)))
@@ -76,15 +99,13 @@ def poison(given):
         report = json.loads(oncelog(broker, "group", "redrive", "workers", "--json"))
         same("jobs sent back", expected, report["records"])
     same("jobs after the redrive", Counter(jobs + poisoned), Counter(it.value.decode() for it in broker.read("jobs")))
-    broker.kill()
-    kills = f"{given.kills} kills, {interrupted} of them amid work"
-    return f"{len(poisoned)} poison jobs of {len(jobs)} have one letter each and are sent back once; {kills}"
 
 
 def kafkas_lags(broker):
-    tool = ["-cp", f"{os.environ['KAFKA_LIB']}/*", "org.apache.kafka.tools.consumer.group.ShareGroupCommand"]
+    tool = shell('kafka_jars; printf "%s\\n" "${java[@]}" -cp "$kafka/*"')
+    tool += ["org.apache.kafka.tools.consumer.group.ShareGroupCommand"]
     flags = ["--bootstrap-server", broker.address, "--describe", "--all-groups", "--offsets"]
-    done = subprocess.run([*os.environ["JVM"].split(), *tool, *flags], capture_output=True, text=True, check=True)
+    done = subprocess.run([*tool, *flags], capture_output=True, text=True, check=True)
     found, heading = {}, []
     for cells in filter(None, map(str.split, done.stdout.splitlines())):
         if cells[0] == "GROUP":
@@ -125,9 +146,8 @@ def random_state(broker, name, dice):
     return members
 
 
-def lag(given):
-    dice, broker = random.Random(given.seed), Client(servers("lag"))
-    broker.start()
+def test_lag_agrees_in_kafkas_tool_the_command_the_console_and_the_metrics(start, seed):
+    dice, broker = random.Random(seed), start("broker")
     groups = {f"state-{number}": random_state(broker, f"state-{number}", dice) for number in range(STATES)}
     kafkas, beyond_start = kafkas_lags(broker), 0
     same("groups that Kafka's tool lists", set(groups), set(kafkas))
@@ -141,17 +161,41 @@ def lag(given):
     check(beyond_start, "no state has records that are done above its start offset")
     for member in (member for members in groups.values() for member in members):
         member.close()
-    broker.kill()
-    totals = [sum(kafkas[group].values()) for group in groups]
-    return f"all four agree on {totals}; in {beyond_start} states that is not the distance to the end"
 
 
-SCENARIOS = {"poison": poison, "lag": lag, "schemas": schemas}
-parser = argparse.ArgumentParser()
-parser.add_argument("--kills", type=int, default=50)
-parser.add_argument("--seed", type=int, default=os.environ["TEST_SEED"])
-parser.add_argument("names", nargs="*")
-arguments = parser.parse_args()
-print(f"--seed {arguments.seed}", flush=True)
-for scenario in arguments.names or SCENARIOS:
-    print(f"pass {scenario}: {SCENARIOS[scenario](arguments)}", flush=True)
+def test_schemas_of_a_registry_decode_and_encode_values(start, toolchains):
+    """It needs Java 21."""
+    apicurio = toolchains.jars("apicurio")
+    shell('unpack_once "$1"', apicurio)
+    registry = Registry(apicurio, start("registry-storage").address)
+    registry.start()
+    broker = start("broker", f"console.schema_registry={registry.url}")
+    # The registry sometimes loses a response with the status 404. The client asks again only if it has a timeout.
+    client = SchemaRegistryClient({"url": registry.url, "timeout": 20})
+    formats = {"Avro": avro, "Protobuf": protobuf, "JSON Schema": json_schema}
+    for name, make in formats.items():
+        topic = make.__name__
+        value, meaning, deep = make(client, SerializationContext(topic, MessageField.VALUE))
+        flawed = {"cut off": value[:-3], "nested deeper": deep, "larger than 1 MiB": value + bytes(1 << 20)}
+        broker.create(topic, 1, {"max.message.bytes": "2000000"})
+        for bytes_ in (value, *flawed.values()):
+            broker.write(topic, [Record(0, None, bytes_)], settings={"message.max.bytes": 2_000_000})
+
+        def page(query="", topic=topic):
+            items = console(broker, f"topics/{topic}/records?from=oldest&view=committed{query}")["items"]
+            return [item["value"]["schema"] for item in items]
+
+        until(f"the console has the schema of {topic}", lambda: "not responded yet" not in str(page()))
+        shown, *others = page()
+        decoded = shown["decoded"] and json.loads(shown["decoded"]["text"])
+        same(f"{name} in the console", (name, meaning), (shown["format"], decoded))
+        printed = oncelog(broker, "consume", topic, "--schema-registry", registry.url, "--max-records", "1")
+        same(f"{name} from consume", meaning, json.loads(printed))
+        for why, schema, label in zip(flawed, others, reasons(broker, topic, registry.url)[1:], strict=True):
+            check(why in schema["error"] and why in label, f"{name}, {why}: {schema}, {label}")
+        check_encoding(broker, client, registry.url, topic, value, meaning)
+        # Only the decoded value has this number as text.
+        same(f"{name} in a search", [shown], page(f"&search=id%22:{ORDER['id']}")[:1])
+    registry.kill()
+    labels = reasons(broker, "avro", registry.url)
+    check(len(labels) == 4 and "cannot be reached" in labels[0], f"without the registry: {labels}")

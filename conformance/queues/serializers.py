@@ -10,18 +10,15 @@ from datetime import UTC, datetime
 from decimal import Decimal
 from pathlib import Path
 
-from checks import until
-from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient
+from confluent_kafka.schema_registry import Schema, SchemaReference
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
-from frameworks.apicurio import Registry
-from frameworks.broker import Client, Record, servers
 from frameworks.scenarios import WORK, check, same
 from google.protobuf.json_format import ParseDict
 from grpc_tools import protoc
-from operator_tools import console, oncelog
+from queues.operator_tools import oncelog
 
 ORDER = {"id": 2**62 + 1, "tags": ["a", "Größe"], "customer": {"name": "Zoë"}, "counts": {"x": 1}, "paid": True}
 DEEP = 5_000
@@ -101,44 +98,3 @@ def check_encoding(broker, client, url, topic, value, meaning):
     encoded = stored.encode() if isinstance(stored, str) else base64.b64decode(stored["base64"])
     context = SerializationContext(topic, MessageField.VALUE)
     same(f"{topic} from produce", read(value, context), read(encoded, context))
-
-
-def schemas(_):
-    storage = Client(servers("registry-storage"))
-    storage.start()
-    registry = Registry(Path(os.environ["APICURIO"]), storage.address)
-    registry.start()
-    broker = Client(servers("schemas", [f"console.schema_registry={registry.url}"]))
-    broker.start()
-    # The registry sometimes loses a response with the status 404. The client asks again only if it has a timeout.
-    client = SchemaRegistryClient({"url": registry.url, "timeout": 20})
-    formats = {"Avro": avro, "Protobuf": protobuf, "JSON Schema": json_schema}
-    for name, make in formats.items():
-        topic = make.__name__
-        value, meaning, deep = make(client, SerializationContext(topic, MessageField.VALUE))
-        flawed = {"cut off": value[:-3], "nested deeper": deep, "larger than 1 MiB": value + bytes(1 << 20)}
-        broker.create(topic, 1, {"max.message.bytes": "2000000"})
-        for bytes_ in (value, *flawed.values()):
-            broker.write(topic, [Record(0, None, bytes_)], settings={"message.max.bytes": 2_000_000})
-
-        def page(query="", topic=topic):
-            items = console(broker, f"topics/{topic}/records?from=oldest&view=committed{query}")["items"]
-            return [item["value"]["schema"] for item in items]
-
-        until(f"the console has the schema of {topic}", lambda: "not responded yet" not in str(page()))
-        shown, *others = page()
-        decoded = shown["decoded"] and json.loads(shown["decoded"]["text"])
-        same(f"{name} in the console", (name, meaning), (shown["format"], decoded))
-        printed = oncelog(broker, "consume", topic, "--schema-registry", registry.url, "--max-records", "1")
-        same(f"{name} from consume", meaning, json.loads(printed))
-        for why, schema, label in zip(flawed, others, reasons(broker, topic, registry.url)[1:], strict=True):
-            check(why in schema["error"] and why in label, f"{name}, {why}: {schema}, {label}")
-        check_encoding(broker, client, registry.url, topic, value, meaning)
-        # Only the decoded value has this number as text.
-        same(f"{name} in a search", [shown], page(f"&search=id%22:{ORDER['id']}")[:1])
-    registry.kill()
-    labels = reasons(broker, "avro", registry.url)
-    check(len(labels) == 4 and "cannot be reached" in labels[0], f"without the registry: {labels}")
-    broker.kill()
-    storage.kill()
-    return f"{', '.join(formats)} are decoded and encoded; truncated, deep and large values get their reasons"
