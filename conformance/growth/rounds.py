@@ -6,7 +6,7 @@ from typing import Any
 from uuid import UUID
 
 from checks import CheckFailed
-from client import Client
+from growth.client import Client
 from kio.records.schema import NewRecordBatch, Record
 from kio.records.writers import write_batch
 from kio.schema.add_offsets_to_txn.v3 import AddOffsetsToTxnRequest

@@ -1,17 +1,24 @@
-"""Plays the rounds in stages, and compares the broker's heap after them."""
+"""Creates and drops topics, groups of each kind, transactional ids, producers and connections under fresh names.
 
-import argparse
+It counts the allocated bytes of the test broker `faulty`, because resident memory also holds the free blocks that the
+allocator keeps for each thread. Half of the clients leave properly. The others disconnect, and their sessions and
+transactions time out. The first half of the rounds fills the broker's bounded caches, and the second half is judged.
+
+--rounds N        the default is 24,000
+--set KEY=VALUE   changes a setting of the broker
+"""
+
 import re
-import sys
 from contextlib import closing
 from pathlib import Path
 
-from checks import CheckFailed, until
-from client import Client
+from checks import until
+from growth.client import Client
+from growth.rounds import EXPIRATION_MS, LASTING_TOPIC, Round, create_topic
+from harness.toolchains import shell
 from kio.schema.list_groups.v4 import ListGroupsRequest
 from kio.schema.list_transactions.v0 import ListTransactionsRequest
 from launch import ENVIRONMENT, Broker
-from rounds import EXPIRATION_MS, LASTING_TOPIC, Round, create_topic
 
 STAGES = 12
 # Buffers come and go, so the lowest reading of this many stages counts.
@@ -61,38 +68,18 @@ def play_stage(broker: Broker, numbers: range) -> None:
         until("all ids have expired", lambda: not client.call(ListTransactionsRequest()).transaction_states)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--faulty", required=True)
-    parser.add_argument("--work", type=Path, required=True)
-    parser.add_argument("--rounds", type=int, default=24_000)
-    parser.add_argument("--set", action="append", default=[])
-    args = parser.parse_args()
-    if args.rounds < STAGES:
-        parser.error(f"--rounds must be at least {STAGES}")
-
-    stage_rounds = args.rounds // STAGES
-    readings = []
-    switch = args.work / "switch"
-    program = [args.faulty, switch]
-    with Broker(program, args.work / "data", args.work / "broker.log", SETTINGS + args.set, NO_THREAD_CACHES) as broker:
+def test_the_heap_has_a_plateau(tmp_path, pytestconfig):
+    stage_rounds = pytestconfig.option.rounds // STAGES
+    assert stage_rounds > 0, f"--rounds must be at least {STAGES}"
+    switch = tmp_path / "switch"
+    program = [*shell('find_tool faulty; echo "$tool"'), switch]
+    settings = SETTINGS + pytestconfig.option.set
+    readings_kib = []
+    with Broker(program, tmp_path / "data", tmp_path / "broker.log", settings, NO_THREAD_CACHES) as broker:
         with closing(Client(broker.port, "growth")) as client:
             create_topic(client, LASTING_TOPIC)
         for stage in range(STAGES):
-            numbers = range(stage * stage_rounds, (stage + 1) * stage_rounds)
-            play_stage(broker, numbers)
-            readings.append(heap_kib(broker, switch))
-            print(f"{numbers.stop:>7} rounds: {readings[-1]} KiB", flush=True)
-
+            play_stage(broker, range(stage * stage_rounds, (stage + 1) * stage_rounds))
+            readings_kib.append(heap_kib(broker, switch))
     half = STAGES // 2
-    growth = min(readings[-WINDOW:]) - min(readings[half - WINDOW : half])
-    print(f"in the second half, the heap grew by {growth} KiB; the limit is {MAX_GROWTH_KIB} KiB")
-    if growth > MAX_GROWTH_KIB:
-        raise CheckFailed("the broker's heap has no plateau")
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except CheckFailed as failure:
-        sys.exit(f"FAILED: {failure}")
+    assert min(readings_kib[-WINDOW:]) - min(readings_kib[half - WINDOW : half]) <= MAX_GROWTH_KIB, readings_kib
