@@ -1,4 +1,9 @@
-"""The drill of `run`. Every command that the guide shows is run as it stands there."""
+"""Follows docs/guide/second-region.md as it stands, with two regions that each have a PostgreSQL and an S3 server.
+
+Transfers run while rclone copies the bucket. After a rehearsal, the first region is cut off in the middle of a copy,
+and the second takes over. No transfer may have one leg, and none may be lost that `cluster replica` has vouched for.
+The way back, and a move of the bucket under running brokers, must lose nothing.
+"""
 
 import contextlib
 import datetime
@@ -9,17 +14,15 @@ import subprocess
 import textwrap
 import threading
 import time
-from pathlib import Path
 
-from checks import CheckFailed, until
+from checks import until
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from frameworks.scenarios import WORK, check
+from harness.toolchains import CONFORMANCE, shell
 from launch import ENVIRONMENT, TIMEOUT_S, Process
 from members import Member, new_cluster
 
-WORK = Path(os.environ["WORK"])
-PROGRAM = os.environ["BROKER_BIN"]
-SEED = int(os.environ["TEST_SEED"])
-GUIDE = Path(__file__).resolve().parents[2] / "docs/guide/second-region.md"
+GUIDE = CONFORMANCE.parent / "docs/guide/second-region.md"
 BUCKET = "ONCELOG_CLUSTER__BUCKET"
 LEGS = ("debits", "credits")
 SETTINGS = {
@@ -32,21 +35,13 @@ SETTINGS = {
 READER = {"AWS_ACCESS_KEY_ID": "AKIAREADER81C0", "AWS_SECRET_ACCESS_KEY": "s3-secret-reader-52e7"}
 
 
-def say(words):
-    print(f"{time.strftime('%H:%M:%S')}  {words}", flush=True)
-
-
-def check(holds, why):
-    if not holds:
-        raise CheckFailed(why)
-
-
 class Region:
     """A database server and an S3 server. The name is that of its remote in rclone."""
 
     def __init__(self, name, stack):
         self.name = name
-        command = [os.environ["SERVERS_BIN"], "serve", "--no-standby", "--minutes", "30"]
+        [tool] = shell('"$0/back-ends/install"; find_tool back-ends; echo "$tool"')
+        command = [tool, "serve", "--no-standby", "--minutes", "30"]
         self.servers = stack.enter_context(Process(command, WORK / f"{name}.log"))
 
     def cluster(self):
@@ -56,8 +51,7 @@ class Region:
         )
         script = WORK / f"{self.name}.sh"
         script.write_text("".join(re.findall(r"^export .*\n", self.servers.output(), re.MULTILINE)))
-        os.environ["BACK_ENDS"] = str(script)
-        return new_cluster() | SETTINGS
+        return new_cluster(script) | SETTINGS
 
     def remote(self, settings):
         own = {
@@ -137,9 +131,8 @@ class Replication:
     def names(self):
         return self.rclone("lsf", "--recursive", "--files-only").split()
 
-    def copy_in_part(self, earlier):
+    def copy_in_part(self, earlier, dice):
         """Copies all manifests and half of the `earlier` objects, as a pass that is cut short may."""
-        dice = random.Random(SEED)
         arrived = [
             name for name in self.names() if "/checkpoints/" in name or (name in earlier and dice.random() < 0.5)
         ]
@@ -215,7 +208,7 @@ def keys_in(broker, topic):
 
 
 def start(name, settings, nodes=1):
-    brokers = [Member(node, PROGRAM, WORK / name, [], settings) for node in range(1, nodes + 1)]
+    brokers = [Member(node, os.environ["BROKER_BIN"], WORK / name, [], settings) for node in range(1, nodes + 1)]
     for broker in brokers:
         broker.start()
     return brokers
@@ -243,10 +236,10 @@ def rehearse(bank, second, replica):
     (broker,) = start("rehearsal", copy)
     bank.audit(broker, before)
     broker.stop()
-    say("the rehearsal has whole transfers")
+    print("the rehearsal has whole transfers")
 
 
-def lose_first_region(bank, first, second):
+def lose_first_region(bank, first, second, dice):
     original, replica = first.cluster(), second.cluster()
     replication = Replication(first, original, second, replica)
     brokers = start("first", original)
@@ -260,18 +253,18 @@ def lose_first_region(bank, first, second):
     await_checkpoint(brokers)
     earlier = {name for name in replication.names() if "/data/" in name}
     await_checkpoint(brokers)
-    replication.copy_in_part(earlier)
+    replication.copy_in_part(earlier, dice)
     bank.await_transfers(5)
     brokers[0].kill()
     bank.close()
 
     said = followed("On the day", 0, replica, REPLICA=replica[BUCKET])
     at, before = whole_state(said)
-    say(f"the first region is cut off, and its replica says:\n{said}{followed('On the day', 1, replica, TIME=at)}")
+    print(f"the first region is cut off, and its replica says:\n{said}{followed('On the day', 1, replica, TIME=at)}")
     brokers = start("second", replica)
     lost = bank.audit(brokers[0], before)
     check(lost, "the replica has not lagged")
-    say(f"{len(lost)} of {len(bank.acknowledged)} transfers are lost, all after that time, and none has one leg")
+    print(f"{len(lost)} of {len(bank.acknowledged)} transfers are lost, all after that time, and none has one leg")
     for number in lost:
         del bank.acknowledged[number]
     return replica, brokers
@@ -298,7 +291,7 @@ def move_bucket(bank, first, second, settings):
     keys.write_text("".join(f"{name}={settings[name]}\n" for name in READER))
     brokers = start("back", settings | {"ONCELOG_CLUSTER__BUCKET_KEYS_FILE": str(keys)}, nodes=2)
     check(not bank.audit(brokers[0], time.time()), "the way back has lost transfers")
-    say("the way back has lost nothing, and has fenced nobody")
+    print("the way back has lost nothing, and has fenced nobody")
 
     target = second.cluster() | {"ONCELOG_CLUSTER__DATABASE": settings["ONCELOG_CLUSTER__DATABASE"]}
     replication = Replication(first, settings, second, target)
@@ -322,18 +315,14 @@ def move_bucket(bank, first, second, settings):
     (broker,) = start("moved", target)
     check(not bank.audit(broker, time.time()), "the move of the bucket has lost transfers")
     broker.stop()
-    say(f"the bucket has moved under running brokers, with all {len(bank.acknowledged)} transfers")
+    print(f"the bucket has moved under running brokers, with all {len(bank.acknowledged)} transfers")
 
 
-def main():
-    say(f"seed {SEED}")
+def test_the_loss_of_a_region_the_way_back_and_a_move_of_the_bucket(frameworks, program, seed):
+    shell("program_from rclone rclone")
     (WORK / "bin").mkdir()
-    (WORK / "bin/oncelog").symlink_to(PROGRAM)
+    (WORK / "bin/oncelog").symlink_to(program)
     with contextlib.ExitStack() as stack:
         bank, first, second = Bank(), Region("first", stack), Region("second", stack)
-        settings, brokers = lose_first_region(bank, first, second)
+        settings, brokers = lose_first_region(bank, first, second, random.Random(seed))
         move_bucket(bank, first, second, go_back(bank, first, second, settings, brokers))
-
-
-if __name__ == "__main__":
-    main()
