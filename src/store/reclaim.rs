@@ -41,8 +41,18 @@ struct Removed {
     file: Arc<dyn File>,
     dir: PathBuf,
     bytes: u64,
-    /// When its removal was flushed. Before that, a power cut can bring its name back.
-    flushed_ms: Option<i64>,
+    name: Name,
+    /// The time of the first step, of any file, after its removal.
+    since_ms: Option<i64>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Name {
+    /// A power cut can bring it back, until its removal is flushed.
+    MayReturn,
+    Gone,
+    /// Every start empties the cache, so it does not matter what a power cut leaves of a chunk.
+    OfChunk,
 }
 
 /// When the next step is due.
@@ -75,7 +85,8 @@ impl<'a> Held<'a> {
                 return None;
             }
             let dir = path.parent()?.to_path_buf();
-            Some((reclaimer, Removed { file: disk.open(path).ok()?, dir, bytes, flushed_ms: None }))
+            let name = if path.starts_with(CHUNKS) { Name::OfChunk } else { Name::MayReturn };
+            Some((reclaimer, Removed { file: disk.open(path).ok()?, dir, bytes, name, since_ms: None }))
         }))
     }
 
@@ -85,7 +96,8 @@ impl<'a> Held<'a> {
         let Some((reclaimer, removed)) = self.0 else { return };
         let mut state = reclaimer.0.lock();
         state.files.push_back(removed);
-        if let Some(wake) = &state.wake {
+        // A wake-up ends a pause, so further files must not cause one.
+        if let Some(wake) = state.wake.as_ref().filter(|_| state.files.len() == 1) {
             wake();
         }
     }
@@ -96,7 +108,7 @@ fn is_short_of_space(disk: &dyn Disk) -> bool {
 }
 
 impl Reclaimer {
-    /// `wake` is called for each new file.
+    /// `wake` is called for a file that finds no other waiting.
     pub fn start(&self, wake: Box<dyn Fn() + Send>) {
         self.0.lock().wake = Some(wake);
     }
@@ -116,19 +128,27 @@ impl Reclaimer {
     /// # Errors
     /// If a directory cannot be flushed. No later flush may report that failure again.
     pub fn step(&self, disk: &dyn Disk, now_ms: i64, is_urgent: bool) -> Result<NextStep, StoreError> {
-        let Some(mut removed) = self.0.lock().files.pop_front() else { return Ok(NextStep::WhenWoken) };
+        let mut state = self.0.lock();
+        for removed in &mut state.files {
+            removed.since_ms.get_or_insert(now_ms);
+        }
+        let Some(mut removed) = state.files.pop_front() else { return Ok(NextStep::WhenWoken) };
+        drop(state);
         if is_urgent || is_short_of_space(disk) {
             return Ok(NextStep::AtOnce);
-        } else if removed.flushed_ms.is_none() {
+        } else if removed.name == Name::MayReturn {
             flush_removal(disk, &removed.dir)?;
+            removed.name = Name::Gone;
         }
-        let waited_ms = now_ms.saturating_sub(*removed.flushed_ms.get_or_insert(now_ms));
+        let waited_ms = now_ms.saturating_sub(removed.since_ms.unwrap_or(now_ms));
         let next = if waited_ms < HURRY_MS { NextStep::AfterPause } else { NextStep::AtOnce };
         if waited_ms >= GIVE_UP_MS {
             return Ok(next);
         }
+        // A chunk is small, and may not be on the disk yet. The flush after a first step would write its rest.
+        let step_bytes = if removed.name == Name::OfChunk { removed.bytes } else { disk.sizes().reclaim_step_bytes };
         // The files take turns, so that one that is still read holds up no other.
-        match shorten(&*removed.file, disk.sizes().reclaim_step_bytes) {
+        match shorten(&*removed.file, step_bytes) {
             Ok(Some(0)) => Ok(next),
             Ok(left) => {
                 removed.bytes = left.unwrap_or(removed.bytes);

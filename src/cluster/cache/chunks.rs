@@ -1,7 +1,7 @@
 //! The chunks on the local disk. A chunk holds consecutive bytes of one file.
 //!
 //! A chunk only grows, because `sendfile` or an upload may be using its bytes. Its file is removed after its last user has
-//! let go. Nothing is flushed, since every start begins with an empty cache.
+//! let go. No bytes are flushed, since every start begins with an empty cache.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};

@@ -125,3 +125,20 @@ fn segments_and_chunks_wait_from_a_quarter_of_a_step_on() {
         assert_eq!(disk.reclaimer().unwrap().waiting_bytes() > 0, waits, "{name} of {bytes} bytes");
     }
 }
+
+#[test]
+fn chunks_that_are_removed_together_wake_once_and_wait_from_then_on() {
+    let disk = small_disk();
+    let (woken, wakes) = std::sync::mpsc::channel();
+    disk.reclaimer().unwrap().start(Box::new(move || woken.send(()).unwrap()));
+    disk.create_dir(Path::new(CHUNKS)).unwrap();
+    for name in ["chunks/1", "chunks/2", "chunks/3"].map(Path::new) {
+        disk.create(name).unwrap().write_at(&[IoSlice::new(&[7; 2_048])], 0).unwrap();
+        let held = Held::open(&disk, name);
+        disk.remove(name).unwrap();
+        held.hand_over();
+    }
+    assert_eq!(wakes.try_iter().count(), 1);
+    assert_eq!(step(&disk, 0), (NextStep::AfterPause, vec![2_048, 2_048]));
+    assert_eq!(step(&disk, HURRY_MS), (NextStep::AtOnce, vec![2_048]));
+}
