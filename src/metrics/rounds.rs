@@ -29,7 +29,7 @@ impl Rounds {
             )?,
             is_offloaded: registrar.int_gauge(
                 "rounds_offloaded",
-                "1 while other cores take over work from the thread that runs small requests (net.offload)",
+                "1 while other cores take over work from the thread that runs small requests (net.offload), as of the last write",
             )?,
             coordinator_turns: registrar
                 .counter("coordinator_turns_total", "Times the coordinator handled its waiting requests and timers")?,

@@ -122,6 +122,12 @@ impl Inbox {
         }
     }
 
+    /// Whether every message has had its turn.
+    pub(crate) fn is_idle(&self) -> bool {
+        let state = self.state.lock();
+        state.owner.is_some() && state.messages.queue.is_empty()
+    }
+
     /// Gives the turn that was offered to a round to the coordinator's thread.
     pub(crate) fn wake_thread(&self) {
         // That thread may have made the offer itself, and releases the lock only when it waits.

@@ -47,7 +47,7 @@ fn gather(gathering: &mut Gathering, mut wait: Wait, router: &Router, clock: &Cl
     for _ in 0..MAX_LOOKS {
         let pause = match wait.look(counts(), clock.exact()) {
             Verdict::Waits(pause) => pause,
-            Verdict::Gathered if !router.rounds.is_idle() => ROUND_POLL,
+            Verdict::Gathered if !router.rounds.is_idle(&router.coordinator) => ROUND_POLL,
             Verdict::Gathered | Verdict::TimedOut => break,
         };
         router.partitions.commits().await_turn(pause);

@@ -36,6 +36,7 @@ use tokio::runtime::{Handle, Runtime};
 use oncelog_clock::Clock;
 
 use crate::scheduler::gathering::{CommitWaiters, Counts};
+use crate::scheduler::inbox::Inbox;
 use crate::scheduler::partitions::Slot;
 use crate::scheduler::router::Router;
 use crate::waiting::progress::Progress;
@@ -224,9 +225,10 @@ impl Rounds {
         wake(queue, Thread::Absent);
     }
 
-    /// Whether every request that a round has read has had its turns.
-    pub(crate) fn is_idle(&self) -> bool {
-        !matches!(self.queue.lock().thread, Thread::Awake)
+    /// Whether every small request that has been read has had its turns.
+    pub(crate) fn is_idle(&self, coordinator: &Inbox) -> bool {
+        let is_coordinator_done = !self.is_offloaded.load(Ordering::Relaxed) || coordinator.is_idle();
+        is_coordinator_done && !matches!(self.queue.lock().thread, Thread::Awake)
     }
 
     /// Keeps the thread asleep, if it is. The caller must then call [`Runner::stand_in`].

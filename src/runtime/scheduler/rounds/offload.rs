@@ -46,9 +46,10 @@ impl LoadWatch {
         let per_s = (now.requests - last.requests) * 1_000 / window_ms;
         let is_busy = now.cpu.saturating_sub(last.cpu).as_millis() * 100 >= BUSY_PERCENT * u128::from(window_ms);
         self.limit_per_s = match self.limit_per_s {
+            _ if now.connections < LEAST_CONNECTIONS => None,
             // The CPU time of an offloaded thread does not say whether it could do all the work again.
             Some(limit_per_s) => (2 * per_s > limit_per_s).then_some(limit_per_s),
-            None => (is_busy && now.connections >= LEAST_CONNECTIONS).then_some(per_s),
+            None => is_busy.then_some(per_s),
         };
         self.limit_per_s.is_some()
     }
@@ -69,9 +70,11 @@ mod tests {
             ("many producers at full speed", 100, 70, 3_000, 256, true),
             ("the thread has less to do, but the load is the same", 100, 20, 3_000, 256, true),
             ("the load rises", 100, 50, 9_000, 256, true),
-            ("it falls a little below the limit", 100, 15, 2_000, 4, true),
+            ("it falls a little below the limit", 100, 15, 2_000, 8, true),
             ("it has halved", 100, 10, 1_400, 256, false),
             ("it is back", 100, 70, 3_000, 256, true),
+            ("one producer goes on at that rate", 100, 20, 3_000, 1, false),
+            ("the others are back", 100, 70, 3_000, 256, true),
             ("the first request after an idle time", 60_000, 0, 1, 1, false),
         ] {
             now.mono_ms += window_ms;
