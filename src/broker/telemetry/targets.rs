@@ -89,12 +89,21 @@ const IN_CLUSTER_FOLDERS: &[(&str, &str)] = &[
     ("witness", "services"),
 ];
 
+/// The modules of 0.5.0 that log and have moved since, wholly or in part.
+const MOVED_BETWEEN_MODULES: &[(&str, &str)] = &[
+    ("runtime::cluster::rescuer", "oncelog_runtime::cluster::emergency_snapshotter"),
+    ("runtime::cluster::scrutiny", "oncelog_runtime::cluster::election_check"),
+    ("server", "oncelog_runtime::recovery::startup"),
+    ("server::recovery", "oncelog_runtime::recovery::startup"),
+];
+
 /// Adds a directive for each module that one of `directives` covered under its old path.
 pub(super) fn with_current_names(directives: &str) -> String {
     let in_one_crate = |target: &str| renamed(target).iter().map(|name| format!("oncelog::{name}")).collect();
     let directives = with_added(directives, "oncelog::", &in_one_crate);
     let directives = with_added(&directives, "oncelog::", &in_crates);
-    with_added(&directives, "oncelog_cluster::", &in_cluster_folders)
+    let directives = with_added(&directives, "oncelog_cluster::", &in_cluster_folders);
+    with_added(&directives, "oncelog_", &moved_between_modules)
 }
 
 /// `targets_of` gets what follows `prefix` in a directive.
@@ -147,6 +156,10 @@ fn in_cluster_folders(path: &str) -> Vec<String> {
     moved.map(|(_, folder)| format!("oncelog_cluster::{folder}::{path}")).collect()
 }
 
+fn moved_between_modules(path: &str) -> Vec<String> {
+    MOVED_BETWEEN_MODULES.iter().filter(|(old, _)| *old == path).map(|(_, new)| (*new).to_owned()).collect()
+}
+
 fn is_within(path: &str, module: &str) -> bool {
     path.strip_prefix(module).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
 }
@@ -174,6 +187,9 @@ mod tests {
             ("oncelog::runtime::start", "oncelog_runtime::recovery", true),
             ("warn,oncelog::runtime::reading=debug", "oncelog_runtime::reading::log_reads", true),
             ("debug,oncelog::runtime::partition=off", "oncelog_runtime::events::warnings", true),
+            ("warn,oncelog_runtime::cluster::rescuer=debug", "oncelog_runtime::cluster::emergency_snapshotter", true),
+            ("debug,oncelog::runtime::cluster::scrutiny=off", "oncelog_runtime::cluster::election_check", false),
+            ("warn,oncelog_server=debug", "oncelog_runtime::recovery::startup", true),
             ("warn,oncelog=debug", "oncelog_store::log", true),
             ("warn,oncelog::store=debug", "oncelog_cluster::journal::follower", true),
             ("warn,oncelog_cluster::follower=debug", "oncelog_cluster::journal::follower", true),
@@ -208,7 +224,10 @@ mod tests {
     fn every_current_path_is_a_module() {
         let renamed = RENAMED.iter().filter(|(_, new)| !new.starts_with("cli")).flat_map(|(_, new)| in_crates(new));
         let in_folders = IN_CLUSTER_FOLDERS.iter().flat_map(|(module, _)| in_cluster_folders(module));
-        for target in renamed.chain(in_folders).chain(IN_CRATES.iter().map(|(_, new)| (*new).to_owned())) {
+        for target in renamed
+            .chain(in_folders)
+            .chain(IN_CRATES.iter().chain(MOVED_BETWEEN_MODULES).map(|(_, new)| (*new).to_owned()))
+        {
             let below_src = target.trim_start_matches("oncelog_").replace("::", "/");
             let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(below_src);
             assert!(path.is_dir() || path.with_extension("rs").is_file(), "{target}");
