@@ -20,6 +20,7 @@ _OF_LIGHT = {
     "cpu_per_tx_us": "CPU per transaction, µs",
     "thread_cpu_per_tx_us": "of that in the busiest thread, µs",
     "client_cpu_per_tx_us": "the client's CPU per transaction, µs",
+    "consumed_percent": "records that the consumers got, %",
 }
 # Each row has a title, a load and a figure.
 SATURATED_ROWS = [

@@ -34,10 +34,11 @@ func tx() figures {
 
 // saturate lets each producer commit one transaction after another.
 func saturate(newProducer func(number int) transaction) figures {
+	var consumed atomic.Int64
 	start(*readers, func(int) {
 		client := newClient(kgo.ConsumeTopics(*topic))
 		for {
-			poll(client)
+			consumed.Add(int64(poll(client).NumRecords()))
 		}
 	})
 	transact := make([]transaction, *producers)
@@ -58,7 +59,12 @@ func saturate(newProducer func(number int) transaction) figures {
 			}
 		}
 	})
+	time.Sleep(time.Until(measured.begin))
+	consumed.Store(0)
 	out := measured.spent()
+	if *readers > 0 {
+		out["consumed_percent"] = 100 * float64(consumed.Load()) / float64(transactions.count()**records**readers)
+	}
 	running.Wait()
 	commits.report(out, "commit")
 	transactions.report(out, "tx")
