@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -14,11 +15,16 @@ from harness.toolchains import shell
 
 
 @pytest.fixture(autouse=True)
-def _no_process_outlives_its_test(tmp_path: Path) -> Iterator[None]:
-    """It asks for `tmp_path`, so that the processes end before that is removed."""
+def _no_process_outlives_its_test(request: pytest.FixtureRequest) -> Iterator[None]:
+    """The logs stay. So does the brokers' data, which can be large, if the test has failed."""
     earlier = len(PROCESSES)
+    failures = request.session.testsfailed
     yield
+    data = [process.data for process in PROCESSES[earlier:] if isinstance(process, Broker)]
     end_processes(earlier)
+    if request.session.testsfailed == failures:
+        for folder in filter(Path.exists, data):
+            shutil.rmtree(folder)
 
 
 @pytest.fixture

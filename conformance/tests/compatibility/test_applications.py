@@ -5,6 +5,7 @@ else, and write each result once. The programs named `manual` are the loops of i
 """
 
 import functools
+import os
 import re
 import subprocess
 import sys
@@ -64,7 +65,7 @@ def command_of(toolchains, program):
         "spring": lambda: toolchains.java("applications/spring", PROGRAMS / "spring", "spring"),
         "go": lambda: toolchains.go("applications/go", PROGRAMS / "go"),
         "node": lambda: toolchains.node(PROGRAMS / "copier.js", "kafkajs"),
-        "ledger": lambda: [ledger] if ledger.exists() else shell(BUILD_LEDGER),
+        "ledger": lambda: [ledger] if os.environ.get("ONCELOG_BINARY") and ledger.exists() else shell(BUILD_LEDGER),
     }
     return functools.cache(lambda toolchain: builders[toolchain]())
 

@@ -6,6 +6,7 @@ was kept stays. The tests mostly wait, so they run side by side, for about five 
 --before PROGRAM   upgrades from this program instead of 0.3.0
 """
 
+import contextlib
 import datetime
 import time
 
@@ -100,19 +101,12 @@ def deploy(program, tmp_path, new_database):
     return lambda members: Deployment(program, tmp_path, members, new_database)
 
 
+@pytest.mark.parametrize("load", ["idle", "busy"])
 @pytest.mark.parametrize("members", [0, 3], ids=["node", "cluster"])
-def test_idle(deploy, members):
+def test_removal(deploy, members, load):
     deployment = deploy(members)
     begin(deployment)
-    remove_within_history(deployment)
-    await_erasure(deployment)
-
-
-@pytest.mark.parametrize("members", [0, 3], ids=["node", "cluster"])
-def test_busy(deploy, members):
-    deployment = deploy(members)
-    begin(deployment)
-    with traffic(deployment):
+    with traffic(deployment) if load == "busy" else contextlib.nullcontext():
         remove_within_history(deployment)
         await_erasure(deployment)
 
