@@ -108,10 +108,10 @@ func encodeBatch(producerID int64, epoch int16) []byte {
 }
 
 func (p *lightProducer) transact(int) time.Time {
-	// Kafka answers EndTxn before it has written the markers.
+	// Kafka answers EndTxn before it has written the markers. The pause is that of its Java client.
 	err := p.addPartitions()
 	for ; errors.Is(err, kerr.ConcurrentTransactions); err = p.addPartitions() {
-		time.Sleep(time.Millisecond)
+		time.Sleep(20 * time.Millisecond)
 	}
 	check(err)
 
