@@ -35,7 +35,7 @@ impl Producer {
 }
 
 fn broker() -> (Server, Process) {
-    let server = serve(&["storage.reserve_bytes=0"]);
+    let server = serve(&["storage.reserve_bytes=0", "net.offload=never"]);
     assert_eq!(server.connect().create_topic("t", 1), 0);
     let process = Process::new(server.pid().try_into().unwrap()).unwrap();
     (server, process)
