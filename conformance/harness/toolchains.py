@@ -16,7 +16,7 @@ _CALLERS_ENVIRONMENT = dict(os.environ)
 
 def shell(script: str, *arguments: str | Path) -> list[str]:
     """Runs a script that may call the functions of `lib`, and returns the lines that it prints."""
-    sources = '. "$0/lib/launch.sh"; . "$0/lib/jvm/build.sh"'
+    sources = 'set -e; . "$0/lib/launch.sh"; . "$0/lib/jvm/build.sh"'
     command = ["bash", "-c", f"{sources}; {script}", str(CONFORMANCE), *map(str, arguments)]
     return subprocess.check_output(command, env=_CALLERS_ENVIRONMENT, text=True).splitlines()
 
