@@ -122,7 +122,7 @@ impl CoordinatorState {
         }
     }
 
-    /// Counts the memory anew, and panics if a running count has drifted from that. Call it between two turns.
+    /// Recomputes the memory counts, and panics if a running count has drifted from that. Call it between two turns.
     #[cfg(any(test, feature = "testing"))]
     pub fn check_state_bytes(&self) {
         let mut fresh = Usage::default();
