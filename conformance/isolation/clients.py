@@ -9,7 +9,7 @@ class Commits(Enum):
     """The offset that a client commits when it has read everything."""
 
     POSITION = "its lag goes to zero"
-    LAST_RECORD = "its lag counts the offsets after its last record"
+    LAST_RECORD = "it commits after its last record, and its lag goes to zero"
     NOTHING = "the lag of its share group goes to zero"
     CHECKPOINT = "it has no group"
 

@@ -213,11 +213,8 @@ def read_together(verdicts: Verdicts, brokers: Sequence[Broker], still_open: Tra
     verdicts.expect(readers, lambda _: topic.committed)
     await_commits(verdicts, readers, topic.end)
 
-    def has_its_lag(reader: Reader) -> bool:
-        if reader.client.commits is Commits.CHECKPOINT:
-            return True
-        is_behind = reader.client.commits is Commits.LAST_RECORD
-        return lag(leader, reader.group) == (topic.end - max(topic.committed) - 1 if is_behind else 0)
+    def has_no_lag(reader: Reader) -> bool:
+        return reader.client.commits is Commits.CHECKPOINT or lag(leader, reader.group) == 0
 
     def conclude(reader: Reader) -> None:
         reader.verify(topic.committed)
@@ -227,7 +224,7 @@ def read_together(verdicts: Verdicts, brokers: Sequence[Broker], still_open: Tra
         summary = [reader.version(), f"{len(topic.committed)} records{markers}", reader.client.commits.value]
         verdicts.notes[reader.client][:0] = summary
 
-    verdicts.eventually(readers, "the broker reports the group's lag", has_its_lag)
+    verdicts.eventually(readers, "the group's lag is 0", has_no_lag)
     before = fetched_bytes(brokers)
     check(before > 0, "the brokers have counted no fetched bytes")
     time.sleep(QUIET_S)
