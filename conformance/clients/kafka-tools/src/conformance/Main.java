@@ -46,11 +46,12 @@ public final class Main {
         scenario("groups", GroupTools::groups);
         scenario("reset-offsets", GroupTools::resetOffsets);
         scenario("delete-groups", GroupTools::delete);
+        // This takes a cluster's faults. The later tools ask each broker by its id, and fail while one is dead.
+        scenario("performance", Main::performance);
         scenario("transactions", TransactionTools::describe);
         scenario("find-hanging", TransactionTools::findHanging);
         scenario("abort", TransactionTools::abort);
         scenario("force-terminate", TransactionTools::forceTerminate);
-        scenario("performance", Main::performance);
         Scenarios.end();
     }
 
