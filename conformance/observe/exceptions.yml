@@ -160,6 +160,9 @@ at_rest:
     panel: Groups without active consumers
     reason: the load's groups are all at work
   - dashboard: transactions
+    panel: "History: entries dropped"
+    reason: it shows a failure that the load does not cause
+  - dashboard: transactions
     panel: Offset commits without group generation
     reason: the load's clients send their group generation
   - dashboard: consumers

@@ -127,7 +127,7 @@ def stall(reader: Reader) -> None:
             same("stalled: the table names the producer", row["Transactional id"], "forgetful")
             reader.is_told("OncelogReadCommittedStalled", "forgetful")
             reader.reads("group show", r"demo-payments-0 +\d+ +\d +\d{3}")
-            reader.reads("txn blocked", r"demo-payments-0 .* forgetful +Ongoing .* 127\.0\.0\.1:")
+            reader.reads("txn blocked", r"demo-payments-0 .* forgetful +open \(Ongoing\) .* 127\.0\.0\.1:")
             reader.reads("txn abort", "aborted")
             reader.awaits('oncelog_partition_lso_lag_seconds{topic="demo-payments"} < 5')
         finally:
