@@ -195,13 +195,16 @@ pub(crate) fn text(message: &impl Message) -> String {
     String::from_utf8_lossy(message.payload().unwrap_or_default()).into_owned()
 }
 
-/// A cluster's faults close connections. librdkafka reports that as an error, but reconnects by itself.
+/// A cluster's faults close connections. librdkafka reports that as an error, during SASL as one of authentication, but
+/// reconnects by itself.
 async fn receive(consumer: &StreamConsumer) -> Result<BorrowedMessage<'_>, KafkaError> {
     let has_faults = std::env::var_os("FAULTS_OWED_FILE").is_some();
     loop {
         match consumer.recv().await {
             Err(KafkaError::MessageConsumption(
-                RDKafkaErrorCode::BrokerTransportFailure | RDKafkaErrorCode::AllBrokersDown,
+                RDKafkaErrorCode::BrokerTransportFailure
+                | RDKafkaErrorCode::AllBrokersDown
+                | RDKafkaErrorCode::Authentication,
             )) if has_faults => {}
             received => return received,
         }
