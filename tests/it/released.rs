@@ -44,7 +44,8 @@ const THIRD: &str = include_str!("released/940f3371.txt");
 const FOURTH: &str = include_str!("released/0.3.0.txt");
 const FIFTH: &str = include_str!("released/0.4.0.txt");
 const SIXTH: &str = include_str!("released/0.5.0.txt");
-const RELEASES: &[&str] = &[FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH];
+const SEVENTH: &str = include_str!("released/0.6.0.txt");
+const RELEASES: &[&str] = &[FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH];
 
 /// Returns the words of each line of this kind.
 fn listed(releases: &[&'static str], kind: &str) -> Vec<Vec<&'static str>> {
