@@ -170,8 +170,9 @@ impl Log {
         };
         listing.remove_obsolete(&found.location)?;
         found.next_offset = recovered.next_offset;
-        let stored = load_epochs(&found)?;
-        let mut epochs = stored.clone();
+        // A crash can interrupt a log's creation before this file is written.
+        let stored = read_epochs(&found)?;
+        let mut epochs = stored.clone().map_or_else(|| collect_epochs(&found), Ok)?;
         epochs.cut(found.next_offset.max(1));
         let aborted = match are_complete_or_vouched_for(&found, facts.point)? {
             true => TxnIndexes::Intact,
@@ -181,7 +182,7 @@ impl Log {
         if aborted == TxnIndexes::Rebuilt {
             rebuild(&found)?;
         }
-        let changed = epochs != stored;
+        let changed = stored.as_ref() != Some(&epochs);
         let opened = OpenReport {
             next_offset: found.next_offset,
             snapshot_at,
@@ -413,17 +414,17 @@ fn trusted_end(found: &LogFiles, facts: &LogFacts<'_>) -> Result<Option<Offset>,
 
 /// Loads the leader epochs. If their file is missing or invalid, they are rebuilt from all batch headers.
 pub(super) fn load_epochs(found: &LogFiles) -> Result<LeaderEpochs, StoreError> {
+    read_epochs(found)?.map_or_else(|| collect_epochs(found), Ok)
+}
+
+fn read_epochs(found: &LogFiles) -> Result<Option<LeaderEpochs>, StoreError> {
     let path = found.location.dir.join(EPOCHS_FILE);
     let bytes = match read_file(&*found.location.disk, &path, u64::MAX) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         Err(error) => return Err(StoreError::from_read(&path_text(&path), &error)),
     };
-    let text = String::from_utf8(bytes).unwrap_or_default();
-    match LeaderEpochs::from_text(&text) {
-        Some(epochs) => Ok(epochs),
-        None => collect_epochs(found),
-    }
+    Ok(LeaderEpochs::from_text(&String::from_utf8(bytes).unwrap_or_default()))
 }
 
 fn collect_epochs(found: &LogFiles) -> Result<LeaderEpochs, StoreError> {

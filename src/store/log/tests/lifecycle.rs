@@ -183,6 +183,17 @@ fn a_deleted_directory_never_comes_back_under_its_name() {
 }
 
 #[test]
+fn a_creation_that_stops_before_the_file_of_leader_epochs_is_no_damage_after_a_clean_stop() {
+    let rig = Rig::new();
+    rig.disk.remove(Path::new("t-0/leader-epoch-checkpoint")).unwrap();
+    let (log, _, state) = rig.reopened(&rig.disk, 0).unwrap();
+    let point = log.close(&state.0.snapshot()).unwrap();
+    let disk: Arc<dyn Disk> = Arc::new(rig.disk.clone());
+    let verified = crate::log::verify(&disk, Path::new(DIR), &clean_facts(Some(point)), &mut |_| {}).unwrap();
+    assert_eq!(verified.findings, []);
+}
+
+#[test]
 fn leader_epochs_survive_without_their_file() {
     let mut rig = Rig::new();
     for epoch in [1, 4, 6] {
