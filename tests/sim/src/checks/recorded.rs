@@ -78,7 +78,9 @@ pub fn check(harness: &Harness, stored: &[Commit], reasons: &Reasons) -> Recorde
 
 fn records(harness: &Harness) -> Vec<Record> {
     let mut records = Vec::new();
-    for batch in harness.read(harness.catalog.history().unwrap().parts[0], false) {
+    let batches = harness.read(harness.catalog.history().unwrap().parts[0], false);
+    // A log remembers only its latest restore gaps, so the markers of older ones are no longer hidden.
+    for batch in batches.into_iter().filter(|batch| !batch.header.is_control()) {
         let bytes = assemble(&batch.header, &batch.payload);
         let contents = Contents::of(&bytes, usize::MAX).unwrap();
         records.extend(contents.records().map(|record| Record::read(record.unwrap().value.unwrap())));
