@@ -90,6 +90,8 @@ pub struct Leadership {
     without_database: Mutex<SortedMap<[u8; 32], i64>>,
     /// Whether the bucket suggests that a process outside the last roster has taken over.
     may_be_replaced: AtomicBool,
+    /// When the last roster was read, unless it showed a successor.
+    unreplaced_mono_ms: Mutex<Option<i64>>,
     /// The last frame of the last rescue.
     saved_frame: AtomicI64,
     pub(crate) applied_rules: AppliedRules,
@@ -124,6 +126,7 @@ impl Leadership {
             others: Mutex::default(),
             without_database: Mutex::default(),
             may_be_replaced: AtomicBool::new(false),
+            unreplaced_mono_ms: Mutex::default(),
             saved_frame: AtomicI64::new(0),
             applied_rules: AppliedRules::default(),
             is_roster_wanted: Mutex::new(false),
@@ -172,10 +175,23 @@ impl Leadership {
     pub fn check_lease(&self) {
         let mono_ms = self.writer.replicated_state().now().mono_ms;
         let outage = self.is_cut_off().then(|| self.outage()).flatten();
-        // Followers do not replace a leader whose appends are slow but succeed.
-        let is_only_slow = mono_ms - self.writer.confirmed_mono_ms() < self.lease_ms + GRACE_MS;
-        let is_shared = outage.is_some() && (is_only_slow || self.is_outage_shared(mono_ms));
+        let is_shared = outage.is_some() && (self.is_only_slow(mono_ms) || self.is_outage_shared(mono_ms));
         self.outage_watch.check(outage, is_shared, mono_ms);
+    }
+
+    /// Followers do not replace a leader whose appends are slow but succeed, because their claims wait for the same flush. The
+    /// roster needs no flush, so it shows that there is no successor, except while a trim occupies its connection.
+    fn is_only_slow(&self, mono_ms: i64) -> bool {
+        let confirmed_mono_ms = self.writer.confirmed_mono_ms();
+        // An append can wait for another session's flush before its own.
+        let last_append_ms = confirmed_mono_ms - self.writer.renewed_mono_ms();
+        let has_no_successor = self.unreplaced_mono_ms.lock().is_some_and(|read_ms| mono_ms - read_ms < self.lease_ms);
+        mono_ms - confirmed_mono_ms < self.lease_ms + GRACE_MS + last_append_ms
+            || has_no_successor && !self.may_be_replaced.load(Ordering::Relaxed)
+    }
+
+    fn is_successor(&self, member: &Description) -> bool {
+        member.leads && member.position > self.writer.position()
     }
 
     /// A member's word counts for one lease. One that has the database again waits at least that long before it claims.
@@ -260,7 +276,10 @@ impl Leadership {
         if let Some(roster) = roster {
             let view = self.membership.view();
             self.applied_rules.check(&self.writer, &view.members);
-            let is_roster_whole = self.roster_gaps.lock().note_roster(self.writer.replicated_state().now().mono_ms);
+            let mono_ms = self.writer.replicated_state().now().mono_ms;
+            let is_replaced = view.members.iter().any(|member| self.is_successor(member));
+            *self.unreplaced_mono_ms.lock() = (!is_replaced).then_some(mono_ms);
+            let is_roster_whole = self.roster_gaps.lock().note_roster(mono_ms);
             self.note_others(&view, is_roster_whole);
             self.update_strictness(roster, &view, is_roster_whole)?;
             // This leader has outlived a fail-over, so the next one need not be in doubt.
@@ -394,8 +413,7 @@ impl Leadership {
     pub fn next_leader(&self, renews: bool) -> Result<NextLeader, Unavailable> {
         let renewal = renews.then(|| Condition { successor: *self.successor.lock(), ..Condition::default() });
         let members = self.writer.remaining_members(renewal)?;
-        let serves =
-            |it: &&Description| it.leads && it.position > self.writer.position() && !it.condition.is_recovering;
+        let serves = |it: &&Description| self.is_successor(it) && !it.condition.is_recovering;
         Ok(match members.iter().find(serves) {
             Some(successor) => NextLeader::Serves(Box::new(successor.clone())),
             None if members.iter().any(|member| member.condition.standing > Standing::Joining) => NextLeader::Pending,

@@ -1,6 +1,6 @@
 //! What a broker does with its clients while it has no lease. It serves none of them, because its state may be out of date.
 //!
-//! While the database is away for all members, no other broker can serve them either. Their requests then wait, because
+//! While the database is slow or away for all members, no other broker can serve them either. Their requests then wait, because
 //! many clients do not survive the loss of all connections. Otherwise they are sent away to look for another broker.
 //!
 //! Followers that lack the database tell the leader so, and learn its verdict in return (`net/tunnel/dial.rs`).

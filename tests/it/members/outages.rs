@@ -103,15 +103,45 @@ fn requests_wait_while_no_member_has_the_database() {
 }
 
 #[test]
-fn requests_wait_while_each_append_takes_longer_than_the_lease() {
+fn requests_wait_while_an_append_takes_longer_than_the_lease() {
+    // The roster can be read during a slow flush, unless a trim waits for that flush too.
+    for (has_roster, appends_ms) in [(true, vec![6_000]), (false, vec![3_500, 6_000])] {
+        let leader = leader(short_lease);
+        let _with_database =
+            follower_on(&leader, 2, with_database(&leader), |config| config.cluster.lease_ms = LONG_LEASE_MS);
+        let mut client = leader.connect();
+        let (journal, left_ms) = (leader.back_ends.journal.clone(), Mutex::new(appends_ms.into_iter()));
+        let (quick, is_quick) = channel();
+        leader.back_ends.journal.before_append(Some(Arc::new(move |_: &Row| {
+            let Some(ms) = left_ms.lock().next() else {
+                _ = quick.send(());
+                return;
+            };
+            journal.set_away(!has_roster);
+            std::thread::sleep(Duration::from_millis(ms));
+            journal.set_away(false);
+        })));
+        is_quick.recv().unwrap();
+        leader.back_ends.journal.before_append(None);
+        assert!(client.try_call(9, &MetadataRequest::default()).is_ok(), "has_roster: {has_roster}");
+    }
+}
+
+#[test]
+fn a_leader_whose_append_hangs_sends_its_clients_away_once_another_broker_leads() {
     let leader = leader(short_lease);
-    let _with_database =
-        follower_on(&leader, 2, with_database(&leader), |config| config.cluster.lease_ms = LONG_LEASE_MS);
-    let mut client = leader.connect();
-    slow_appends(&leader, 4_010).iter().take(3).for_each(drop);
-    let sent = client.send(9, &MetadataRequest::default());
-    leader.back_ends.journal.before_append(None);
-    assert_eq!(client.receive::<MetadataRequest>(sent).controller_id.0, 1);
+    let _successor = follower(&leader, 2);
+    let client = leader.connect();
+    let own = leader.running().broker.leadership().unwrap().writer.replicated_state().writer_id();
+    let (release, released) = channel::<()>();
+    let released = Mutex::new(released);
+    leader.back_ends.journal.before_append(Some(Arc::new(move |row: &Row| {
+        if row.at.writer == own {
+            _ = released.lock().recv();
+        }
+    })));
+    assert!(client.ended().received.is_empty());
+    drop(release);
 }
 
 #[test]
