@@ -90,8 +90,10 @@ pub struct Leadership {
     without_database: Mutex<SortedMap<[u8; 32], i64>>,
     /// Whether the bucket suggests that a process outside the last roster has taken over.
     may_be_replaced: AtomicBool,
-    /// When the last roster was read, unless it showed a successor.
-    unreplaced_mono_ms: Mutex<Option<i64>>,
+    /// When the roster was last read, unless it showed a successor.
+    unreplaced_in_roster_mono_ms: Mutex<Option<i64>>,
+    /// When the bucket was last asked for a successor, if it answered that there is none.
+    unreplaced_in_bucket_mono_ms: Mutex<Option<i64>>,
     /// The last frame of the last rescue.
     saved_frame: AtomicI64,
     pub(crate) applied_rules: AppliedRules,
@@ -126,7 +128,8 @@ impl Leadership {
             others: Mutex::default(),
             without_database: Mutex::default(),
             may_be_replaced: AtomicBool::new(false),
-            unreplaced_mono_ms: Mutex::default(),
+            unreplaced_in_roster_mono_ms: Mutex::default(),
+            unreplaced_in_bucket_mono_ms: Mutex::default(),
             saved_frame: AtomicI64::new(0),
             applied_rules: AppliedRules::default(),
             is_roster_wanted: Mutex::new(false),
@@ -179,15 +182,17 @@ impl Leadership {
         self.outage_watch.check(outage, is_shared, mono_ms);
     }
 
-    /// Followers do not replace a leader whose appends are slow but succeed, because their claims wait for the same flush. The
-    /// roster needs no flush, so it shows that there is no successor, except while a trim occupies its connection.
+    /// Whether appends are slow, and no other broker has taken over. The roster can be read during a slow flush, unless a trim
+    /// occupies its connection. A former primary would show no successor either, so the bucket must agree.
     fn is_only_slow(&self, mono_ms: i64) -> bool {
         let confirmed_mono_ms = self.writer.confirmed_mono_ms();
+        let overdue_ms = mono_ms - confirmed_mono_ms - self.lease_ms - GRACE_MS;
         // An append can wait for another session's flush before its own.
-        let last_append_ms = confirmed_mono_ms - self.writer.renewed_mono_ms();
-        let has_no_successor = self.unreplaced_mono_ms.lock().is_some_and(|read_ms| mono_ms - read_ms < self.lease_ms);
-        mono_ms - confirmed_mono_ms < self.lease_ms + GRACE_MS + last_append_ms
-            || has_no_successor && !self.may_be_replaced.load(Ordering::Relaxed)
+        let last_append_ms = (confirmed_mono_ms - self.writer.renewed_mono_ms()).min(2 * self.lease_ms);
+        let is_recent =
+            |read_ms: &Mutex<Option<i64>>| read_ms.lock().is_some_and(|read_ms| mono_ms - read_ms < self.lease_ms);
+        let seems_slow = overdue_ms < last_append_ms || is_recent(&self.unreplaced_in_roster_mono_ms);
+        overdue_ms < 0 || seems_slow && is_recent(&self.unreplaced_in_bucket_mono_ms)
     }
 
     fn is_successor(&self, member: &Description) -> bool {
@@ -228,11 +233,15 @@ impl Leadership {
     /// A broker that has joined during the outage is in no roster that this leader has read, and neither is a standby with
     /// its node id. Only their signs of life show that they lead. This blocks, and returns the pause before the next call.
     pub fn look_for_successor(&self) -> u64 {
-        let may_be_replaced = self.is_cut_off()
-            && match self.writer.has_later_sign() {
-                Ok(has_later_sign) => has_later_sign,
-                Err(_) => self.others.lock().is_empty(),
-            };
+        // The answer is needed when the lease ends.
+        let later_sign = (self.writer.silent_ms() > self.lease_ms / 2).then(|| self.writer.has_later_sign());
+        let mono_ms = self.writer.replicated_state().now().mono_ms;
+        *self.unreplaced_in_bucket_mono_ms.lock() = matches!(later_sign, Some(Ok(false))).then_some(mono_ms);
+        let may_be_replaced = match later_sign.filter(|_| self.is_cut_off()) {
+            None => false,
+            Some(Ok(has_later_sign)) => has_later_sign,
+            Some(Err(_)) => self.others.lock().is_empty(),
+        };
         self.may_be_replaced.store(may_be_replaced, Ordering::Relaxed);
         announce_ms(self.lease_ms).unsigned_abs()
     }
@@ -278,7 +287,7 @@ impl Leadership {
             self.applied_rules.check(&self.writer, &view.members);
             let mono_ms = self.writer.replicated_state().now().mono_ms;
             let is_replaced = view.members.iter().any(|member| self.is_successor(member));
-            *self.unreplaced_mono_ms.lock() = (!is_replaced).then_some(mono_ms);
+            *self.unreplaced_in_roster_mono_ms.lock() = (!is_replaced).then_some(mono_ms);
             let is_roster_whole = self.roster_gaps.lock().note_roster(mono_ms);
             self.note_others(&view, is_roster_whole);
             self.update_strictness(roster, &view, is_roster_whole)?;

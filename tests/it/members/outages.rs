@@ -128,20 +128,24 @@ fn requests_wait_while_an_append_takes_longer_than_the_lease() {
 }
 
 #[test]
-fn a_leader_whose_append_hangs_sends_its_clients_away_once_another_broker_leads() {
-    let leader = leader(short_lease);
-    let _successor = follower(&leader, 2);
-    let client = leader.connect();
-    let own = leader.running().broker.leadership().unwrap().writer.replicated_state().writer_id();
-    let (release, released) = channel::<()>();
-    let released = Mutex::new(released);
-    leader.back_ends.journal.before_append(Some(Arc::new(move |row: &Row| {
-        if row.at.writer == own {
-            _ = released.lock().recv();
-        }
-    })));
-    assert!(client.ended().received.is_empty());
-    drop(release);
+fn a_leader_whose_append_hangs_sends_its_clients_away_once_another_broker_leads_or_the_bucket_cannot_tell() {
+    for (lease_ms, has_bucket) in [(4_000, true), (LONG_LEASE_MS, false)] {
+        let leader = leader(short_lease);
+        let _follower = follower_on(&leader, 2, with_database(&leader), |config| config.cluster.lease_ms = lease_ms);
+        let client = leader.connect();
+        let own = leader.running().broker.leadership().unwrap().writer.replicated_state().writer_id();
+        let (release, released) = channel::<()>();
+        let released = Mutex::new(released);
+        leader.back_ends.journal.before_append(Some(Arc::new(move |row: &Row| {
+            if row.at.writer == own {
+                _ = released.lock().recv();
+            }
+        })));
+        leader.back_ends.objects.set_away(!has_bucket);
+        assert!(client.ended().received.is_empty());
+        leader.back_ends.objects.set_away(false);
+        drop(release);
+    }
 }
 
 #[test]
