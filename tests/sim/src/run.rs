@@ -493,6 +493,7 @@ impl Run {
         self.harness.disk.power().on();
         let calm = Swarm { how: self.swarm.how, turns: 0, ..Swarm::calm() };
         self.swarm = calm;
+        self.pauses = None;
         self.outlast_failures();
         self.processes.iter_mut().for_each(|process| process.closing = true);
         let end_ms = self.now_ms + CALM_MS;
