@@ -33,7 +33,7 @@ use kafka_protocol::messages::ApiVersionsRequest;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::process::child::{Server, eventually, quiet, run};
+use crate::process::child::{OFFLOAD, Server, eventually, quiet, run};
 use crate::raw::batch::Batch;
 use crate::raw::http::request;
 use crate::raw::txn::Member;
@@ -83,7 +83,7 @@ fn broker(release: &'static str) -> Server {
 #[track_caller]
 fn row(dir: &Path, key: &str, args: &[&str], variables: &[&str]) -> Vec<String> {
     let environment = variables.iter().map(|variable| variable.split_once('=').unwrap());
-    let output = run(quiet(&program(), dir).arg("config").args(args).envs(environment));
+    let output = run(quiet(&program(), dir).env_remove(OFFLOAD).arg("config").args(args).envs(environment));
     let mut rows = output.stdout.lines().map(|line| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>());
     let found = rows.find(|row| row.first().is_some_and(|first| first == key));
     found.unwrap_or_else(|| panic!("no {key} with {args:?} {variables:?}: {output:?}"))
