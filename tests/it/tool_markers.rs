@@ -1,6 +1,7 @@
 //! An operator's tool aborts transactions (C-51, T-840 to T-847).
 
 use kafka_protocol::messages::describe_producers_request::TopicRequest;
+use kafka_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use kafka_protocol::messages::{
     DescribeProducersRequest, DescribeTransactionsRequest, ListTransactionsRequest, WriteTxnMarkersRequest,
 };
@@ -85,6 +86,18 @@ fn an_open_transaction_is_aborted_in_all_its_partitions() {
     assert_eq!(client.produce("t", 0, Some("id"), &Batch::transactional(owner, 0, 1).values("new", 1)).code, 0);
     client.end_txn_surely("id", owner, true);
     assert_eq!(client.read_all("t", 0, COMMITTED), ["kept-0", "new-0"]);
+}
+
+#[test]
+fn one_request_writes_the_markers_of_many_producers() {
+    let broker = TestBroker::start();
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    let topic = WritableTxnMarkerTopic::default().with_name(text("t").into()).with_partition_indexes(vec![0]);
+    let marker = |id: i64| WritableTxnMarker::default().with_producer_id(id.into()).with_topics(vec![topic.clone()]);
+    let answer = client.call(1, &WriteTxnMarkersRequest::default().with_markers((0..100).map(marker).collect()));
+    let codes: Vec<i16> = answer.markers.iter().map(|marker| marker.topics[0].partitions[0].error_code).collect();
+    assert_eq!((codes, stable(&mut client, 0)), (vec![0; 100], 100));
 }
 
 #[test]

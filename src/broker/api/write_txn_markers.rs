@@ -17,6 +17,8 @@ use super::ctx::{Call, Codes, Ctx, HandlerResult};
 
 /// The maximum number of distinct markers in one request. Admin tools send one at a time.
 const MAX_MARKERS: usize = 10_000;
+/// Each kind that is being written has a future, a command and an audit record, for which no budget has memory.
+const KINDS_AT_ONCE: usize = 32;
 
 /// The producer, outcome and coordinator epoch of a marker.
 type Kind = (Producer, Outcome, i32);
@@ -24,7 +26,7 @@ type Kind = (Producer, Outcome, i32);
 /// The result for each marker and partition.
 type Written = SortedMap<(Kind, PartitionId), Result<(), Refusal>>;
 
-/// Writes the distinct markers concurrently, and responds when each is on disk or refused.
+/// Writes the distinct markers, and responds when each is on disk or refused.
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: WriteTxnMarkersRequest = call.decode()?;
     let catalog = ctx.broker.catalog();
@@ -35,8 +37,12 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let mut written = Written::new();
     if requested.values().map(SortedSet::len).fold(0, usize::saturating_add) <= MAX_MARKERS {
         let author = call.author();
-        let writes = requested.into_iter().map(|(kind, parts)| write(ctx, &author, kind, parts.into_iter().collect()));
-        written.extend(join_all(writes.collect()).await.into_iter().flatten());
+        let mut left = requested.into_iter().peekable();
+        while left.peek().is_some() {
+            let next = left.by_ref().take(KINDS_AT_ONCE);
+            let writes = next.map(|(kind, parts)| write(ctx, &author, kind, parts.into_iter().collect()));
+            written.extend(join_all(writes.collect()).await.into_iter().flatten());
+        }
     }
     let mut codes = Codes::new(ctx, call);
     let results = request.markers.iter().map(|marker| marker_result(marker, &catalog, &written, &mut codes));
