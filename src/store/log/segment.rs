@@ -33,8 +33,13 @@ pub(super) struct LogDir {
 }
 
 impl LogDir {
+    /// Each segment keeps several paths, and `join` would give each up to twice the memory that it needs.
     pub(super) fn path(&self, offset: Offset, kind: FileKind) -> PathBuf {
-        self.dir.join(file_name(offset, kind))
+        let name = file_name(offset, kind);
+        let mut path = PathBuf::with_capacity(self.dir.as_os_str().len().saturating_add(name.len()).saturating_add(1));
+        path.push(&self.dir);
+        path.push(name);
+        path
     }
 
     pub(super) fn sync_dir(&self) -> Result<(), StoreError> {
