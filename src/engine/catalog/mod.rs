@@ -75,9 +75,12 @@ pub struct Catalog {
     text_bytes: usize,
 }
 
-/// Estimates the memory of a topic's name, which is part of every path that an open partition keeps.
+/// Estimates the memory of a topic's name, which is part of every path that an open partition keeps. A partition has
+/// about eleven copies of it. Eight are near enough for an ordinary name, so only the rest of a longer one counts twice.
 pub fn name_bytes(name: &str, partitions: usize) -> usize {
-    name.len().saturating_mul(8).saturating_mul(partitions)
+    const ORDINARY_NAME_BYTES: usize = 128;
+    let counted = name.len().saturating_add(name.len().saturating_sub(ORDINARY_NAME_BYTES));
+    counted.saturating_mul(8).saturating_mul(partitions)
 }
 
 /// Estimates the memory of a topic's name and configs.
