@@ -137,11 +137,9 @@ impl Tables<'_> {
         let mut found = statement.query([]).map_err(|error| sql_error(table, &error))?;
         let mut rows = Vec::new();
         while let Some(row) = found.next().map_err(|error| sql_error(table, &error))? {
-            let decoded = decode(row).map_err(|error| sql_error(table, &error))?;
-            rows.push(
-                decoded
-                    .ok_or_else(|| StoreError::damaged(format!("meta.db: a row of table {table} cannot be read")))?,
-            );
+            let unreadable = || format!("meta.db: a row of table {table} cannot be read");
+            let decoded = decode(row).map_err(|error| StoreError::damaged(format!("{}: {error}", unreadable())))?;
+            rows.push(decoded.ok_or_else(|| StoreError::damaged(unreadable()))?);
         }
         Ok(rows)
     }
