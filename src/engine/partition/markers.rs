@@ -157,13 +157,17 @@ impl Partition {
         open.is_none_or(|entry| entry.recent.newest().is_some_and(|batch| batch.last_offset < offset))
     }
 
-    /// Returns where the records of the producer's open transaction are.
-    pub fn open_records(&self, producer_id: i64) -> TxnRecords {
+    /// Returns where the records of the producer's open transaction are. Only those below `end` count, because memory
+    /// has the batches of a failed write until the log is read again.
+    pub fn open_records(&self, producer_id: i64, end: Offset) -> TxnRecords {
         let Some(ProducerEntry { open: Some(first), recent, .. }) = self.producers.get(&producer_id) else {
             return TxnRecords::None;
         };
+        if *first >= end {
+            return TxnRecords::None;
+        }
         let between = |batch: &RetainedBatch| TxnRecords::Between { first: *first, last: batch.last_offset };
-        recent.newest().map_or(TxnRecords::Unknown, between)
+        recent.iter().find(|batch| batch.last_offset < end).map_or(TxnRecords::Unknown, between)
     }
 
     /// Reopens the grant after the decision could not be stored.

@@ -1,6 +1,7 @@
 //! Partitions on a full disk: markers use the reserve or stay pending, and the process keeps running.
 
 use oncelog_engine::coordinator::describe::KafkaTxnState;
+use oncelog_engine::history::Record;
 use oncelog_engine::{Outcome, PartitionId, Producer, Refusal};
 use oncelog_store::disk::Disk;
 use oncelog_store::faults::{DiskFault, Operation, Rule};
@@ -11,7 +12,7 @@ use super::journal::{JOURNALS, with};
 use super::ordering::ready;
 use super::retention::{ALL_OLD, small};
 use crate::harness::Harness;
-use crate::harness::build::HarnessOptions;
+use crate::harness::build::{HarnessOptions, HistorySetting};
 use crate::harness::store::DbMode;
 use crate::owners::partition::published::Availability;
 
@@ -193,6 +194,42 @@ fn a_reload_on_a_full_disk_is_not_fatal_and_keeps_grants_c_66() {
         assert_eq!(harness.end("a", a, outcome), Ok(()), "{outcome:?}");
         assert_eq!(harness.produce("b", (b, 1), p), 4, "the grant holds");
         assert_eq!(harness.end("b", b, Outcome::Commit), Ok(()));
+    }
+}
+
+#[test]
+fn an_entry_of_the_history_leaves_out_refused_batches_t_630() {
+    for (stored, can_reload, shares_turn) in
+        [(0, false, false), (2, false, false), (0, true, true), (2, true, true), (2, false, true)]
+    {
+        let (mut harness, p, _, a) = ready(HarnessOptions { history: HistorySetting::On, ..HarnessOptions::default() });
+        harness.add("a", a, &[p]);
+        harness.plain("1", p).unwrap();
+        harness.close(p);
+        harness.plain("2", p).unwrap();
+        for sequence in 0..stored {
+            harness.produce("a", (a, sequence), p);
+        }
+        let dir = harness.log_dir(p);
+        harness.disk.faults().add(Rule::always(Operation::Write, &format!("{}/", dir.display()), DiskFault::NoSpace));
+        if !can_reload {
+            harness.disk.remove(&dir.join("partition.metadata")).unwrap();
+        }
+        let refused = harness.send_produce("a", (a, stored), p);
+        if !shares_turn {
+            harness.turn_part(p);
+        }
+        harness.send_end("a", a, Outcome::Abort);
+        harness.turn_coordinator();
+        harness.turn_part(p);
+        let what = format!("stored {stored}, can_reload {can_reload}, shares_turn {shares_turn}");
+        assert_eq!(harness.parts[&p].lifecycle.waits_for_space(), !can_reload, "{what}");
+        harness.run_until_idle();
+        assert_eq!(harness.produced(refused), Err(Refusal::KafkaStorageError), "{what}");
+        let row = harness.coordinator().waiting_rows(0).next().unwrap();
+        let Record::Entry(entry) = Record::read(&row.json) else { panic!("a gap: {what}") };
+        let span = entry.wrote.values().flatten().next().map(|span| (span.first, span.end));
+        assert_eq!(span, (stored > 0).then_some((Some(2), Some(4))), "{what}");
     }
 }
 

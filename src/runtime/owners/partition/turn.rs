@@ -53,8 +53,7 @@ pub(super) struct TurnBuffer {
     pub(super) on_failure: Few<(ReplyTo, Reply)>,
     /// The decisions whose markers are in `batches`, or already in the log.
     decision_ids: DecisionIds,
-    /// The sealed grants, each with an offset above all batches of its transaction.
-    seals: Few<(Sealed, Offset)>,
+    seals: Few<BufferedSeal>,
     /// The offset after the last marker in `batches`.
     marker_end: Option<Offset>,
     /// The offset after the last batch whose reply does not wait for the flush.
@@ -62,6 +61,14 @@ pub(super) struct TurnBuffer {
     counted: Few<Counted>,
     /// The headers of the idempotent and transactional batches, with their assigned offsets.
     sequenced: Few<Header>,
+}
+
+/// A sealed grant that is reported after the turn's write.
+struct BufferedSeal {
+    seal: Sealed,
+    producer_id: i64,
+    /// An offset above all batches of its transaction.
+    end: Offset,
 }
 
 /// An outgoing message and the condition for sending it.
@@ -205,9 +212,9 @@ impl PartitionOwner {
             PartitionMessage::Seal { id, producer_id, number, attempt } => {
                 let end = self.flushed_end_of(producer_id).unwrap_or(self.engine.log_end());
                 self.seal(producer_id, number);
-                let records = self.engine.open_records(producer_id);
+                let records = self.engine.open_records(producer_id, end);
                 let seal = Sealed { id, number, attempt, part: self.part, state: SealState::Requested, records };
-                buffer.seals.push((seal, end));
+                buffer.seals.push(BufferedSeal { seal, producer_id, end });
             }
             PartitionMessage::Unseal { producer_id, number } => self.unseal(producer_id, number),
             PartitionMessage::WriteMarkers(requests) => {
@@ -243,7 +250,7 @@ impl PartitionOwner {
     pub(super) fn try_seal(&mut self, producer_id: i64, number: u64) -> Option<SealReport> {
         let end = self.flushed_end_of(producer_id).filter(|_| self.postponed.is_none())?;
         self.seal(producer_id, number);
-        Some(SealReport { state: SealState::Durable(end), records: self.engine.open_records(producer_id) })
+        Some(SealReport { state: SealState::Durable(end), records: self.engine.open_records(producer_id, end) })
     }
 
     /// Returns the flushed end of the log if the producer's open transaction is below it. The transaction need not wait
@@ -463,7 +470,7 @@ impl PartitionOwner {
     fn finish(&mut self, buffer: &mut TurnBuffer, turn: &mut PartitionTurn) {
         if !buffer.seals.is_empty() {
             turn.at_once.reserve_exact(buffer.seals.len());
-            buffer.seals.drain(..).for_each(|(seal, end)| self.report_seal(seal, end, turn));
+            buffer.seals.drain(..).for_each(|BufferedSeal { seal, end, .. }| self.report_seal(seal, end, turn));
         }
         for deferred in buffer.deferred.drain(..) {
             self.defer(deferred, turn);

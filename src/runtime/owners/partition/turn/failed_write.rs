@@ -4,7 +4,7 @@ use oncelog_engine::Refusal;
 use oncelog_engine::partition::RetryCause;
 use oncelog_store::StoreError;
 
-use super::{SEALED_DAMAGED, TurnBuffer, seal_report};
+use super::{BufferedSeal, SEALED_DAMAGED, TurnBuffer, seal_report};
 use crate::messages::{CoordinatorMessage, MarkerStatus, Outgoing, PartitionMessage, Reply, SealState, Sealed};
 use crate::owners::partition::ownerless::{reply_damaged, reply_unopened};
 use crate::owners::partition::{MemoryState, PartitionOwner, PartitionTurn};
@@ -47,17 +47,20 @@ impl PartitionOwner {
                 result,
             )));
         }
+        // A seal may have covered batches of the failed write.
+        for BufferedSeal { seal, producer_id, end } in &mut buffer.seals {
+            *end = self.log.next_offset().min(*end);
+            seal.records = self.engine.open_records(*producer_id, *end);
+        }
         if turn.damaged.is_some() {
             let seals = buffer.seals.drain(..);
-            turn.at_once.extend(seals.map(|(seal, _)| seal_report(seal, SEALED_DAMAGED)));
+            turn.at_once.extend(seals.map(|BufferedSeal { seal, .. }| seal_report(seal, SEALED_DAMAGED)));
             return Ok(());
         }
         if self.waits_for_space() {
             self.warn("the partition refuses writes until its files can be read again", error);
         }
-        // A seal may have covered batches of the failed write.
-        let end = self.log.next_offset();
-        buffer.seals.drain(..).for_each(|(seal, sealed_end)| self.report_seal(seal, sealed_end.min(end), turn));
+        buffer.seals.drain(..).for_each(|BufferedSeal { seal, end, .. }| self.report_seal(seal, end, turn));
         Ok(())
     }
 
@@ -95,9 +98,10 @@ impl PartitionOwner {
             PartitionMessage::Grant(grant) => self.grant(grant),
             PartitionMessage::Seal { id, producer_id, number, attempt } => {
                 self.seal(producer_id, number);
-                let records = self.engine.open_records(producer_id);
+                let end = self.log.next_offset();
+                let records = self.engine.open_records(producer_id, end);
                 let seal = Sealed { id, number, attempt, part: self.part, state: SealState::Requested, records };
-                self.report_seal(seal, self.log.next_offset(), turn);
+                self.report_seal(seal, end, turn);
             }
             PartitionMessage::Unseal { producer_id, number } => self.unseal(producer_id, number),
             // The new start is stored, so it can be published. The reload removes the segments below it.
