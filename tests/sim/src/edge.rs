@@ -244,6 +244,10 @@ impl Edge {
             return;
         }
         let outgoing = match &exchange.request {
+            // A restore can give the id of a lost partition to the history. A real client names the topic, which is gone.
+            Request::Produce { part, .. } if harness.catalog.history().is_some_and(|it| it.parts.contains(part)) => {
+                Outgoing::Reply(to, Reply::Refused(Refusal::UnknownTopicOrPartition))
+            }
             Request::Produce { id, producer, sequence, records, part, batch } => {
                 exchange.log_end = harness.log_end(*part);
                 let append = append(to, id.as_deref(), *producer, *sequence, *records, *batch, exchange.protocol);
