@@ -13,6 +13,10 @@ use super::{BUCKETS, DeniedResource, LONG_BUCKETS, Metrics, Quota, seconds};
 /// The `api` label for an unsupported API key.
 const UNKNOWN: &str = "unknown";
 
+/// Their series of late requests begin at 0, so that `increase` sees the first.
+const TRANSACTIONAL_APIS: [&str; 6] =
+    ["InitProducerId", "AddPartitionsToTxn", "AddOffsetsToTxn", "Produce", "TxnOffsetCommit", "EndTxn"];
+
 #[derive(Debug)]
 struct Api {
     name: &'static str,
@@ -26,6 +30,7 @@ pub(super) struct Requests {
     apis: Vec<Option<Api>>,
     unknown: Api,
     errors: IntCounterVec,
+    late: IntCounterVec,
     queue: Histogram,
     denials: Counters<DeniedResource>,
     throttled: Histograms<Quota>,
@@ -42,6 +47,11 @@ impl Requests {
             "Responses with an error code, by request type and error",
             &["api", "error"],
         )?;
+        let late = "Transactional requests that their client may have given up, and that count only if it repeats them";
+        let late = registrar.open_counters("late_requests_total", late, &["api"])?;
+        for name in TRANSACTIONAL_APIS {
+            late.get_metric_with_label_values(&[name])?;
+        }
         let api = |name: &'static str| -> Result<Api, Error> {
             let requests = requests.get_metric_with_label_values(&[name])?;
             Ok(Api { name, requests, duration: duration.get_metric_with_label_values(&[name])? })
@@ -54,7 +64,7 @@ impl Requests {
         let denials = registrar.counters("authorization_denials_total", denials, "resource_type")?;
         let throttled = "Throttle times imposed on clients that exceeded a quota";
         let throttled = registrar.histograms("throttle_seconds", throttled, "quota", LONG_BUCKETS)?;
-        Ok(Self { apis: known, unknown: api(UNKNOWN)?, errors, queue, denials, throttled })
+        Ok(Self { apis: known, unknown: api(UNKNOWN)?, errors, late, queue, denials, throttled })
     }
 
     fn api(&self, key: i16) -> &Api {
@@ -95,6 +105,12 @@ impl Metrics {
     pub fn request_refused(&self, api_key: i16, refusal: Refusal) {
         let api = self.requests.api(api_key).name;
         if let Ok(series) = self.requests.errors.get_metric_with_label_values(&[api, &snake(refusal)]) {
+            series.inc();
+        }
+    }
+
+    pub fn late_request(&self, api_key: i16) {
+        if let Ok(series) = self.requests.late.get_metric_with_label_values(&[self.requests.api(api_key).name]) {
             series.inc();
         }
     }

@@ -201,6 +201,7 @@ fn each_measurement_updates_its_series() {
             |m| m.request_refused(26, Refusal::ConcurrentTransactions),
             "oncelog_request_errors_total{api=\"EndTxn\",error=\"concurrent_transactions\"}",
         ),
+        (|m| m.late_request(26), "oncelog_late_requests_total{api=\"EndTxn\"}"),
         (|m| m.connection_opened(&ListenerName::Internal), "oncelog_connections{listener=\"internal\"}"),
         (|m| m.synced(SyncedFile::MetaDb, Duration::ZERO), "oncelog_fsync_duration_seconds_count{file=\"ledger\"}"),
         (|m| m.set_partitions_offline(1), "oncelog_partitions_offline"),

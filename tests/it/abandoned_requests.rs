@@ -73,7 +73,7 @@ fn a_batch_that_waited_through_an_abort_never_joins_the_next_transaction() {
             assert_eq!(stage.control.create_topic(id, 1), 0);
             let producer = stage.control.owner(id);
             assert_eq!(stage.control.add_partitions(id, producer, &[(id, 0)]), [0]);
-            let client = stage.park(|client| {
+            let mut client = stage.park(|client| {
                 let metadata = is_after_metadata.then(|| client.framed(9, &MetadataRequest::default()));
                 let batch = |n| Batch::transactional(producer, n * 500, 500).values("aborted", 500).bytes();
                 let batches = (0..batches).map(|n| client.framed(9, &produce_request(id, 0, Some(id), batch(n))));
@@ -82,7 +82,10 @@ fn a_batch_that_waited_through_an_abort_never_joins_the_next_transaction() {
             stage.control.end_txn_surely(id, producer, false);
             assert_eq!(stage.control.add_partitions(id, producer, &[(id, 0)]), [0]);
             stage.release();
-            client.ended();
+            // The responses to the Fetch, the Metadata and the batches.
+            for _ in 0..1 + i32::from(is_after_metadata) + batches {
+                client.receive_frame();
+            }
             let batch = Batch::transactional(producer, 0, 1).values("committed", 1);
             assert_eq!(stage.control.produce(id, 0, Some(id), &batch).code, 0);
             stage.control.end_txn_surely(id, producer, true);

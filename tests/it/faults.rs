@@ -225,6 +225,7 @@ fn markers_are_held_back_until_they_are_released() {
     crate::process::child::eventually("a decision", || (counted(&broker, "hold_markers") > 0.0).then_some(()));
     assert_eq!(committed(&mut client), [["other-0"], ["other-0"]], "nothing of it in either partition");
     assert_eq!(client.offset_fetch("g", "t", 0, true).0, UNSTABLE_OFFSET_COMMIT);
+    let mut client = broker.connect();
     assert_eq!(
         client.add_partitions("id", owner, &[("t", 0)]),
         [CONCURRENT_TRANSACTIONS],

@@ -46,7 +46,7 @@ mod import;
 mod journal;
 mod lags;
 mod large_fetches;
-mod late_end_txn;
+mod late_requests;
 mod limits;
 mod listeners;
 mod log;

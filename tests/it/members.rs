@@ -32,8 +32,9 @@ use oncelog_runtime::cluster::{Contact, Description, NextLeader, Standing};
 use oncelog_server::{BackEnds, Dependencies, Running, StartError, start};
 use oncelog_test_support::child::{eventually, free_port, page, series};
 use oncelog_test_support::error_codes::{
-    COORDINATOR_NOT_AVAILABLE, FETCH_SESSION_ID_NOT_FOUND, INVALID_REPLICA_ASSIGNMENT, NOT_COORDINATOR,
-    NOT_LEADER_OR_FOLLOWER, SASL_AUTHENTICATION_FAILED, SHARE_SESSION_NOT_FOUND, TOPIC_AUTHORIZATION_FAILED,
+    COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, FETCH_SESSION_ID_NOT_FOUND, INVALID_REPLICA_ASSIGNMENT,
+    NOT_COORDINATOR, NOT_LEADER_OR_FOLLOWER, SASL_AUTHENTICATION_FAILED, SHARE_SESSION_NOT_FOUND,
+    TOPIC_AUTHORIZATION_FAILED,
 };
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -232,6 +233,8 @@ fn a_handover_keeps_transactions_and_the_successors_connections() {
         (leader.connect(), Client::connect(follower.kafka), Client::connect(follower.kafka));
     assert_eq!(kept.create_topic("t", 1), 0);
     let producer = kept.owner("a");
+    let forwarded = Client::connect(follower.kafka).init_producer(Some("a"), 60_000).0;
+    assert_eq!(forwarded, COORDINATOR_LOAD_IN_PROGRESS, "T-261: a new tunnel may serve an old connection");
     assert_eq!(first.add_partitions("a", producer, &[("t", 0)]), [0]);
     assert_eq!(first.produce("t", 0, Some("a"), &Batch::transactional(producer, 0, 1)).code, 0);
     assert_eq!(misled.produce("t", 0, None, &Batch::plain(1)).code, NOT_LEADER_OR_FOLLOWER);
@@ -248,6 +251,8 @@ fn a_handover_keeps_transactions_and_the_successors_connections() {
     assert_eq!(found.join().unwrap(), (0, 2));
     let metadata = kept.metadata(None, false);
     assert_eq!((metadata.controller_id.0, metadata.brokers.len()), (2, 1));
+    let old_end = kept.end_txn("a", producer, true);
+    assert_eq!(old_end, COORDINATOR_LOAD_IN_PROGRESS, "T-261: the connection is older than the lead");
     assert_eq!((kept.end_txn_retrying("a", producer, true), kept.read_all("t", 0, ReadCommitted).len()), (0, 1));
     let later = crate::raw::data::produce_request("t", 0, None, Batch::plain(1).bytes());
     assert!(misled.try_call(9, &later).is_err(), "a batch overtakes one that was refused");

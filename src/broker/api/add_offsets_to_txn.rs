@@ -1,12 +1,13 @@
 //! AddOffsetsToTxn (T-231, T-232). The group does not have to exist.
 
 use oncelog_engine::txn::Addition;
+use oncelog_engine::txn::late::Fingerprint;
 use oncelog_wire::transactions::AddOffsets;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult, undecodable};
 use super::service::Handled;
-use super::stuck_producer;
 use super::traces::TraceFact;
+use super::{late, stuck_producer};
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let body = call.body();
@@ -15,7 +16,10 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let id = call.transactional_id(transactional_id);
     call.trace(TraceFact::Transaction(transactional_id));
     call.trace(TraceFact::Producer(producer));
-    let verdict = ctx.broker.add_to_txn(id.clone(), producer, Addition::Group(group.into()), call.client()).await;
+    let prints = || vec![Fingerprint::of((call.api.key(), transactional_id), [group])];
+    let sender = late::sender(ctx, call, &prints);
+    let verdict = ctx.broker.add_to_txn(id.clone(), producer, Addition::Group(group.into()), sender).await;
+    late::note(ctx, call, transactional_id, verdict.err(), &prints)?;
     if verdict.is_ok() {
         stuck_producer::await_offsets(&call.peer.state, id);
     }

@@ -10,10 +10,12 @@ use smallvec::SmallVec;
 use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::{Catalog, Topic, is_internal};
 use oncelog_engine::txn::Addition;
+use oncelog_engine::txn::late::Fingerprint;
 use oncelog_engine::{PartitionId, Refusal};
 use oncelog_wire::transactions::AddPartitions;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult, undecodable};
+use super::late;
 use super::rights::Verdict;
 use super::service::Handled;
 use super::traces::TraceFact;
@@ -44,8 +46,11 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         Ok(found) => {
             let id = call.transactional_id(request.transactional_id);
             let addition = Addition::of_parts(found);
+            let prints = || vec![Fingerprint::of((call.api.key(), request.transactional_id), request.partitions())];
+            let sender = late::sender(ctx, call, &prints);
             // The coordinator answers once, and that answer applies to every partition (T-212).
-            let verdict = ctx.broker.add_to_txn(id, request.producer, addition, call.client()).await;
+            let verdict = ctx.broker.add_to_txn(id, request.producer, addition, sender).await;
+            late::note(ctx, call, request.transactional_id, verdict.err(), &prints)?;
             request.response(call.version, || codes.of(verdict.err()))
         }
     }))

@@ -26,9 +26,11 @@ const SOFTWARE_CHARS: usize = 128;
 /// The first version that lists features with a minimum level of 0. Older clients treat those as an error (V-125).
 const FEATURES_FROM_0_SINCE: i16 = 4;
 
-/// The software name of franz-go. When a topic is recreated, that client keeps sending the old id for good, but it goes
-/// on if it fetches by name.
-const KEEPS_OLD_TOPIC_IDS: &str = "kgo";
+/// The software name of franz-go.
+pub(super) const FRANZ_GO: &str = "kgo";
+
+/// When a topic is recreated, this client keeps sending the old id for good, but it goes on if it fetches by name.
+const KEEPS_OLD_TOPIC_IDS: &str = FRANZ_GO;
 
 /// Returns what a client with this software name is offered. Only topic ids depend on the name (V-123).
 pub fn offer(config: &Config, software: &str) -> Offer {

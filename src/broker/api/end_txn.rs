@@ -4,9 +4,11 @@
 //! markers written. `runtime/owners/coordinator/end_txn.rs` describes those steps.
 
 use oncelog_engine::Outcome;
+use oncelog_engine::txn::late::Fingerprint;
 use oncelog_wire::transactions::EndTxn;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult, undecodable};
+use super::late;
 use super::service::Handled;
 use super::traces::TraceFact;
 
@@ -16,10 +18,11 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let id = call.transactional_id(transactional_id);
     call.trace(TraceFact::Transaction(transactional_id));
     call.trace(TraceFact::Producer(producer));
-    let verdict = ctx.broker.end_txn(id, producer, outcome, call.api.txn_protocol(call.version), call.client()).await;
-    if outcome == Outcome::Abort && verdict == Ok(producer) {
-        ctx.broker.aborts().record(producer.id, call.peer.connection);
-    }
+    let prints = || vec![Fingerprint::of((call.api.key(), transactional_id), [outcome == Outcome::Commit])];
+    let sender = late::sender(ctx, call, &prints);
+    let ending = ctx.broker.end_txn(id, producer, outcome, call.api.txn_protocol(call.version), sender);
+    let verdict = ending.await;
+    late::note(ctx, call, transactional_id, verdict.err(), &prints)?;
     let verdict =
         verdict.map_err(|refusal| Codes::new(ctx, call).in_transaction(Some(transactional_id)).of(Some(refusal)));
     Ok(Handled::of_body(EndTxn::response(call.version, verdict)))

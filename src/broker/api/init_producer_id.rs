@@ -3,9 +3,11 @@
 use kafka_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 
 use oncelog_engine::txn::init::expected_producer;
+use oncelog_engine::txn::late::Fingerprint;
 use oncelog_engine::{Producer, Refusal, TransactionalId};
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::late::{self, Prints};
 use super::traces::TraceFact;
 
 /// The first version with the flags `Enable2Pc` and `KeepPreparedTxn`.
@@ -18,12 +20,15 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     if let Some(id) = &id {
         call.trace(TraceFact::Transaction(id.as_str()));
     }
+    let name = id.as_ref().map_or("", TransactionalId::as_str);
+    let prints = || vec![Fingerprint::of((call.api.key(), name), [request.producer_epoch])];
     // Two-phase commit (KIP-939) is refused as by a Kafka broker that has not enabled it (T-107, T-108).
     let outcome = match (&id, flags.as_slice()) {
         (Some(_), [1..=u8::MAX, _]) => Err(Refusal::TransactionalIdAuthorizationFailed),
         (Some(_), [_, 1..=u8::MAX]) => Err(Refusal::UnsupportedVersion),
-        (_, _) => init(ctx, call, &request, id.as_ref()).await,
+        (_, _) => init(ctx, call, &request, id.as_ref(), &prints).await,
     };
+    late::note(ctx, call, name, outcome.err().filter(|_| id.is_some()), &prints)?;
     if let Ok(producer) = outcome {
         call.trace(TraceFact::Producer(producer));
     }
@@ -42,13 +47,14 @@ async fn init(
     call: &Call,
     request: &InitProducerIdRequest,
     id: Option<&TransactionalId>,
+    prints: Prints<'_>,
 ) -> Result<Producer, Refusal> {
     let pair = expected_producer(request.producer_id.0, request.producer_epoch)?;
     let timeout_ms = request.transaction_timeout_ms;
     match id {
         None => ctx.broker.init_producer(None, timeout_ms, None, None).await.map_err(without_coordinator),
         Some(id) if id.is_empty() => Err(Refusal::InvalidRequest),
-        Some(id) => ctx.broker.init_producer(Some(id.clone()), timeout_ms, pair, call.client()).await,
+        Some(id) => ctx.broker.init_producer(Some(id.clone()), timeout_ms, pair, late::sender(ctx, call, prints)).await,
     }
 }
 

@@ -44,6 +44,7 @@ mod incremental_alter_configs;
 mod init_producer_id;
 mod join_group;
 mod large_responses;
+pub(crate) mod late;
 mod leave_group;
 mod list_config_resources;
 mod list_groups;
@@ -92,6 +93,7 @@ pub use follower_fetch::FollowerFetch;
 use service::{Handled, HandlerFuture, Incoming, Peer, Service};
 use traces::Traces;
 
+use oncelog_engine::txn::late::Tick;
 use oncelog_runtime::cluster::Leadership;
 use oncelog_runtime::scheduler::rounds::Rounds;
 use oncelog_wire::Api;
@@ -165,8 +167,8 @@ impl Service for Handlers {
         catalog.len().saturating_add(catalog.partition_count())
     }
 
-    fn abort_count(&self) -> u64 {
-        self.ctx.broker.aborts().count()
+    fn take_tick(&self) -> Tick {
+        self.ctx.broker.take_tick()
     }
 }
 

@@ -1,15 +1,18 @@
-//! A request of a closed connection does nothing, unless `wire::last_requests` names it (V-134).
+//! Whether the client of a connection still wants its requests. It closes the connection to give them up.
 //!
-//! A client closes its connection to give up its requests, and goes on without them. One that is applied later could
-//! join the client's next transaction. So after every wait that comes before a request is applied, [`Presence`] asks
-//! the socket whether the client is still there. A request that has not waited costs no system call.
+//! A request of a closed connection does nothing, unless `wire::last_requests` names it (V-134). So after every wait
+//! that comes before a request is applied, [`Presence`] asks the socket whether the client is still there. A request
+//! that has not waited costs no system call.
 //!
-//! The end of the stream cannot arrive while the receive buffer is full, or through a proxy that has stalled.
-//! `runtime/broker/aborts.rs` therefore protects transactions without relying on it.
+//! The close cannot arrive while the receive buffer is full, or through a proxy that has stalled. Transactions therefore
+//! do not rely on it, but on the connection's [`Liveness`].
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{OnceLock, Weak};
 
+use parking_lot::{Mutex, MutexGuard};
+
+use oncelog_engine::txn::late::Liveness;
 use oncelog_runtime::waiting::futures::noting_wait;
 
 /// The socket of a connection.
@@ -21,14 +24,13 @@ pub trait Hangup: Send + Sync {
     fn has_hung_up(&self) -> bool;
 }
 
-/// Whether the client of a connection still wants its requests.
 #[derive(Debug, Default)]
 pub struct Presence {
     /// Absent for an in-process connection.
     socket: OnceLock<Weak<dyn Hangup>>,
     is_gone: AtomicBool,
     resets: AtomicBool,
-    aborts_before: AtomicU64,
+    liveness: Mutex<Liveness>,
 }
 
 impl Presence {
@@ -78,13 +80,7 @@ impl Presence {
         self.is_gone.load(Ordering::Relaxed)
     }
 
-    /// Records the broker's count of aborts when bytes arrive on a connection that had none unread.
-    pub(crate) fn set_aborts_before(&self, count: u64) {
-        self.aborts_before.store(count, Ordering::Relaxed);
-    }
-
-    /// The number of aborts that are known to be older than the request that was read last.
-    pub(crate) fn aborts_before(&self) -> u64 {
-        self.aborts_before.load(Ordering::Relaxed)
+    pub(crate) fn liveness(&self) -> MutexGuard<'_, Liveness> {
+        self.liveness.lock()
     }
 }

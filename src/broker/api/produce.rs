@@ -33,6 +33,7 @@ use oncelog_engine::access::Operation;
 use oncelog_engine::batch::CodecBudget;
 use oncelog_engine::batch::check::{Keys, Rejection, Rules};
 use oncelog_engine::catalog::{Catalog, LogSettings, Topic, is_internal};
+use oncelog_engine::txn::late::Origin;
 use oncelog_engine::{Offset, PartitionId, Producer, Refusal, SortedSet, TransactionalId};
 use oncelog_runtime::broker::{AppendRefusal, Batch};
 use oncelog_runtime::messages::Produced;
@@ -42,10 +43,9 @@ use oncelog_wire::produce::{PartitionData, PartitionResponse, ProduceRequest, To
 use super::ctx::{Call, Close, Codes, Ctx, HandlerResult, undecodable};
 use super::rights::{Rights, Verdict};
 use super::service::Handled;
-use super::throttle;
 use super::topic_keys::Named;
 use super::traces::TraceFact;
-use given_up::Interest;
+use super::{late, throttle};
 pub(super) use retry::report_all;
 use validate::PartitionRecords;
 
@@ -59,7 +59,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let body = call.body();
     let request = read(call, &body)?;
     let throttle_ms = throttle::produce(ctx, call);
-    let interest = &Interest::of(ctx, call);
+    let origin = late::origin(ctx, call, &|| given_up::prints(&request));
     let presence = &call.peer.state.presence;
     let mut validated = Validator::of(ctx, call, &request).validate_all(&request);
     let takes_long = validated.iter().any(Validated::is_unfinished);
@@ -72,13 +72,13 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
             validated = Box::pin(presence.look_after(validate_slow(ctx, call, validated))).await;
         }
         let mut validated = require_one_producer(validated);
-        interest.check(&validated)?;
+        given_up::check_connection(call)?;
         record_reconnect(ctx, call, &validated);
         if adds {
-            Box::pin(presence.look_after(implicit_add::add(ctx, call, &mut validated))).await;
-            interest.check(&validated)?;
+            Box::pin(presence.look_after(implicit_add::add(ctx, call, origin, &mut validated))).await;
+            given_up::check_connection(call)?;
         }
-        Ok(validated.into_iter().map(move |validated| store(ctx, call, interest, validated)))
+        Ok(validated.into_iter().map(move |validated| store(ctx, call, origin, validated)))
     };
     match ctx.broker.produce_in_order(call.peer.connection, takes_long || adds, prepare).await {
         Ok(stored) if ctx.broker.leadership().is_some() && stored.iter().any(Result::is_err) => {
@@ -103,14 +103,11 @@ pub(super) fn response_bytes(call: &Call) -> Result<usize, Close> {
 fn store<'a>(
     ctx: &'a Ctx,
     call: &'a Call,
-    interest: &'a Interest<'a>,
+    origin: Origin,
     validated: Validated,
 ) -> impl Future<Output = Result<Produced, ProduceError>> + Unpin + 'a {
     let mut storing = match validated {
-        Validated::Accepted(part, batch) => {
-            let producer_id = batch.header.producer_id;
-            Ok(ctx.broker.produce(part, batch, move || interest.remains(producer_id)))
-        }
+        Validated::Accepted(part, batch) => Ok(ctx.broker.produce(part, batch, Some(origin))),
         Validated::Refused(refused) => Err(refused),
         Validated::Unfinished(_) => Err(Refusal::KafkaStorageError.into()),
     };
@@ -433,6 +430,7 @@ fn respond(
     stored: Vec<Result<Produced, ProduceError>>,
     throttle_ms: i32,
 ) -> HandlerResult {
+    given_up::note_late(ctx, call, request, &stored)?;
     let mut codes = Codes::new(ctx, call).in_transaction(request.transactional_id);
     let places = request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it.index)));
     let mut first_refusal = None;

@@ -1,9 +1,10 @@
 //! Logs the refusals that can end a client or cost it records. Many clients show only the error's name, or nothing.
 //!
-//! Denials, fenced producers, failed logins and closed connections have lines of their own, and errors that only make
-//! a client try again have none.
+//! Denials, fenced producers, late requests, failed logins and closed connections have lines of their own, and errors
+//! that only make a client try again have none.
 
 use oncelog_engine::Refusal;
+use oncelog_engine::txn::late::LATE;
 use oncelog_runtime::reading::FetchReader;
 use oncelog_wire::{Api, codes};
 
@@ -87,7 +88,6 @@ impl Subject<'_> {
         if !is_named && find(WARNINGS).is_none() || may_be_probe {
             return;
         }
-        let cut = |text: &str| -> String { text.chars().take(TEXT_CHARS).collect() };
         let names = [call.client_id.as_deref(), group, transactional_id, topic].map(|name| name.map(cut));
         let line = names.clone().map(Option::unwrap_or_default);
         let Some(silenced) = reader.refusals.admit(&refusal, line, reader.clock().now().mono_ms) else { return };
@@ -104,4 +104,21 @@ impl Subject<'_> {
         }
         if find(WARNINGS).is_some() { line!(warn) } else { line!(info) }
     }
+}
+
+/// Logs a request that has got [`LATE`].
+pub(super) fn log_late(reader: &FetchReader, call: &Call, transactional_id: &str) {
+    let api = call.api.name();
+    let client_id = cut(call.client_id.as_deref().unwrap_or_default());
+    let transactional_id = cut(transactional_id);
+    let line = [client_id.clone(), transactional_id.clone(), api.to_owned(), call.peer.address.to_string()];
+    let Some(silenced) = reader.refusals.admit(&LATE, line, reader.clock().now().mono_ms) else { return };
+    tracing::info!(
+        api, transactional_id, client_id, address = %call.peer.address, silenced,
+        "a request may be late, and is executed only if its client repeats it"
+    );
+}
+
+fn cut(text: &str) -> String {
+    text.chars().take(TEXT_CHARS).collect()
 }

@@ -135,12 +135,6 @@ pub(crate) fn answer(
     answered.unwrap_or_else(|close| Some(close.into()))
 }
 
-/// Whether a client may fail its transaction after NOT_COORDINATOR, as KafkaJS does. It looks the coordinator up before
-/// each such request, so only one that meets a hand-over needs to be forwarded.
-pub(crate) const fn is_never_repeated(api: Api) -> bool {
-    matches!(api, Api::AddOffsetsToTxn | Api::TxnOffsetCommit | Api::EndTxn)
-}
-
 /// Returns what a request gets instead of a closed connection when no leader answers it. FindCoordinator needs such an
 /// answer, because aiokafka gives up for good if that request's connection closes.
 pub(crate) fn answer_without_leader(call: &Call) -> Option<Handled> {

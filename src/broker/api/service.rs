@@ -4,6 +4,7 @@ use oncelog_config::ListenerName;
 use oncelog_engine::TransactionalId;
 use oncelog_engine::access::Principal;
 use oncelog_engine::coordinator::clients::TxnClient;
+use oncelog_engine::txn::late::{Tick, UNKNOWN};
 use oncelog_runtime::audit::ConsumerGuard;
 use oncelog_runtime::broker::share_groups::SessionsGuard;
 use oncelog_runtime::cluster::Login;
@@ -107,6 +108,9 @@ pub enum Handled {
     /// does not decode (V-104) and an error with acks=0 (T-312).
     Close(Cow<'static, str>),
 }
+
+/// The reason for a close that stands in for a retriable error. The request has its own line in the log.
+pub(crate) const MAY_BE_LATE: &str = "a request may be late, so its client must send it again";
 
 /// See [`Handled::Short`].
 pub(crate) const SHORT_RESPONSE_BYTES: usize = 512;
@@ -213,8 +217,8 @@ pub trait Service: Send + Sync + 'static {
         0
     }
 
-    /// See [`Presence::set_aborts_before`].
-    fn abort_count(&self) -> u64 {
-        0
+    /// Returns the age of a connection that opens now, for the rule on late requests.
+    fn take_tick(&self) -> Tick {
+        UNKNOWN
     }
 }

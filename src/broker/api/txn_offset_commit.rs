@@ -8,17 +8,18 @@ use kafka_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::ConsumerOffset;
+use oncelog_engine::txn::late::Fingerprint;
 use oncelog_engine::{GroupId, Outcome, PartitionId, Refusal};
-use oncelog_runtime::messages::StageOffsets;
+use oncelog_runtime::messages::{StageOffsets, TxnSender};
 use oncelog_wire::guard::earlier::name_to_id;
 use oncelog_wire::staged_offsets::write_staged_offsets;
 
 use super::commit_entries::{CommitEntries, CommitEntry};
-use super::convert;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::service::Handled;
 use super::topic_keys::Named;
 use super::traces::TraceFact;
+use super::{convert, late};
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: TxnOffsetCommitRequest = call.decode()?;
@@ -29,11 +30,17 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         named(&request.topics).map(|one| (Named::of_offsets(call, one.topic).name(&catalog), one.index)),
     );
     let mut entries = CommitEntries::check(ctx, call, named(&request.topics));
+    let prints = || {
+        let offsets = named(&request.topics).map(|one| (one.topic, one.index, one.offset));
+        vec![Fingerprint::of((call.api.key(), request.transactional_id.as_str()), offsets)]
+    };
+    let sender = late::sender(ctx, call, &prints);
     let mut verdict = match entries.take_accepted() {
         None => Ok(()),
         Some(_) if request.group_id.is_empty() => Err(Refusal::InvalidGroupId),
-        Some(offsets) => ctx.broker.stage_offsets(stage(&request, offsets, call)).await,
+        Some(offsets) => ctx.broker.stage_offsets(stage(&request, offsets, call, sender)).await,
     };
+    late::note(ctx, call, &request.transactional_id, verdict.err(), &prints)?;
     // Only the probe refuses version 0 like this. aiokafka then aborts without an EndTxn, and its next transaction would
     // commit the aborted records (T-626).
     if call.version == 0 && verdict == Err(Refusal::IllegalGeneration) {
@@ -81,7 +88,12 @@ fn named(topics: &[TxnOffsetCommitRequestTopic]) -> impl Iterator<Item = CommitE
 }
 
 /// Versions 0 to 2 carry no member id or generation, so the group cannot fence them (T-244).
-fn stage(request: &TxnOffsetCommitRequest, offsets: Vec<(PartitionId, ConsumerOffset)>, call: &Call) -> StageOffsets {
+fn stage(
+    request: &TxnOffsetCommitRequest,
+    offsets: Vec<(PartitionId, ConsumerOffset)>,
+    call: &Call,
+    client: Option<TxnSender>,
+) -> StageOffsets {
     StageOffsets {
         id: call.transactional_id(&request.transactional_id),
         producer: convert::producer(request.producer_id, request.producer_epoch),
@@ -89,6 +101,6 @@ fn stage(request: &TxnOffsetCommitRequest, offsets: Vec<(PartitionId, ConsumerOf
         claim: convert::claim(request.generation_id, &request.member_id, request.group_instance_id.as_ref()),
         offsets,
         protocol: call.api.txn_protocol(call.version),
-        client: call.client(),
+        client,
     }
 }

@@ -6,7 +6,7 @@ use oncelog_metrics::ConnectionRefusal;
 use oncelog_wire::frame::FrameError;
 use oncelog_wire::{Api, Malformed};
 
-use crate::api::service::Peer;
+use crate::api::service::{MAY_BE_LATE, Peer};
 use parking_lot::Mutex;
 use rustix::io::Errno;
 use std::borrow::Cow;
@@ -103,15 +103,15 @@ impl CloseReason {
     }
 
     /// Whether this close is routine, and so is logged only at debug level.
-    const fn is_ordinary(&self) -> bool {
+    fn is_ordinary(&self) -> bool {
         match self {
+            Self::Refused(why) => why == MAY_BE_LATE,
             Self::ClientClosed | Self::Broken(_) | Self::Idle(_) | Self::Stopping => true,
             Self::SlowFrame(_)
             | Self::SlowReader
             | Self::BadFrame(_)
             | Self::Malformed { .. }
             | Self::TooLarge { .. }
-            | Self::Refused(_)
             | Self::Denied(_)
             | Self::ResponseTooLong(_) => false,
         }

@@ -12,6 +12,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use oncelog_config::Config;
+use oncelog_engine::txn::late::{Tick, UNKNOWN};
 use oncelog_engine::{Refusal, SortedMap};
 use oncelog_metrics::{FollowerResult, Metrics};
 use oncelog_runtime::broker::response_memory::{Lane, ResponseMemory};
@@ -23,6 +24,7 @@ use oncelog_wire::header::{self, RequestHeader};
 use super::tunnel::{Dialer, Hello, Reached, Tunnel};
 use crate::api::Call;
 use crate::api::FollowerFetch;
+use crate::api::late;
 use crate::api::routing::{self, Route};
 use crate::api::service::{Handled, HandlerFuture, Incoming, Peer, SHORT_RESPONSE_BYTES, Service};
 
@@ -162,8 +164,8 @@ impl Service for Following {
         catalog.len().saturating_add(catalog.partition_count())
     }
 
-    fn abort_count(&self) -> u64 {
-        self.0.handlers.get().map_or(0, |handlers| handlers.abort_count())
+    fn take_tick(&self) -> Tick {
+        self.0.handlers.get().map_or(UNKNOWN, |handlers| handlers.take_tick())
     }
 }
 
@@ -231,7 +233,9 @@ impl Shared {
     /// Serves for a leader that resigns. It forwards requests once its successor serves, because an error doubles a client's backoff,
     /// and some clients give up if a connection closes.
     async fn send_away(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
-        let meets_change = routing::is_never_repeated(request.api) && self.membership().lead() == Lead::Own;
+        // Such a client looks the coordinator up before each request, so only one that meets the change must be forwarded.
+        let meets_change =
+            late::is_never_repeated(peer, request.api, request.version) && self.membership().lead() == Lead::Own;
         if !meets_change && let Some(handled) = self.redirect(peer, request.clone()) {
             return Ok(handled);
         }

@@ -2,6 +2,7 @@
 
 use oncelog_config::ListenerName;
 use oncelog_engine::access::Principal;
+use oncelog_engine::txn::late::Liveness;
 use oncelog_runtime::waiting::futures::noting_wait;
 
 use super::admission::{AddressCounts, AddressPermit, ConnectionRate, LoginSlot, LoginSlots};
@@ -132,6 +133,7 @@ impl Network {
     ) {
         let connection = self.connections.fetch_add(1, Ordering::Relaxed);
         let peer = Arc::new(Peer { address, listener, connection, local_port: 0, principal, state: Arc::default() });
+        *peer.state.presence.liveness() = Liveness::opened(self.service.take_tick());
         let (_never, shutdown) = watch::channel(false);
         let (read, stream) = tokio::io::split(stream);
         let reason = connection::run(read, ResponseWriter { stream, socket: None }, None, &peer, self, shutdown).await;
@@ -227,6 +229,7 @@ async fn accept(
         let (stream, address) = listener.accept().await?;
         let stream = net.register(stream)?;
         let peer = net.peer(&stream, address, name);
+        *peer.state.presence.liveness() = Liveness::opened(net.service.take_tick());
         let limit = net.limits.of_address(address.ip());
         let Some(address_permit) = net.addresses.count(address.ip(), limit) else {
             net.observer.opened(&peer);

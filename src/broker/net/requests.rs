@@ -1,6 +1,6 @@
 //! The reading half of a connection: reads frames, validates them and passes them to the writing half.
 
-use oncelog_runtime::waiting::futures::{noting_wait, unless, when_woken, within};
+use oncelog_runtime::waiting::futures::{unless, when_woken, within};
 use oncelog_wire::frame::{self, FrameKind, LENGTH_BYTES};
 use oncelog_wire::skim::{KEPT_BYTES, Skim};
 use oncelog_wire::{Api, Malformed, guard, header, last_requests};
@@ -103,7 +103,7 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
     mut shutdown: watch::Receiver<bool>,
 ) -> CloseReason {
     let mut last_outlives_close = false;
-    peer.state.presence.set_aborts_before(net.service.abort_count());
+    let mut is_first = session.is_none();
     let mut stopping = pin!(when_woken(stopped(&mut shutdown)));
     let reason = loop {
         let Some(next) = unless(stopping.as_mut(), pin!(next_frame(&mut reader, peer, net, pipeline))).await else {
@@ -111,6 +111,10 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
         };
         let served = async {
             let (length, kind) = next?;
+            // KafkaJS reconnects without ApiVersions. It looks the coordinator up before its other requests.
+            if take(&mut is_first) && kind.api() == Api::Produce {
+                peer.state.presence.liveness().doubt_opening();
+            }
             if !is_light(kind.api(), length) {
                 peer.state.placement.leave_rounds().await;
             } else if pipeline.is_idle() {
@@ -158,14 +162,6 @@ async fn next_frame<R: AsyncRead + Unpin>(
     net: &Network,
     pipeline: &Pipeline,
 ) -> Result<(usize, FrameKind), CloseReason> {
-    if reader.ahead.is_empty() {
-        let (filled, was_idle) = noting_wait(reader.fill()).await;
-        filled?;
-        // Otherwise this frame has been in the socket for an unknown time, and counts as old as the one before it.
-        if was_idle {
-            peer.state.presence.set_aborts_before(net.service.abort_count());
-        }
-    }
     while reader.ahead.len() < LENGTH_BYTES {
         reader.fill().await?;
     }

@@ -142,6 +142,7 @@ impl CoordinatorState {
 
     pub(super) fn remove_client(&mut self, id: &TransactionalId) {
         self.last_aborts.remove(id);
+        self.carriers.remove(id.clone());
         if self.clients.get(id).is_some() {
             self.clients.remove(id.clone());
             self.rows.put(RowKey::Client(id.clone()), None);

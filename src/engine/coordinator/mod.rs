@@ -5,6 +5,7 @@
 
 pub mod access;
 pub mod admin_markers;
+mod carriers;
 mod causes;
 pub mod clients;
 mod consumer_groups;
@@ -47,6 +48,7 @@ use crate::group::{AnyGroup, GroupOverrides};
 use crate::layered::{Layered, RowChange};
 use crate::txn::Txn;
 use crate::txn::end::PendingMarkers;
+use crate::txn::late::Carriers;
 use crate::{GroupId, PartitionId, Refusal, SortedSet, TransactionalId};
 use clients::LastClient;
 use memory::{StateKind, Usage, group_bytes, offset_bytes, window_bytes};
@@ -87,6 +89,7 @@ pub(crate) const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | Wiping the broker between tests | [`reset`] |
 /// | Views for operators | [`describe`], [`diagnosis`], [`signs`], `causes` |
 /// | Which client uses an id | [`clients`] |
+/// | Requests that arrive late | `carriers` |
 /// | The memory that the state takes | [`memory`] |
 /// | Expiry of ids and offsets | `expiry` |
 /// | Startup | [`recover`] |
@@ -100,6 +103,7 @@ pub struct CoordinatorState {
     /// The transactional id of each current producer id.
     owners: Layered<i64, TransactionalId>,
     clients: Layered<TransactionalId, LastClient>,
+    carriers: Layered<TransactionalId, Carriers>,
     last_aborts: notes::Notes<TransactionalId, clients::LastAbort>,
     abort_runs: signs::AbortRuns,
     pub pending_markers: Layered<u64, PendingMarkers>,
@@ -263,6 +267,7 @@ impl CoordinatorState {
         }
         self.owners.commit();
         self.clients.commit();
+        self.carriers.commit();
         self.completing.commit();
         self.unfinished.commit();
         self.history.commit();
@@ -354,6 +359,7 @@ impl CoordinatorState {
         self.share_sessions.discard();
         self.owners.discard();
         self.clients.discard();
+        self.carriers.discard();
         self.completing.discard();
         self.unfinished.discard();
         self.history.discard();

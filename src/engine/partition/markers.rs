@@ -8,6 +8,7 @@ use super::Partition;
 use super::open::Aborted;
 use super::producers::{ProducerEntry, RetainedBatch, TxnProtocol};
 use crate::sorted::Entry;
+use crate::txn::late::Carrier;
 use crate::txn::lost::TxnRecords;
 use crate::{Epoch, Now, Offset, Outcome, Producer, Refusal, SortedMap, TransactionalId};
 
@@ -22,6 +23,8 @@ pub struct Grant {
     pub txn_no: u64,
     /// When the transaction began at the coordinator. A restart does not change it.
     pub started_wall_ms: i64,
+    /// Decides which connections may have given their batches up.
+    pub carrier: Carrier,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -18,9 +18,10 @@
 //! | OUT_OF_ORDER_SEQUENCE_NUMBER | The sequence is not the next one. | `check_sequence`, `retries.rs` |
 //! | OUT_OF_ORDER_SEQUENCE_NUMBER | The sequences are those of an aborted batch. | `check_duplicate` |
 //! | KAFKA_STORAGE_ERROR | An earlier batch got this error, and has not been sent again. | `retries.rs` |
+//! | NOT_ENOUGH_REPLICAS | The batch may be one that its client has given up. | `check_origin` |
 //! | POLICY_VIOLATION | The partition has too many producers. | `check_limit` |
 //!
-//! The owner calls `check_limit`, `check_ownership` and `admit`, in this order.
+//! The owner calls `check_limit`, `check_ownership`, `check_origin` and `admit`, in this order.
 
 use super::Partition;
 use super::markers::{GrantEntry, GrantState};
@@ -28,6 +29,7 @@ use super::producers::{ProducerEntry, RetainedBatch, TxnProtocol};
 use super::retries::{PendingRetries, RetryCause};
 use crate::batch::{Header, add_sequence};
 use crate::known_bugs::{Bug, is_in};
+use crate::txn::late::Origin;
 use crate::{Epoch, Now, Offset, Producer, Refusal, TransactionalId};
 
 /// A batch that may be acknowledged.
@@ -167,6 +169,14 @@ impl Partition {
             return Err(Refusal::InvalidTxnState.into());
         }
         Ok(())
+    }
+
+    /// Refuses a transactional batch that may be late (T-261). One without a grant is left to [`Self::admit`].
+    pub fn check_origin(&mut self, header: &Header, origin: Origin, now: Now) -> Result<(), NotAdmitted> {
+        let is_own = |known: &&GrantEntry| header.is_transactional() && header.producer() == Some(known.grant.producer);
+        let Some(known) = self.grants.get(header.producer_id).filter(is_own) else { return Ok(()) };
+        let checked = known.grant.carrier.check(origin);
+        Ok(checked.inspect_err(|_| self.pending_retries.record(header, RetryCause::Other, now))?)
     }
 
     /// Refuses a new idempotent producer at the limit. No producer is evicted, because its retries would then be stored

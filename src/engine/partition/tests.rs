@@ -101,7 +101,13 @@ fn trace(partition: &Partition) -> (Vec<u8>, Offset, Vec<OpenTransaction>) {
 }
 
 pub(super) fn give(epoch: Epoch, txn_no: u64) -> Grant {
-    Grant { txn: TXN.into(), producer: Producer { id: P, epoch }, txn_no, started_wall_ms: i64::MAX }
+    Grant {
+        txn: TXN.into(),
+        producer: Producer { id: P, epoch },
+        txn_no,
+        started_wall_ms: i64::MAX,
+        carrier: Default::default(),
+    }
 }
 
 fn check(story: &str, steps: &[Step]) {
@@ -411,7 +417,13 @@ const OWNER: Producer = Producer { id: P, epoch: 3 };
 fn two_open() -> Partition {
     let mut partition = Partition::new(0, 10);
     partition.grant(give(3, 1));
-    partition.grant(Grant { txn: "b".into(), producer: OTHER, txn_no: 1, started_wall_ms: i64::MAX });
+    partition.grant(Grant {
+        txn: "b".into(),
+        producer: OTHER,
+        txn_no: 1,
+        started_wall_ms: i64::MAX,
+        carrier: Default::default(),
+    });
     let sent = Sent { id: Q, epoch: 0, sequence: 0, count: 2, txn: Some("b") };
     partition.admit(&header(&sent), Some(&"b".into()), TxnProtocol::Classic, now(5)).unwrap();
     partition.admit(&header(&txn(3, 0, 4)), Some(&TXN.into()), TxnProtocol::Classic, now(6)).unwrap();

@@ -12,6 +12,7 @@
 
 pub mod end;
 pub mod init;
+pub mod late;
 pub mod lost;
 
 use std::sync::{Arc, LazyLock};

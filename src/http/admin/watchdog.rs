@@ -172,7 +172,7 @@ mod tests {
         let id = TransactionalId::from("id");
         let producer = broker.init_producer(Some(id.clone()), 900_000, None, None).await.unwrap();
         broker.add_to_txn(id.clone(), producer, Addition::of_parts([part]), None).await.unwrap();
-        broker.produce(part, batch(producer, &id), || true).await.unwrap();
+        broker.produce(part, batch(producer, &id), None).await.unwrap();
     }
 
     #[tokio::test]

@@ -1,6 +1,5 @@
 //! The runtime's interface to the layers above. A method sends a message to an owner and waits for the reply.
 
-pub mod aborts;
 mod access;
 pub(crate) mod administration;
 mod backup;
@@ -21,6 +20,7 @@ pub mod share_groups;
 mod streams_groups;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::reading::{FetchReader, Logs};
 use oncelog_engine::Offset;
@@ -36,17 +36,17 @@ use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::group::{GroupReply, JoinReply, JoinRequest, LeaveReply, LeavingMember, SyncReply, SyncRequest};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::Addition;
+use oncelog_engine::txn::late::{FIRST_TICK, Tick};
 use oncelog_engine::{
     GroupId, MemberClaim, MemberId, Now, Outcome, PartitionId, Producer, Refusal, SortedMap, TopicId, TransactionalId,
 };
 use oncelog_metrics::Metrics;
 
 use crate::audit::Author;
-use crate::broker::aborts::Aborts;
 use crate::broker::response_memory::ResponseMemory;
 use crate::cluster::Leadership;
 use crate::events::fencing::ConnectedClients;
-use crate::messages::{Command, CommitOffsets, CoordinatorMessage, Reply, StageOffsets, StateQuery};
+use crate::messages::{Command, CommitOffsets, CoordinatorMessage, Reply, StageOffsets, StateQuery, TxnSender};
 use crate::owners::faults::Faults;
 use crate::scheduler::router::Router;
 
@@ -74,7 +74,8 @@ pub struct Broker {
     responses: ResponseMemory,
     client_reports: Mutex<Reports>,
     connected: Arc<ConnectedClients>,
-    aborts: Aborts,
+    /// The next tick of the rule on late requests.
+    ticks: AtomicU64,
     marker_steps: marker_steps::MarkerSteps,
     settings: SettingsCache,
 }
@@ -106,7 +107,7 @@ impl Broker {
             responses: ResponseMemory::of(config.memory.answer_bytes),
             client_reports: Mutex::default(),
             connected: Arc::default(),
-            aborts: Aborts::default(),
+            ticks: AtomicU64::new(FIRST_TICK),
             marker_steps: marker_steps::MarkerSteps::default(),
             settings: SettingsCache::default(),
         }
@@ -179,8 +180,12 @@ impl Broker {
         self.reader.clock()
     }
 
-    pub fn aborts(&self) -> &Aborts {
-        &self.aborts
+    pub fn next_tick(&self) -> Tick {
+        self.ticks.load(Ordering::SeqCst)
+    }
+
+    pub fn take_tick(&self) -> Tick {
+        self.ticks.fetch_add(1, Ordering::SeqCst)
     }
 
     pub fn metrics(&self) -> &Metrics {
@@ -209,6 +214,12 @@ impl Broker {
     /// See [`Router::request`].
     pub fn request(&self, command: Command) -> impl Future<Output = Result<Reply, Refusal>> {
         self.router.request(command)
+    }
+
+    /// Sends a command that has no reply.
+    fn notify(&self, command: Command) {
+        let to = self.router.pending_replies.register().to;
+        self.router.to_coordinator(CoordinatorMessage::Request(to, command.into()));
     }
 
     pub(crate) async fn query(&self, query: StateQuery) -> Result<Reply, Refusal> {
@@ -248,7 +259,7 @@ impl Broker {
         id: Option<TransactionalId>,
         timeout_ms: i32,
         expected: Option<Producer>,
-        client: Option<Arc<TxnClient>>,
+        client: Option<TxnSender>,
     ) -> Result<Producer, Refusal> {
         let init = Command::InitProducer { id, timeout_ms, expected, client };
         expect_reply!(Reply::Producer, self.request(init).await?)
@@ -260,7 +271,7 @@ impl Broker {
         id: TransactionalId,
         producer: Producer,
         addition: Addition,
-        client: Option<Arc<TxnClient>>,
+        client: Option<TxnSender>,
     ) -> impl Future<Output = Result<(), Refusal>> {
         self.add(id, producer, addition, client, false)
     }
@@ -271,7 +282,7 @@ impl Broker {
         id: TransactionalId,
         producer: Producer,
         addition: Addition,
-        client: Option<Arc<TxnClient>>,
+        client: Option<TxnSender>,
         is_implicit: bool,
     ) -> Result<(), Refusal> {
         if let Addition::Parts(parts) = &addition
@@ -315,17 +326,13 @@ impl Broker {
             return;
         }
         if let Some(client) = client() {
-            let reconnected = Command::Reconnected { id: id.clone(), producer, client };
-            self.router().to_coordinator(CoordinatorMessage::Request(
-                self.router().pending_replies.register().to,
-                reconnected.into(),
-            ));
+            self.notify(Command::Reconnected { id: id.clone(), producer, client });
         }
     }
 
     /// TxnOffsetCommit (T-242 to T-244).
     pub async fn stage_offsets(&self, stage: StageOffsets) -> Result<(), Refusal> {
-        self.record_reconnect(&stage.id, stage.producer, || stage.client.clone());
+        self.record_reconnect(&stage.id, stage.producer, || Some(Arc::clone(&stage.client.as_ref()?.client)));
         self.request(Command::StageOffsets(stage)).await.map(drop)
     }
 
@@ -337,9 +344,9 @@ impl Broker {
         producer: Producer,
         outcome: Outcome,
         protocol: TxnProtocol,
-        client: Option<Arc<TxnClient>>,
+        client: Option<TxnSender>,
     ) -> Result<Producer, Refusal> {
-        self.record_reconnect(&id, producer, || client.clone());
+        self.record_reconnect(&id, producer, || Some(Arc::clone(&client.as_ref()?.client)));
         let reply = self.request(Command::EndTxn { id, producer, outcome, protocol, client }).await?;
         Ok(if let Reply::Producer(next) = reply { next } else { producer })
     }

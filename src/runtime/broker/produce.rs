@@ -9,6 +9,7 @@ use bytes::Bytes;
 use oncelog_engine::batch::Header;
 use oncelog_engine::batch::check::TimestampType;
 use oncelog_engine::partition::{RetryCause, TxnProtocol};
+use oncelog_engine::txn::late::Origin;
 use oncelog_engine::{Offset, PartitionId, Refusal, ReplyTo, TransactionalId};
 use oncelog_metrics::Verified;
 use oncelog_store::space::SpaceLevel;
@@ -84,31 +85,30 @@ impl Broker {
     }
 
     /// Stores a batch, and waits for the disk if the batch is durable or transactional. The batch is in the partition's
-    /// mailbox when this returns, so calls made in order are stored in order. If it has to wait for a grant, which
-    /// may be that of the next transaction, it is stored only if `is_wanted` holds afterwards.
+    /// mailbox when this returns, so calls made in order are stored in order. The broker's own batches have no `origin`.
     ///
     /// # Errors
     /// T-352 to T-385. `engine/partition/produce.rs` lists the causes of each error. INVALID_TXN_STATE usually means
     /// that the partition is not in an open transaction of the producer: the partition finds no grant,
     /// `verify_partition` asks the coordinator, and the coordinator refuses.
-    pub fn produce<'a>(
-        &'a self,
+    pub fn produce(
+        &self,
         part: PartitionId,
         batch: Batch,
-        is_wanted: impl Fn() -> bool + Copy + Send + Unpin + 'a,
-    ) -> impl Future<Output = Result<Produced, AppendRefusal>> + Unpin + 'a {
+        origin: Option<Origin>,
+    ) -> impl Future<Output = Result<Produced, AppendRefusal>> + Unpin + '_ {
         let mut storing = if self.is_disk_low() {
             self.report_missed(part, &batch.header, RetryCause::Storage);
             Storing::DiskLow
         } else {
-            Storing::Appending(self.append(part, &batch))
+            Storing::Appending(self.append(part, &batch, origin))
         };
         poll_fn(move |context| {
             loop {
                 storing = match &mut storing {
                     Storing::Appending(reply) => match appended(ready!(Pin::new(reply).poll(context)))? {
                         Some(produced) => return Poll::Ready(Ok(produced)),
-                        None => Storing::Verifying(Box::pin(self.verify_and_append(part, batch.clone(), is_wanted))),
+                        None => Storing::Verifying(Box::pin(self.verify_and_append(part, batch.clone(), origin))),
                     },
                     Storing::Verifying(rest) => return rest.as_mut().poll(context),
                     Storing::DiskLow => return Poll::Ready(Err(refused(Refusal::KafkaStorageError))),
@@ -121,23 +121,20 @@ impl Broker {
         &self,
         part: PartitionId,
         batch: Batch,
-        is_wanted: impl Fn() -> bool,
+        origin: Option<Origin>,
     ) -> Result<Produced, AppendRefusal> {
         for _ in 0..MAX_VERIFICATIONS {
             self.verify_partition(part, &batch).await?;
-            if !is_wanted() {
-                return Err(refused(Refusal::InvalidTxnState));
-            }
-            if let Some(produced) = appended(self.append(part, &batch).await)? {
+            if let Some(produced) = appended(self.append(part, &batch, origin).await)? {
                 return Ok(produced);
             }
         }
         Err(refused(Refusal::ConcurrentTransactions))
     }
 
-    fn append(&self, part: PartitionId, batch: &Batch) -> PendingReply<'_> {
+    fn append(&self, part: PartitionId, batch: &Batch, origin: Option<Origin>) -> PendingReply<'_> {
         let waiting = self.router.pending_replies.register();
-        self.router.deliver(Outgoing::Partition(part, append_message(Some(waiting.to), batch)));
+        self.router.deliver(Outgoing::Partition(part, append_message(Some(waiting.to), batch, origin)));
         waiting
     }
 
@@ -190,7 +187,7 @@ fn appended(reply: Reply) -> Result<Option<Produced>, AppendRefusal> {
     }
 }
 
-fn append_message(to: Option<ReplyTo>, batch: &Batch) -> PartitionMessage {
+fn append_message(to: Option<ReplyTo>, batch: &Batch, origin: Option<Origin>) -> PartitionMessage {
     PartitionMessage::Append(Box::new(Append {
         to,
         header: batch.header,
@@ -199,5 +196,6 @@ fn append_message(to: Option<ReplyTo>, batch: &Batch) -> PartitionMessage {
         durable: batch.durable,
         timestamp_type: batch.timestamp_type,
         protocol: batch.protocol,
+        origin,
     }))
 }

@@ -92,7 +92,7 @@ impl BrokerCalls for OnBroker {
     }
 
     async fn append(&self, to: PartitionId, batch: Batch) -> Result<(), Refusal> {
-        self.broker.produce(to, batch, || true).await.map(drop).map_err(|refused| refused.refusal)
+        self.broker.produce(to, batch, None).await.map(drop).map_err(|refused| refused.refusal)
     }
 
     async fn create_topic(&self, topic: CreateTopic) -> Result<(), Refusal> {

@@ -170,6 +170,7 @@ impl Harness {
     pub fn send_batch(&mut self, batch: Bytes, name: Option<&str>, part: PartitionId) -> ReplyTo {
         let to = self.next_reply_to();
         let append = Append {
+            origin: None,
             to: Some(to),
             header: Header::read(&batch).expect("a batch"),
             batch,

@@ -113,6 +113,6 @@ impl HistoryCalls for OnBroker {
         let header = Header::read(&bytes).ok_or(Refusal::CorruptMessage)?;
         let timestamp_type = TimestampType::CreateTime;
         let batch = Batch { header, bytes, id: None, durable: true, timestamp_type, protocol: TxnProtocol::Classic };
-        self.0.produce(part, batch, || true).await.map(drop).map_err(|refused| refused.refusal)
+        self.0.produce(part, batch, None).await.map(drop).map_err(|refused| refused.refusal)
     }
 }

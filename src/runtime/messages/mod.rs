@@ -31,6 +31,7 @@ use oncelog_engine::group::streams::{StreamsGroup, StreamsOutcome, StreamsReques
 use oncelog_engine::group::{GroupDescription, GroupListing, GroupReply, JoinRequest, LeavingMember, SyncRequest};
 use oncelog_engine::partition::{AdminMarker, ProducerState, TxnProtocol};
 use oncelog_engine::quota::QuotaError;
+use oncelog_engine::txn::late::Origin;
 use oncelog_engine::txn::lost::TxnRecords;
 use oncelog_engine::txn::{Addition, ConsumerOffset};
 use oncelog_engine::{
@@ -159,7 +160,15 @@ pub enum MarkerStatus {
     Parked,
 }
 
-/// A request to the coordinator. The `client` fields only serve to report which client holds a transactional id.
+/// The client of a transactional request.
+#[derive(Debug, Clone)]
+pub struct TxnSender {
+    /// It only serves to report which client holds a transactional id.
+    pub client: Arc<TxnClient>,
+    pub origin: Origin,
+}
+
+/// A request to the coordinator. One that the broker itself makes has no `client`, and is never late.
 #[derive(Debug, Clone)]
 pub enum Command {
     /// InitProducerId.
@@ -169,14 +178,14 @@ pub enum Command {
         timeout_ms: i32,
         /// The caller's current producer id and epoch, if it is recovering from an error.
         expected: Option<Producer>,
-        client: Option<Arc<TxnClient>>,
+        client: Option<TxnSender>,
     },
     /// AddPartitionsToTxn, AddOffsetsToTxn.
     Add {
         id: TransactionalId,
         producer: Producer,
         addition: Addition,
-        client: Option<Arc<TxnClient>>,
+        client: Option<TxnSender>,
         /// A Produce has caused it, so no client gets the reply.
         is_implicit: bool,
     },
@@ -201,7 +210,7 @@ pub enum Command {
         producer: Producer,
         outcome: Outcome,
         protocol: TxnProtocol,
-        client: Option<Arc<TxnClient>>,
+        client: Option<TxnSender>,
     },
     /// WriteTxnMarkers. All partitions are validated against the same state, and each gets its own reply.
     WriteMarkers {
@@ -336,7 +345,7 @@ pub struct StageOffsets {
     pub offsets: Vec<(PartitionId, ConsumerOffset)>,
     /// With `EpochPerTransaction`, the request also adds the group (T-242).
     pub protocol: TxnProtocol,
-    pub client: Option<Arc<TxnClient>>,
+    pub client: Option<TxnSender>,
 }
 
 /// OffsetCommit.

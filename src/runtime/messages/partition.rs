@@ -7,6 +7,7 @@ use oncelog_engine::batch::{Header, marker};
 use oncelog_engine::log::{Retention, SegmentSettings};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::partition::{AdminMarker, Grant, MarkerRequest, RetryCause};
+use oncelog_engine::txn::late::Origin;
 use oncelog_engine::{Offset, ReplyTo, TransactionalId};
 use oncelog_store::log::RecoveryPoint;
 
@@ -152,4 +153,6 @@ pub struct Append {
     pub durable: bool,
     pub timestamp_type: TimestampType,
     pub protocol: TxnProtocol,
+    /// Absent for a batch that the broker itself writes.
+    pub origin: Option<Origin>,
 }

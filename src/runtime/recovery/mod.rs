@@ -16,6 +16,7 @@ use oncelog_engine::coordinator::recover::Reconciled;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::partition::{Grant, MarkerRequest};
 use oncelog_engine::txn::end::{MarkerState, PendingMarkers, after_failure};
+use oncelog_engine::txn::late::Carrier;
 use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, SortedMap, SortedSet};
 use oncelog_store::disk::Disk;
 use oncelog_store::journal::ReplayedLog;
@@ -322,7 +323,8 @@ impl PartitionRecovery<'_> {
         for (id, txn, ongoing) in self.coordinator.open_transactions() {
             let txn_no = ongoing.number;
             let started_wall_ms = ongoing.started_wall_ms;
-            let grant = Grant { txn: id.clone(), producer: txn.producer, txn_no, started_wall_ms };
+            let grant =
+                Grant { txn: id.clone(), producer: txn.producer, txn_no, started_wall_ms, carrier: Carrier::default() };
             for part in ongoing.parts.iter() {
                 grants.entry(*part).or_default().push(PartitionMessage::Grant(grant.clone()));
             }

@@ -42,7 +42,7 @@ impl ReplayCalls for Broker {
     }
 
     async fn append(&self, part: PartitionId, batches: Vec<Batch>) -> Result<(), Refusal> {
-        let stored = batches.into_iter().map(|batch| self.produce(part, batch, || true)).collect();
+        let stored = batches.into_iter().map(|batch| self.produce(part, batch, None)).collect();
         join_all(stored).await.into_iter().try_for_each(|result| result.map(drop).map_err(|refused| refused.refusal))
     }
 

@@ -2,11 +2,12 @@
 
 use oncelog_clock::Clock;
 use oncelog_test_support::error_codes::{
-    CONCURRENT_TRANSACTIONS, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE, NOT_ENOUGH_REPLICAS, PRODUCER_FENCED,
+    CONCURRENT_TRANSACTIONS, COORDINATOR_LOAD_IN_PROGRESS, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE,
+    NOT_ENOUGH_REPLICAS, PRODUCER_FENCED,
 };
 
 use super::invariants::check_invariants;
-use crate::process::child::until;
+use crate::process::child::{eventually, until};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, NOBODY, Pid};
 use crate::raw::data::{Isolation, LATEST};
@@ -40,7 +41,7 @@ fn c_01_a_late_end_ends_nothing_of_another_owner() {
         let owner = client.owner("id");
         write(&mut client, "id", owner, 0, "a");
         client.end_txn_surely("id", owner, commit);
-        assert_eq!(late.end_txn("id", owner, commit), 0, "it comes again, and nothing is open");
+        assert_eq!(late.end_txn_retrying("id", owner, commit), 0, "it comes again, and nothing is open");
         assert_eq!(late.end_txn("id", owner, !commit), INVALID_TXN_STATE);
         let before = client.read_all(FREE, 0, COMMITTED);
         let next = client.owner("id");
@@ -53,34 +54,6 @@ fn c_01_a_late_end_ends_nothing_of_another_owner() {
         assert_eq!(client.read_all(FREE, 0, COMMITTED), before, "it is not decided");
         client.end_txn_surely("id", next, commit);
         assert_eq!(client.read_all(FREE, 0, COMMITTED), ["first-0", "a-0", "b-0"], "commit {commit}");
-    }
-    check_invariants(&mut scene, None);
-}
-
-/// In the classic protocol, EndTxn does not identify its transaction, so a late one can end the producer's next
-/// transaction. That transaction must still be atomic, and its producer must get an error if it wanted the other
-/// outcome.
-#[test]
-fn c_01_a_late_end_within_one_epoch_ends_the_next_transaction_as_a_whole() {
-    let mut scene = Scene::new();
-    let (mut client, mut late) = (scene.connect(), scene.connect());
-    let mut shown = vec!["first-0".to_owned()];
-    for (n, (held, own)) in (0..).zip([(true, true), (true, false), (false, true), (false, false)]) {
-        let (id, owner) = ("id", client.owner("id"));
-        write(&mut client, id, owner, 0, &format!("a{n}"));
-        client.end_txn_surely(id, owner, held);
-        write(&mut client, id, owner, 1, &format!("b{n}"));
-        assert_eq!(late.end_txn_retrying(id, owner, held), 0, "taken for the end of what is open");
-        assert_eq!(
-            client.produce(FREE, 0, Some(id), &Batch::transactional(owner, 2, 1)).code,
-            INVALID_TXN_STATE,
-            "it is told"
-        );
-        assert_eq!(client.end_txn(id, owner, own), if held == own { 0 } else { INVALID_TXN_STATE }, "and told again");
-        shown.extend(["a", "b"].into_iter().filter(|_| held).map(|prefix| format!("{prefix}{n}-0")));
-        for part in 0..2 {
-            assert_eq!(client.read_all(FREE, part, COMMITTED), shown, "P2, partition {part}");
-        }
     }
     check_invariants(&mut scene, None);
 }
@@ -147,6 +120,7 @@ fn c_15_the_next_transaction_begins_when_the_last_one_has_ended() {
         let early = Batch::transactional(owner, n + 1, 1);
         assert_eq!(other.produce(HELD, 0, Some("id"), &early).code, NOT_ENOUGH_REPLICAS, "transaction {n}");
         if n == 0 {
+            other = scene.connect();
             assert_eq!(other.add_offsets("id", owner, "group"), CONCURRENT_TRANSACTIONS);
             assert_eq!(other.add_partitions("id", owner, &[(HELD, 0)]), [CONCURRENT_TRANSACTIONS]);
             assert_eq!(
@@ -161,6 +135,10 @@ fn c_15_the_next_transaction_begins_when_the_last_one_has_ended() {
             0 => {}
             CONCURRENT_TRANSACTIONS => client.end_txn_surely("id", owner, true),
             code => panic!("EndTxn: {code}"),
+        }
+        if n == 0 {
+            // The other connection has overtaken this one (T-261).
+            client = scene.connect();
         }
         assert_eq!(client.offset_fetch("group", FREE, 0, true), (0, done));
         assert_eq!(client.read_all(HELD, 0, COMMITTED).len(), usize::try_from(done + 1).unwrap(), "P2");
@@ -178,12 +156,8 @@ fn c_16_an_end_whose_answer_was_lost_is_asked_for_again() {
         write(&mut client, "id", owner, 0, &format!("txn{n}"));
         // The connection closes before the response is read.
         scene.connect().send_end("id", owner, commit);
-        until("the outcome", || match scene.connect().end_txn("id", owner, commit) {
-            0 => true,
-            CONCURRENT_TRANSACTIONS => false,
-            code => panic!("EndTxn: {code}"),
-        });
-        assert_eq!(client.end_txn("id", owner, !commit), INVALID_TXN_STATE, "the other decision");
+        scene.connect().end_txn_surely("id", owner, commit);
+        assert_eq!(client.end_txn_retrying("id", owner, !commit), INVALID_TXN_STATE, "the other decision");
         expected.push((owner, commit));
         assert_eq!(markers(&mut client, FREE, 0), expected, "one marker, transaction {n}");
         assert_eq!(markers(&mut client, FREE, 1), expected, "one marker, transaction {n}");
@@ -203,7 +177,8 @@ fn c_34_an_owner_asked_for_twice() {
     };
     lost(first);
     let second = Pid { epoch: 1, ..first };
-    assert_eq!(client.init_in(4, Some("id"), first), (0, second));
+    let mut repeat = || Some(client.init_in(4, Some("id"), first)).filter(|it| it.0 != COORDINATOR_LOAD_IN_PROGRESS);
+    assert_eq!(eventually("the repeat", &mut repeat), (0, second));
     assert_eq!(client.init_in(3, Some("id"), first), (0, second), "and once more");
     let (_, early) = client.init_in(4, Some("id"), NOBODY);
     let (_, later) = client.init_in(4, Some("id"), NOBODY);

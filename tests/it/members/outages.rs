@@ -7,7 +7,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 use kafka_protocol::messages::{
-    AddOffsetsToTxnRequest, HeartbeatRequest, MetadataRequest, OffsetFetchRequest, ProduceRequest,
+    AddOffsetsToTxnRequest, EndTxnRequest, HeartbeatRequest, MetadataRequest, OffsetFetchRequest, ProduceRequest,
     TxnOffsetCommitRequest,
 };
 use oncelog_clock::Clock;
@@ -24,7 +24,7 @@ use crate::cluster::{MemBackEnds, enable};
 use crate::pauses::short_session;
 use crate::raw::batch::Batch;
 use crate::raw::data::{Appended, produce_request};
-use crate::raw::txn::{Member, add_offsets_request, txn_offset_commit_request};
+use crate::raw::txn::{Member, add_offsets_request, end_txn_request, txn_offset_commit_request};
 use crate::raw::{Client, text};
 
 fn short_lease(config: &mut Config) {
@@ -290,13 +290,14 @@ fn requests_that_meet_a_slow_handover_are_answered_by_the_successor() {
     let asked = std::thread::spawn(move || {
         is_slow.recv().unwrap();
         assert_eq!(member.heartbeat("g", &Member::default()), NOT_COORDINATOR);
-        let ended = ender.send_end("ends", ending, true);
-        let added = adder.send(3, &add_offsets_request("adds", adding, "g"));
+        // These are the versions of KafkaJS.
+        let ended = ender.send(1, &end_txn_request("ends", ending, true));
+        let added = adder.send(1, &add_offsets_request("adds", adding, "g"));
         let staged =
-            stager.send(3, &txn_offset_commit_request("stages", staging, "g", &Member::default(), ("t", 0, 1)));
+            stager.send(1, &txn_offset_commit_request("stages", staging, "g", &Member::default(), ("t", 0, 1)));
         assert_eq!(member.metadata(None, false).controller_id.0, 2);
         [
-            ender.received_end(ended),
+            ender.receive::<EndTxnRequest>(ended).error_code,
             adder.receive::<AddOffsetsToTxnRequest>(added).error_code,
             stager.receive::<TxnOffsetCommitRequest>(staged).topics[0].partitions[0].error_code,
         ]

@@ -2,6 +2,7 @@
 //! with the coordinator and retries it if the partition has no grant for it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -9,10 +10,12 @@ use oncelog_engine::batch::Header;
 use oncelog_engine::batch::check::TimestampType;
 use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
 use oncelog_engine::catalog::CreateTopic;
+use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::group::{GroupReply, JoinRequest, JoinVersion, SyncRequest};
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::{AdminMarker, TxnProtocol};
+use oncelog_engine::txn::late::{LATE, Origin};
 use oncelog_engine::txn::{Addition, ConsumerOffset};
 use oncelog_engine::{
     GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName,
@@ -21,8 +24,10 @@ use oncelog_engine::{
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::messages::{
     Append, Command, CommitOffsets, CoordinatorMessage, Outgoing, PartitionMessage, Reply, StageOffsets, TopicKey,
+    TxnSender,
 };
 
+use crate::connections::{ConnectionId, Connections};
 use crate::dice::Dice;
 use crate::sizes::STORE;
 use crate::swarm::Swarm;
@@ -142,6 +147,9 @@ pub struct Exchange {
     pub who: ClientId,
     pub request: Request,
     pub protocol: TxnProtocol,
+    /// Only transactional requests have one.
+    pub connection: Option<ConnectionId>,
+    origin: Option<Origin>,
     /// The transaction attempt that the request belongs to.
     pub attempt: Option<usize>,
     /// For a Produce, the log end offset when the request arrived.
@@ -172,13 +180,21 @@ pub struct Edge {
     to_broker: BTreeMap<(i64, u64), Exchange>,
     to_client: BTreeMap<(i64, u64), Answered>,
     waiting: BTreeMap<ReplyTo, Exchange>,
+    pub connections: Connections,
 }
 
 /// The limit on verifications of one batch, as in the real API layer.
 const VERIFIED_AGAIN: u32 = 3;
 
+/// Returns the delay of a request whose connection has stalled. It spans anything from one step to many transactions.
+fn stall_ms(swarm: &Swarm, dice: &mut Dice) -> i64 {
+    let most_ms = swarm.delay_ms * dice.pick(&[5, 20, 100]) + dice.pick(&[1, 1, 300, 3_000]);
+    dice.ms(most_ms)
+}
+
 impl Edge {
-    /// Sends a request and returns the exchange's number. The network may drop or duplicate it.
+    /// Sends a request and returns the exchange's number. The network may drop it, or deliver it late, also after
+    /// the client has repeated it.
     pub fn send(
         &mut self,
         who: ClientId,
@@ -190,9 +206,11 @@ impl Edge {
     ) -> u64 {
         self.sent += 1;
         let number = self.sent;
-        let exchange = Exchange {
+        let mut exchange = Exchange {
             number,
             who,
+            connection: self.connections.open(who, &request),
+            origin: None,
             request,
             protocol: swarm.protocol_of(who),
             attempt,
@@ -203,13 +221,16 @@ impl Edge {
             verifying: false,
         };
         if dice.once_in(swarm.twice) {
-            // The duplicate may arrive long after the client has timed out.
-            let late = now_ms + dice.ms(swarm.delay_ms * 20 + 1);
             self.sent += 1;
+            let late = now_ms + stall_ms(swarm, dice);
             self.to_broker.insert((late, self.sent), Exchange { number: self.sent, ..exchange.clone() });
+            self.connections.give_up(who, &exchange.request);
+            exchange.connection = self.connections.open(who, &exchange.request);
         }
         if !dice.once_in(swarm.lost) {
             self.to_broker.insert((now_ms + dice.ms(swarm.delay_ms), number), exchange);
+        } else if exchange.connection.is_some() && dice.once_in(2) {
+            self.to_broker.insert((now_ms + stall_ms(swarm, dice), number), exchange);
         }
         number
     }
@@ -237,6 +258,9 @@ impl Edge {
     pub fn deliver(&mut self, harness: &mut Harness, exchange: Exchange) {
         let to = harness.next_reply_to();
         let mut exchange = exchange;
+        if let (Some(connection), None) = (exchange.connection, exchange.origin) {
+            exchange.origin = Some(self.connections.arrive(connection, &exchange.request));
+        }
         if let Some(check) = checked_apart(&exchange).or_else(|| implicit_add(&exchange)) {
             exchange.verifying = true;
             self.waiting.insert(to, exchange);
@@ -251,7 +275,10 @@ impl Edge {
             Request::Produce { id, producer, sequence, records, part, batch } => {
                 exchange.log_end = harness.log_end(*part);
                 let append = append(to, id.as_deref(), *producer, *sequence, *records, *batch, exchange.protocol);
-                Outgoing::Partition(*part, PartitionMessage::Append(Box::new(append)))
+                Outgoing::Partition(
+                    *part,
+                    PartitionMessage::Append(Box::new(Append { origin: exchange.origin, ..append })),
+                )
             }
             Request::Mark { producer, part, coordinator_epoch } => {
                 let mark = AdminMarker {
@@ -263,9 +290,10 @@ impl Edge {
                 let parts = vec![(*part, to)];
                 Outgoing::Coordinator(CoordinatorMessage::Request(to, Command::WriteMarkers { mark, parts }.into()))
             }
-            request => {
-                Outgoing::Coordinator(CoordinatorMessage::Request(to, command(request, exchange.protocol).into()))
-            }
+            request => Outgoing::Coordinator(CoordinatorMessage::Request(
+                to,
+                command(request, exchange.protocol, sender(&exchange)).into(),
+            )),
         };
         exchange.verifying = false;
         self.waiting.insert(to, exchange);
@@ -278,6 +306,9 @@ impl Edge {
         for (to, answer) in std::mem::take(&mut harness.replies) {
             let Some(mut exchange) = self.waiting.remove(&to) else { continue };
             if let Some(reply) = self.reply(harness, &mut exchange, answer) {
+                if let (ClientReply::Refused(LATE), Some(connection)) = (&reply, exchange.connection) {
+                    self.connections.refuse(connection, &exchange.request);
+                }
                 answered.push(Answered { exchange, reply });
             }
         }
@@ -300,6 +331,7 @@ impl Edge {
     /// Drops the requests that the dead broker had received. Requests in flight may arrive after the restart.
     pub fn broker_gone(&mut self, dice: &mut Dice) {
         self.waiting.clear();
+        self.connections.broker_gone();
         self.to_broker.retain(|_, _| dice.once_in(2));
     }
 
@@ -383,7 +415,7 @@ fn implicit_add(exchange: &Exchange) -> Option<Command> {
     let Request::Produce { id: Some(id), producer: Some(producer), part, .. } = &exchange.request else { return None };
     let add = || Request::Add { id: id.clone(), producer: *producer, parts: vec![*part] };
     let adds = exchange.protocol == TxnProtocol::EpochPerTransaction && !exchange.verifying;
-    adds.then(|| command(&add(), exchange.protocol))
+    adds.then(|| command(&add(), exchange.protocol, None))
 }
 
 fn group_reply(answer: GroupReply) -> ClientReply {
@@ -433,6 +465,7 @@ fn append(
         durable: !is_acks_one(number, producer),
         timestamp_type: TimestampType::CreateTime,
         protocol,
+        origin: None,
     }
 }
 
@@ -461,22 +494,27 @@ fn at(offset: Offset) -> ConsumerOffset {
     ConsumerOffset { offset, leader_epoch: -1, metadata: String::new() }
 }
 
-fn command(request: &Request, protocol: TxnProtocol) -> Command {
+fn sender(exchange: &Exchange) -> Option<TxnSender> {
+    let client = Arc::new(TxnClient::new(None, format!("10.0.0.1:{}", exchange.who)));
+    Some(TxnSender { client, origin: exchange.origin? })
+}
+
+fn command(request: &Request, protocol: TxnProtocol, client: Option<TxnSender>) -> Command {
     let txn = |id: &String| TransactionalId::from(id.as_str());
     let group = |id: &String| GroupId::from(id.as_str());
     match request {
         Request::Init { id, timeout_ms } => {
-            Command::InitProducer { id: id.as_ref().map(txn), timeout_ms: *timeout_ms, expected: None, client: None }
+            Command::InitProducer { id: id.as_ref().map(txn), timeout_ms: *timeout_ms, expected: None, client }
         }
         Request::Add { id, producer, parts } => {
             let addition = Addition::of_parts(parts.iter().copied());
-            Command::Add { id: txn(id), producer: *producer, addition, client: None, is_implicit: false }
+            Command::Add { id: txn(id), producer: *producer, addition, client, is_implicit: false }
         }
         Request::AddGroup { id, producer, group: of } => Command::Add {
             id: txn(id),
             producer: *producer,
             addition: Addition::Group(group(of)),
-            client: None,
+            client,
             is_implicit: false,
         },
         Request::Stage { id, producer, group: of, claim, offset } => Command::StageOffsets(StageOffsets {
@@ -486,10 +524,10 @@ fn command(request: &Request, protocol: TxnProtocol) -> Command {
             claim: claim.clone(),
             offsets: vec![(offset.0, at(offset.1))],
             protocol,
-            client: None,
+            client,
         }),
         Request::End { id, producer, outcome } => {
-            Command::EndTxn { id: txn(id), producer: *producer, outcome: *outcome, protocol, client: None }
+            Command::EndTxn { id: txn(id), producer: *producer, outcome: *outcome, protocol, client }
         }
         Request::Join { group: of, member, fresh } => Command::Join(group(of), Box::new(join(member, fresh))),
         Request::Sync { group: of, claim, assignments } => {

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer};
 
-use crate::edge::is_acks_one;
+use crate::connections::ConnectionId;
+use crate::edge::{ClientId, is_acks_one};
 
 /// A batch that a client created. Its records contain its number.
 #[derive(Debug, Clone)]
@@ -52,8 +53,6 @@ pub struct Attempt {
     pub successor: Option<Producer>,
     /// Whether an operator's abort was acknowledged.
     pub aborted: bool,
-    /// Its client has aborted it, and uses the sequences of its unacknowledged batches again.
-    pub rewound: bool,
 }
 
 #[derive(Debug, Default)]
@@ -66,6 +65,8 @@ pub struct History {
     pub owners: BTreeMap<String, Producer>,
     /// The transactional id of every producer id and epoch ever handed out.
     pub handed_out: BTreeMap<Producer, String>,
+    /// The connection of each client's last successful InitProducerId.
+    pub initialized: BTreeMap<ClientId, ConnectionId>,
     /// Group offsets that were fetched or whose commit was acknowledged.
     pub positions: BTreeMap<(String, PartitionId), Offset>,
     /// The offsets of the acknowledgments that a restore has taken back, by batch. Such a batch may be gone, but its

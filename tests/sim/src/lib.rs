@@ -7,6 +7,7 @@ pub mod bugs;
 pub mod checks;
 pub mod cluster;
 pub mod compaction;
+mod connections;
 mod counter;
 pub mod damage;
 pub mod edge;

@@ -178,7 +178,10 @@ impl Process {
             .collect();
         for number in late {
             let Some((_, request)) = self.pending.remove(&number) else { continue };
+            context.edge.connections.give_up(self.who, &request);
+            let asked = self.tx.as_ref().and_then(|tx| context.history.attempts[tx.attempt].asked);
             match request {
+                Request::Produce { .. } if asked == Some(Outcome::Abort) => {}
                 // The next heartbeat or commit reveals whether the process is still a member.
                 Request::Heartbeat { .. } => {}
                 Request::Join { .. } | Request::Sync { .. } => self.leave(),
@@ -286,7 +289,6 @@ impl Process {
             reported: None,
             successor: None,
             aborted: false,
-            rewound: false,
         });
         self.tx = Some(Tx { attempt: number, steps, outcome, pipelined });
     }
@@ -364,8 +366,8 @@ impl Process {
                 self.position = if *outcome == Outcome::Commit { Some(attempt.to) } else { Some(attempt.from) };
                 // Unacknowledged batches leave a sequence gap that only a new epoch closes.
                 self.unsure |= attempt.batches.iter().any(|batch| context.history.of(*batch).acked.is_none());
-                self.pending.clear();
                 let number = tx.attempt;
+                self.give_up_pending(context);
                 self.tx = None;
                 let is_classic = context.swarm.protocol_of(self.who) == TxnProtocol::Classic;
                 if is_classic && *outcome == Outcome::Abort && context.swarm.lost > 0 && context.dice.once_in(3) {
@@ -383,7 +385,7 @@ impl Process {
 
     /// Keeps the epoch after an abort, and takes the last batch and all unacknowledged ones for batches that never
     /// arrived, as librdkafka can.
-    fn rewind(&mut self, attempt: usize, history: &mut History) {
+    fn rewind(&mut self, attempt: usize, history: &History) {
         for (from_end, batch) in
             history.attempts[attempt].batches.iter().rev().map(|batch| history.of(*batch)).enumerate()
         {
@@ -391,7 +393,7 @@ impl Process {
                 self.sequences.insert(batch.part, batch.sequence);
             }
         }
-        (history.attempts[attempt].rewound, self.unsure) = (true, false);
+        self.unsure = false;
     }
 
     fn refused(&mut self, request: &Request, refusal: Refusal, context: &mut Context<'_>) {
@@ -447,7 +449,13 @@ impl Process {
             tx.steps = VecDeque::from([Step::End]);
             tx.pipelined = false;
             self.unsure = true;
-            self.pending.clear();
+            self.give_up_pending(context);
+        }
+    }
+
+    fn give_up_pending(&mut self, context: &mut Context<'_>) {
+        for (_, request) in std::mem::take(&mut self.pending).into_values() {
+            context.edge.connections.give_up(self.who, &request);
         }
     }
 }

@@ -11,7 +11,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::log::Retention;
-use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{Outcome, PartitionId, ReplyTo};
 use oncelog_runtime::harness::{Db, Harness};
 use oncelog_runtime::messages::{Outgoing, PartitionMessage, Reply};
@@ -276,30 +275,10 @@ impl Run {
         self.harness.advance(ms);
     }
 
-    /// Whether the request is a duplicate whose client has begun another transaction under the same epoch. It would
-    /// come from a closed connection. The protocol cannot detect such requests, so they are not delivered.
+    /// Whether the request is a plain OffsetCommit that its client has overtaken. No transaction protects those.
     fn is_stale(&self, exchange: &crate::edge::Exchange) -> bool {
-        match (&exchange.request, exchange.attempt) {
-            (Request::Produce { .. }, attempt) => attempt.is_some_and(|attempt| self.history.attempts[attempt].rewound),
-            (Request::Commit { offset, .. }, _) => {
-                self.plains.iter().any(|plain| plain.who == exchange.who && plain.has_moved_on(offset.1))
-            }
-            // Here the epoch identifies the transaction, so the broker must cope with every duplicate.
-            (_, Some(_)) if exchange.protocol == TxnProtocol::EpochPerTransaction => false,
-            (_, Some(attempt)) => {
-                let own = &self.history.attempts[attempt];
-                let later = &self.history.attempts[attempt + 1..];
-                let same = |other: &crate::history::Attempt| other.producer == own.producer;
-                let ends = matches!(exchange.request, Request::End { .. });
-                // The client sends EndTxn only after its adds have succeeded, so a later add is a duplicate.
-                let adds = matches!(exchange.request, Request::Add { .. } | Request::AddGroup { .. });
-                let ended = own.reported.is_some() || adds && own.asked.is_some();
-                let over = ended && !ends && !self.history.is_fenced(&own.id, own.producer);
-                over || later.iter().any(same)
-            }
-            (Request::Create { .. } | Request::Delete { .. }, None) => false,
-            (_, None) => false,
-        }
+        let Request::Commit { offset, .. } = &exchange.request else { return false };
+        self.plains.iter().any(|plain| plain.who == exchange.who && plain.has_moved_on(offset.1))
     }
 
     fn arrive(&mut self, mut exchange: crate::edge::Exchange) {
@@ -408,6 +387,7 @@ impl Run {
 
     fn promise(&mut self, answered: &Answered) {
         p4_fenced::check(answered);
+        p4_fenced::check_own_init(answered, &mut self.history);
         let attempt = answered.exchange.attempt;
         match (&answered.exchange.request, &answered.reply) {
             (Request::Init { id, .. }, ClientReply::Producer(producer)) => match id {

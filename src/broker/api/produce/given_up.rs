@@ -1,52 +1,42 @@
-//! Recognizes a Produce that its client has given up while it waited (V-134).
+//! A Produce that its client has given up (V-134), or may have (T-261).
 
+use oncelog_engine::txn::late::{Fingerprint, LATE};
+use oncelog_runtime::messages::Produced;
 use oncelog_wire::last_requests::outlives_close;
+use oncelog_wire::produce::ProduceRequest;
 
-use super::Validated;
+use super::{ProduceError, validate};
+use crate::api::ctx::Close;
 use crate::api::service::Handled;
-use crate::api::{Call, Ctx};
+use crate::api::{Call, Ctx, late};
 
-/// What is needed to ask again, after each wait, whether a request is still wanted.
-pub(super) struct Interest<'a> {
-    ctx: &'a Ctx,
-    call: &'a Call,
-    aborts_before: u64,
+/// Fails with what becomes of the request if its connection is known to be closed.
+pub(super) fn check_connection(call: &Call) -> Result<(), Handled> {
+    let is_given_up = call.peer.state.presence.is_gone() && !outlives_close(call.api, call.version, &call.body());
+    if is_given_up { Err(Handled::Nothing) } else { Ok(()) }
 }
 
-impl<'a> Interest<'a> {
-    /// Call this before the first wait, while the request is the last that was read.
-    pub(super) fn of(ctx: &'a Ctx, call: &'a Call) -> Self {
-        Self { ctx, call, aborts_before: call.peer.state.presence.aborts_before() }
-    }
+/// Each batch has its own fingerprint, because clients regroup the batches that they repeat.
+pub(super) fn prints(request: &ProduceRequest<'_>) -> Vec<Fingerprint> {
+    let batches = request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |data| (topic, data)));
+    let prints = batches.filter_map(|(topic, data)| {
+        let header = validate::header(data.records)?;
+        let sequence = (header.producer_id, header.producer_epoch, header.base_sequence);
+        Some(Fingerprint::of((topic.name, topic.id, data.index), [sequence]))
+    });
+    prints.collect()
+}
 
-    /// Fails with what becomes of the request if none of the batches may be stored.
-    pub(super) fn check(&self, validated: &[Validated]) -> Result<(), Handled> {
-        let presence = &self.call.peer.state.presence;
-        if presence.is_gone() && !outlives_close(self.call.api, self.call.version, &self.call.body()) {
-            return Err(Handled::Nothing);
-        }
-        let producer_id = validated.iter().find_map(|validated| match validated {
-            Validated::Accepted(_, batch) if batch.header.is_transactional() => Some(batch.header.producer_id),
-            Validated::Accepted(..) | Validated::Refused(_) | Validated::Unfinished(_) => None,
-        });
-        if producer_id.is_some_and(|producer_id| self.has_aborted(producer_id)) {
-            // The requests after this one were given up with it. A client that is still there sends them again.
-            presence.set_gone();
-            return Err(Handled::Close("a Produce was still waiting when its producer aborted the transaction".into()));
-        }
-        Ok(())
-    }
-
-    /// Whether a transactional batch is still wanted after it has waited for the coordinator's grant.
-    pub(super) fn remains(&self, producer_id: i64) -> bool {
-        let presence = &self.call.peer.state.presence;
-        presence.look();
-        !presence.is_gone() && !self.has_aborted(producer_id)
-    }
-
-    fn has_aborted(&self, producer_id: i64) -> bool {
-        self.ctx.broker.aborts().overtook(self.aborts_before, producer_id, self.call.peer.connection)
-    }
+/// Notes the batches that were refused as late, if there are any.
+pub(super) fn note_late(
+    ctx: &Ctx,
+    call: &Call,
+    request: &ProduceRequest<'_>,
+    stored: &[Result<Produced, ProduceError>],
+) -> Result<(), Close> {
+    let mut refusals = stored.iter().filter_map(|stored| Some(stored.as_ref().err()?.refusal));
+    let id = request.transactional_id.unwrap_or_default();
+    late::note(ctx, call, id, refusals.find(|refusal| *refusal == LATE), &|| prints(request))
 }
 
 #[cfg(test)]

@@ -148,6 +148,7 @@ impl TunnelPort {
             Hello::Probe | Hello::WithoutDatabase => {}
             Hello::Http(client) => (self.http)(Box::new(stream), client).await,
             Hello::Kafka { address, listener, principal, software } => {
+                // Its age stays unknown, because the client may have opened its own connection long before the tunnel.
                 let peer = Arc::new(Peer { address, listener, principal, ..Peer::clone(&member) });
                 if let Some(software) = software {
                     _ = peer.state.software.get_or_init(|| software);

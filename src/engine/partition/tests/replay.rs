@@ -213,7 +213,13 @@ impl Model {
                 if !client.added {
                     (client.added, client.txn_no) = (true, client.txn_no + 1);
                     let producer = Producer { id, epoch: client.epoch };
-                    let grant = Grant { txn: "t".into(), producer, txn_no: client.txn_no, started_wall_ms: i64::MAX };
+                    let grant = Grant {
+                        txn: "t".into(),
+                        producer,
+                        txn_no: client.txn_no,
+                        started_wall_ms: i64::MAX,
+                        carrier: Default::default(),
+                    };
                     self.partition.grant(grant);
                 }
             }

@@ -44,7 +44,13 @@ impl Harness {
 
     /// Leaves a transaction open in a log that no coordinator knows of: one record, which must be the producer's next.
     fn hang(&mut self, producer: Producer, sequence: i32, part: PartitionId) -> Offset {
-        let grant = Grant { txn: "lost".into(), producer, txn_no: 1 << 40, started_wall_ms: i64::MAX };
+        let grant = Grant {
+            txn: "lost".into(),
+            producer,
+            txn_no: 1 << 40,
+            started_wall_ms: i64::MAX,
+            carrier: Default::default(),
+        };
         let number = grant.txn_no;
         self.deliver(Outgoing::Partition(part, PartitionMessage::Grant(grant)));
         let first = self.produce("lost", (producer, sequence), part);

@@ -2,16 +2,21 @@
 
 use std::sync::Arc;
 
+use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::TxnClaim;
 use oncelog_engine::txn::end::{EndCause, Resolution};
 use oncelog_engine::txn::init::InitRequest;
-use oncelog_engine::{Now, Producer, ReplyTo};
+use oncelog_engine::txn::late::Kind;
+use oncelog_engine::{Now, Outcome, Producer, Refusal, ReplyTo};
 
 use super::{Coordinator, Effects};
 use crate::messages::{Command, Reply};
 
 impl Coordinator {
     pub(super) fn dispatch(&mut self, to: ReplyTo, command: &Arc<Command>, now: Now, effects: &mut Effects) {
+        if let Err(refusal) = self.check_origin(command) {
+            return effects.reply(to, Reply::Refused(refusal));
+        }
         match &**command {
             Command::InitProducer { id: None, .. } => {
                 let id = self.state.allocate_producer_id();
@@ -76,5 +81,22 @@ impl Coordinator {
                 self.change_configs(to, resources, *validate_only, effects);
             }
         }
+    }
+
+    /// Refuses a client's request that may be late. A request that has waited is checked again, because its client may
+    /// have gone on meanwhile. An implicit addition is left to the check of its batch.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no other command acts on a transaction for a producer")]
+    pub(super) fn check_origin(&mut self, command: &Command) -> Result<(), Refusal> {
+        let (id, producer, kind, sender) = match command {
+            Command::InitProducer { id: Some(id), client, .. } => (id, None, Kind::Init, client),
+            Command::EndTxn { id, producer, outcome: Outcome::Abort, protocol: TxnProtocol::Classic, client } => {
+                (id, Some(*producer), Kind::ClassicAbort, client)
+            }
+            Command::Add { id, producer, client, is_implicit: false, .. }
+            | Command::EndTxn { id, producer, client, .. } => (id, Some(*producer), Kind::Control, client),
+            Command::StageOffsets(stage) => (&stage.id, Some(stage.producer), Kind::Offsets, &stage.client),
+            _ => return Ok(()),
+        };
+        sender.as_ref().map_or(Ok(()), |sender| self.state.check_origin(id, producer, kind, sender.origin))
     }
 }

@@ -56,7 +56,7 @@ impl EarlierSteps {
 impl Coordinator {
     /// Returns the seal attempt for a request that is a valid EndTxn, unless a step or a timer must come first.
     pub(super) fn early_end(
-        &self,
+        &mut self,
         to: ReplyTo,
         command: &Arc<Command>,
         steps: &[Step],
@@ -68,6 +68,7 @@ impl Coordinator {
         if !is_first
             || self.phase != super::Phase::Running
             || self.state.deadline_mono_ms().is_some_and(|at| at <= now.mono_ms)
+            || self.check_origin(command).is_err()
         {
             return None;
         }

@@ -20,7 +20,7 @@ use super::end_txn::EndRequest;
 use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects, FlushLevel};
 use crate::events::Event;
 use crate::events::fencing::Fencing;
-use crate::messages::{Command, CoordinatorMessage, Outgoing, PartitionMessage, Reply, StageOffsets};
+use crate::messages::{Command, CoordinatorMessage, Outgoing, PartitionMessage, Reply, StageOffsets, TxnSender};
 
 impl Coordinator {
     /// InitProducerId with a transactional id. An open transaction is aborted first, and the client is told to retry.
@@ -102,7 +102,7 @@ impl Coordinator {
                     && addition.parts().any(|part| self.first_unflushed.contains(part));
                 let outbox = if waits { &mut effects.held } else { &mut effects.at_once };
                 for part in granted.parts.iter().filter(|part| self.may_grant(**part)) {
-                    outbox.push(grant(claimed, granted.number, granted.started_wall_ms, *part));
+                    outbox.push(self.grant(claimed, granted.number, granted.started_wall_ms, *part));
                 }
                 // A cluster's cache does not survive a kill, so there the client waits until the row is confirmed.
                 let is_held = self.settings.config.cluster.is_enabled
@@ -163,7 +163,7 @@ impl Coordinator {
                 let waits = self.first_unflushed.contains(&part);
                 let outbox = if waits { &mut effects.held } else { &mut effects.at_once };
                 let open = self.state.txns.get(claimed.id).and_then(Txn::ongoing);
-                outbox.push(grant(claimed, number, open.map_or(now.wall_ms, |open| open.started_wall_ms), part));
+                outbox.push(self.grant(claimed, number, open.map_or(now.wall_ms, |open| open.started_wall_ms), part));
                 outbox.push(Outgoing::Reply(to, Reply::Done));
             }
             Err(refusal) => {
@@ -243,7 +243,10 @@ impl Coordinator {
         now: Now,
         effects: &mut Effects,
     ) {
-        let Some(client) = client_of(command) else { return self.state.record_fenced(id) };
+        let Command::InitProducer { client: Some(TxnSender { client, origin }), .. } = command else {
+            return self.state.record_fenced(id);
+        };
+        self.state.record_origin(id, *origin);
         if init.expected.is_some() {
             return self.state.record_client(id, client, now);
         }
@@ -313,10 +316,18 @@ impl Coordinator {
         let new_client = holder.map(|holder| Arc::clone(&holder.client));
         effects.fenced(Fencing { id: id.clone(), old, new, reason, old_client, new_client, aborts: false, now });
     }
-}
 
-fn grant(TxnClaim { id, producer }: TxnClaim<'_>, txn_no: u64, started_wall_ms: i64, part: PartitionId) -> Outgoing {
-    Outgoing::Partition(part, PartitionMessage::Grant(Grant { txn: id.clone(), producer, txn_no, started_wall_ms }))
+    fn grant(
+        &self,
+        TxnClaim { id, producer }: TxnClaim<'_>,
+        txn_no: u64,
+        started_wall_ms: i64,
+        part: PartitionId,
+    ) -> Outgoing {
+        let carrier = self.state.carrier_of_batches(id);
+        let grant = Grant { txn: id.clone(), producer, txn_no, started_wall_ms, carrier };
+        Outgoing::Partition(part, PartitionMessage::Grant(grant))
+    }
 }
 
 fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
@@ -324,7 +335,7 @@ fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
         Command::InitProducer { client, .. }
         | Command::Add { client, .. }
         | Command::EndTxn { client, .. }
-        | Command::StageOffsets(StageOffsets { client, .. }) => client.as_ref(),
+        | Command::StageOffsets(StageOffsets { client, .. }) => client.as_ref().map(|sender| &sender.client),
         Command::Reconnected { client, .. } => Some(client),
         Command::Verify { .. }
         | Command::Confirm

@@ -47,18 +47,19 @@ impl Coordinator {
         now: Now,
         effects: &mut Effects,
     ) -> Result<(), Refusal> {
-        let StageOffsets { id, producer, group, claim, offsets, client, .. } = stage;
+        let StageOffsets { id, producer, group, claim, offsets, .. } = stage;
+        let client = || stage.client.as_ref().map(|sender| Arc::clone(&sender.client));
         let claimed = TxnClaim { id, producer: *producer };
         let mut probed = self.probed_offsets(group, offsets);
         if let Some(sent) = probed.take_if(|sent| self.probe().is_some_and(|probe| probe.refuses(group, sent))) {
             // A request that fails anyway keeps its own error, and tests nothing.
             self.state.check_staging(claimed, group, claim, offsets, now)?;
-            effects.observe(group, client.clone(), Observation::Refused(id.clone(), sent));
+            effects.observe(group, client(), Observation::Refused(id.clone(), sent));
             return Err(Refusal::IllegalGeneration);
         }
         self.state.stage_for_group(claimed, group, claim, offsets.clone(), now)?;
         if let Some(sent) = probed {
-            effects.observe(group, client.clone(), Observation::Staged(id.clone(), sent));
+            effects.observe(group, client(), Observation::Staged(id.clone(), sent));
         }
         Ok(())
     }

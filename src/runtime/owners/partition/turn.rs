@@ -290,6 +290,9 @@ impl PartitionOwner {
             if self.settings.config.acl.enabled {
                 self.engine.check_ownership(&append.header)?;
             }
+            if let Some(origin) = append.origin {
+                self.engine.check_origin(&append.header, origin, now)?;
+            }
             self.engine.admit(&append.header, append.id.as_ref(), append.protocol, now)
         });
         let (reply, until) = match admitted {

@@ -38,3 +38,14 @@ pub fn check(answered: &Answered) {
         _ => panic!("P4: a former owner is obeyed: {answered:?}"),
     }
 }
+
+/// Checks that no InitProducerId which a client has given up fences the producer that the same client has got since.
+pub fn check_own_init(answered: &Answered, history: &mut History) {
+    let Exchange { who, request: Request::Init { .. }, connection: Some(connection), .. } = answered.exchange else {
+        return;
+    };
+    if matches!(answered.reply, ClientReply::Producer(_)) {
+        let before = history.initialized.insert(who, connection);
+        assert!(before.is_none_or(|before| before <= connection), "P4: a client has fenced itself: {answered:?}");
+    }
+}

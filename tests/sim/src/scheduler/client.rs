@@ -88,7 +88,7 @@ impl Client {
         let broker = Arc::clone(&self.broker);
         broker.add_to_txn(self.id.clone(), producer, Addition::of_parts(targets.iter().copied()), None).await.unwrap();
         let appends: Vec<_> =
-            targets.iter().map(|part| broker.produce(*part, self.batch(producer, *part), || true)).collect();
+            targets.iter().map(|part| broker.produce(*part, self.batch(producer, *part), None)).collect();
         let mut ends = SortedMap::new();
         for (part, append) in targets.iter().zip(appends) {
             let end = append.await.expect("a batch in order is accepted").base_offset + 1;

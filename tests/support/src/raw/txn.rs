@@ -9,7 +9,7 @@ use kafka_protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, EndTxnResponse, InitProducerIdRequest,
     ProducerId, TxnOffsetCommitRequest, WriteTxnMarkersRequest,
 };
-use oncelog_wire::error_codes::CONCURRENT_TRANSACTIONS;
+use oncelog_wire::error_codes::{CONCURRENT_TRANSACTIONS, COORDINATOR_LOAD_IN_PROGRESS};
 
 use super::batch::Pid;
 use super::{Client, text};
@@ -117,7 +117,7 @@ impl Client {
     fn owner_with_timeout(&mut self, id: &str, timeout_ms: i32) -> Pid {
         eventually("the end of the previous transaction", || match self.init_producer(Some(id), timeout_ms) {
             (0, producer) => Some(producer),
-            (CONCURRENT_TRANSACTIONS, _) => None,
+            (CONCURRENT_TRANSACTIONS | COORDINATOR_LOAD_IN_PROGRESS, _) => None,
             (code, _) => panic!("InitProducerId of {id}: error {code}"),
         })
     }
@@ -185,7 +185,7 @@ impl Client {
         named.collect()
     }
 
-    /// Sends EndTxn and, like a real client, retries while markers are being written.
+    /// Sends EndTxn and, like a real client, retries while markers are being written, or if the request may be late.
     #[track_caller]
     pub fn end_txn_retrying(&mut self, id: &str, producer: Pid, commit: bool) -> i16 {
         self.end_retrying_in(3, id, producer, commit).error_code
@@ -197,7 +197,8 @@ impl Client {
         let request = end_txn_request(id, producer, commit);
         eventually("the end of the transaction", || {
             let response = self.call(version, &request);
-            (response.error_code != CONCURRENT_TRANSACTIONS).then_some(response)
+            let is_retried = matches!(response.error_code, CONCURRENT_TRANSACTIONS | COORDINATOR_LOAD_IN_PROGRESS);
+            (!is_retried).then_some(response)
         })
     }
 

@@ -376,9 +376,13 @@ ZOMBIES = [
         width=8,
     ),
     series(
-        "Batches refused",
-        "Batches per second refused because of their sequence number, producer epoch or transaction state.",
-        [("sum by (error) (rate(oncelog_producer_sequence_errors_total{@}[~]))", "{{error}}")],
+        "Batches and late requests refused",
+        "Batches per second refused because of their sequence number, producer epoch or transaction state. late: "
+        "requests that their client may have given up. A client that has not repeats them, as some do after each abort.",
+        [
+            ("sum by (error) (rate(oncelog_producer_sequence_errors_total{@}[~]))", "{{error}}"),
+            ("sum(rate(oncelog_late_requests_total{@}[~]))", "late"),
+        ],
         unit="ops",
         width=8,
     ),

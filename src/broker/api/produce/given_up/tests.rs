@@ -69,7 +69,7 @@ async fn next_offset(ctx: &Ctx, topic: &str) -> i64 {
     let (header, timestamp_type) = (Header::read(&bytes).unwrap(), TimestampType::CreateTime);
     let batch = Batch { header, bytes, id: None, durable: false, timestamp_type, protocol: TxnProtocol::Classic };
     let part = ctx.broker.catalog().part_id(topic, 0).unwrap();
-    ctx.broker.produce(part, batch, || true).await.unwrap().base_offset
+    ctx.broker.produce(part, batch, None).await.unwrap().base_offset
 }
 
 /// Returns whether the batch was stored, and whether the socket was asked.

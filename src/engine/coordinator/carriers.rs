@@ -1,0 +1,38 @@
+//! Keeps the [`Carriers`] of each transactional id that a client has used in this run. They go with their id, and are
+//! part of its memory.
+
+use super::CoordinatorState;
+use crate::txn::late::{Carrier, Carriers, Kind, Origin};
+use crate::{Producer, Refusal, TransactionalId};
+
+impl CoordinatorState {
+    /// Refuses a request that may be late. An InitProducerId names no `producer`.
+    ///
+    /// A request of another producer passes and changes nothing. The zombie then learns that it is fenced, and costs
+    /// its successor no retry.
+    pub fn check_origin(
+        &mut self,
+        id: &TransactionalId,
+        producer: Option<Producer>,
+        kind: Kind,
+        origin: Origin,
+    ) -> Result<(), Refusal> {
+        if self.txns.get(id).is_none_or(|txn| producer.is_some_and(|producer| producer != txn.producer)) {
+            return Ok(());
+        }
+        match self.carriers.get_mut_unstored(id) {
+            Some(carriers) => *carriers = carriers.after(kind, origin)?,
+            None => self.carriers.put(id.clone(), Carriers::default().after(kind, origin)?),
+        }
+        Ok(())
+    }
+
+    /// Records where a successful InitProducerId has come from.
+    pub fn record_origin(&mut self, id: &TransactionalId, origin: Origin) {
+        self.carriers.put(id.clone(), Carriers::of_new_producer(origin));
+    }
+
+    pub fn carrier_of_batches(&self, id: &TransactionalId) -> Carrier {
+        self.carriers.get(id).map(|carriers| carriers.batches).unwrap_or_default()
+    }
+}
