@@ -1,11 +1,13 @@
-//! Requests that arrive after their client has given them up (T-261, C-01).
+//! Requests that arrive after their client has given them up (T-261, C-01), and commits that wait (V-137).
 //!
 //! A connection that is opened early and used later is what the broker sees of a request that the network has delayed.
 
-use kafka_protocol::messages::ApiVersionsRequest;
+use kafka_protocol::messages::{ApiVersionsRequest, EndTxnRequest};
 use oncelog_test_support::error_codes::{COORDINATOR_LOAD_IN_PROGRESS, NOT_ENOUGH_REPLICAS, PRODUCER_FENCED};
 
 use crate::broker::TestBroker;
+use crate::consumer_groups::{beat, joining};
+use crate::faults::{by_hand, cause};
 use crate::process::child::{Server, until};
 use crate::process::serve;
 use crate::raw::batch::{Batch, NOBODY, Pid};
@@ -204,4 +206,36 @@ fn no_copy_of_a_batch_that_kafkajs_has_given_up_is_stored() {
     assert_eq!(opened_late.code, NOT_ENOUGH_REPLICAS, "its client has not waited for any response");
     producer.play(&mut client, &[Request::Produce, Request::End(true)], "own");
     assert_eq!(client.read_all("id", 0, Isolation::ReadCommitted), ["own-0"]);
+}
+
+/// The sessions last 30 s and 45 s, and 48 s pass between two heartbeats.
+#[test]
+fn a_member_stays_in_its_group_while_its_connection_waits_for_a_commit() {
+    for is_classic in [true, false] {
+        let (broker, clock) = by_hand();
+        let mut client = broker.connect();
+        let mut producer = Producer::new(&mut client, "id", true);
+        let member = is_classic.then(|| client.join_alone("g", None));
+        match &member {
+            Some(member) => client.sync_alone("g", member),
+            None => assert_eq!(client.call(1, &joining("a", &["id"])).member_epoch, 2),
+        }
+        let heartbeat = |client: &mut Client| match &member {
+            Some(member) => client.heartbeat("g", member),
+            None => client.call(1, &beat("a", 2)).error_code,
+        };
+        let is_away = || broker.get("groups/g")["diagnosis"] == "away";
+        producer.play(&mut client, &[Request::AddPartitions, Request::Produce], "held");
+        assert_eq!(heartbeat(&mut client), 0);
+        clock.advance(24_000);
+        until("the member's silence", is_away);
+
+        cause(&broker, "hold-markers?transactional_id=id");
+        let ending = client.send(3, &end_txn_request("id", producer.pid, true));
+        until("the renewal of the session", || !is_away());
+        cause(&broker, "lift");
+        assert_eq!(client.receive::<EndTxnRequest>(ending).error_code, 0);
+        clock.advance(24_000);
+        assert_eq!(heartbeat(&mut client), 0, "classic: {is_classic}");
+    }
 }

@@ -33,7 +33,10 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     }
     let permissions = || ctx.broker.reader().permissions(call.peer.principal(), call.peer.address.ip());
     match ctx.broker.consumer_heartbeat(group.clone(), heartbeat, permissions).await {
-        Ok(reply) => call.encode(&to_response(reply)),
+        Ok(reply) => {
+            call.peer.state.last_member.set(group, reply.member.clone());
+            call.encode(&to_response(reply))
+        }
         Err(error) => refuse(ctx, call, &group, error.refusal, error.message),
     }
 }

@@ -81,6 +81,7 @@ pub mod traces;
 mod txn_offset_commit;
 mod unregister_broker;
 mod update_features;
+mod waiting_member;
 mod write_txn_markers;
 
 use std::pin::{Pin, pin};

@@ -17,6 +17,7 @@ use super::presence::Presence;
 use super::reservation::MemoryReservation;
 use super::stuck_producer::AwaitedOffsets;
 use super::throttle::Mute;
+use super::waiting_member::LastMember;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::borrow::Cow;
@@ -69,6 +70,7 @@ pub struct ConnectionState {
     /// The first transactional id that it named, which later requests share.
     pub transactional_id: OnceLock<TransactionalId>,
     pub awaited_offsets: AwaitedOffsets,
+    pub last_member: LastMember,
     /// Set once the connection has opened a share session.
     pub share_sessions: OnceLock<SessionsGuard>,
     /// Set once the client has fetched on this connection, or has committed on it as a consumer.

@@ -7,7 +7,7 @@ use crate::group::{
     AnyGroup, CONSUMER, Departure, Group, GroupConfig, GroupReply, GroupStep, JoinReply, JoinRequest, LeaveReply,
     LeavingMember, Subscription, SyncReply, SyncRequest, join_unknown,
 };
-use crate::{GroupId, MemberClaim, Now, Refusal, ReplyTo, SortedSet, TopicName};
+use crate::{GroupId, MemberClaim, MemberId, Now, Refusal, ReplyTo, SortedSet, TopicName};
 
 /// The message for a heartbeat that a limit has refused.
 pub(super) const GROUPS_ARE_FULL: &str = "The broker has reached groups.max_groups or memory.state_bytes.";
@@ -126,6 +126,13 @@ impl CoordinatorState {
             Some(AnyGroup::Share(_) | AnyGroup::Streams(_)) | None => {
                 GroupEffects::reply(reply, GroupReply::Heartbeat(Err(unknown)))
             }
+        }
+    }
+
+    /// Starts a member's session again, and changes nothing else.
+    pub fn renew_session(&mut self, id: &GroupId, member: &MemberId, now: Now) {
+        if let Some(renewed) = self.groups.get(id).and_then(|group| group.with_renewed_session(member, now)) {
+            self.groups.put(id.clone(), renewed);
         }
     }
 

@@ -8,7 +8,7 @@ use super::{
     AwaitedMember, CONSUMER, CommitKind, Group, GroupDescription, GroupListing, GroupRow, OffsetAge, Subscription,
 };
 use crate::catalog::Catalog;
-use crate::{MemberClaim, Now, PartitionId, Refusal, TopicName};
+use crate::{MemberClaim, MemberId, Now, PartitionId, Refusal, TopicName};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AnyGroup {
@@ -192,6 +192,20 @@ impl AnyGroup {
             Self::Share(group) => Subscription::Topics(group.subscribed_topics()),
             Self::Streams(group) => Subscription::Topics(group.subscribed_topics()),
         }
+    }
+}
+
+/// Sessions.
+impl AnyGroup {
+    /// Returns `None` for the types of group whose clients send no EndTxn over the connection of their heartbeats.
+    pub(crate) fn with_renewed_session(&self, member: &MemberId, now: Now) -> Option<Self> {
+        let mut next = self.clone();
+        match &mut next {
+            Self::Classic(group) => group.restart_session(member, now),
+            Self::Consumer(group) => group.restart_session(member, now),
+            Self::Share(_) | Self::Streams(_) => return None,
+        }
+        Some(next)
     }
 }
 

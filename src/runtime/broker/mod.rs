@@ -384,6 +384,11 @@ impl Broker {
         }
     }
 
+    /// See [`Command::RenewSession`].
+    pub fn renew_session(&self, group: GroupId, member: MemberId) {
+        self.notify(Command::RenewSession(group, member));
+    }
+
     /// LeaveGroup, with a result for each member.
     pub async fn leave(&self, group: GroupId, leaving: Vec<LeavingMember>) -> Result<Vec<LeaveReply>, Refusal> {
         match self.request_group(Command::Leave(group, leaving)).await? {

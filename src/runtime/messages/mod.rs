@@ -35,8 +35,8 @@ use oncelog_engine::txn::late::Origin;
 use oncelog_engine::txn::lost::TxnRecords;
 use oncelog_engine::txn::{Addition, ConsumerOffset};
 use oncelog_engine::{
-    GroupId, MemberClaim, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedSet, TopicId, TopicName,
-    TransactionalId,
+    GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedSet, TopicId,
+    TopicName, TransactionalId,
 };
 
 use crate::audit::{AuditLines, Author};
@@ -233,6 +233,8 @@ pub enum Command {
     Sync(GroupId, SyncRequest),
     /// Heartbeat.
     Heartbeat(GroupId, MemberClaim),
+    /// Counts as a heartbeat of a member whose own cannot get through. There is no reply.
+    RenewSession(GroupId, MemberId),
     /// LeaveGroup.
     Leave(GroupId, Vec<LeavingMember>),
     /// ConsumerGroupHeartbeat.

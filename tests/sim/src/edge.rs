@@ -261,6 +261,10 @@ impl Edge {
         if let (Some(connection), None) = (exchange.connection, exchange.origin) {
             exchange.origin = Some(self.connections.arrive(connection, &exchange.request));
         }
+        // The API layer renews a session at any time after a heartbeat, whatever has become of its member.
+        if let (Request::Stage { group, claim, .. }, 0) = (&exchange.request, exchange.number % 4) {
+            harness.send(Command::RenewSession(GroupId::from(group.as_str()), claim.member.clone()));
+        }
         if let Some(check) = checked_apart(&exchange).or_else(|| implicit_add(&exchange)) {
             exchange.verifying = true;
             self.waiting.insert(to, exchange);

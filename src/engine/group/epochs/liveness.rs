@@ -81,6 +81,12 @@ impl<K: Kind> EpochGroup<K> {
         self.put(member);
     }
 
+    pub(in crate::group) fn restart_session(&mut self, id: &MemberId, now: Now) {
+        if let Some(member) = self.members.get(id) {
+            self.presences.update(id, |presence| presence.session_until_ms = after(now, member.session_timeout_ms));
+        }
+    }
+
     /// Returns the earliest deadline of the group's timers, in monotonic milliseconds.
     pub fn deadline(&self) -> Option<i64> {
         self.presences.deadlines.first()

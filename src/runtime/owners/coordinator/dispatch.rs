@@ -48,6 +48,7 @@ impl Coordinator {
             }
             Command::Sync(id, sync) => effects.reply_group(self.state.sync(id, sync, to, now)),
             Command::Heartbeat(id, claim) => effects.reply_group(self.state.heartbeat(id, claim, to, now)),
+            Command::RenewSession(id, member) => self.state.renew_session(id, member, now),
             Command::Leave(id, leaving) => effects.reply_group(self.state.leave(id, leaving, to, now)),
             Command::ConsumerHeartbeat(id, request) => self.consumer_heartbeat(to, id, request, now, effects),
             Command::StreamsHeartbeat(id, request) => self.streams_heartbeat(to, id, request, now, effects),

@@ -348,6 +348,7 @@ fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
         | Command::Join(..)
         | Command::Sync(..)
         | Command::Heartbeat(..)
+        | Command::RenewSession(..)
         | Command::Leave(..)
         | Command::ConsumerHeartbeat(..)
         | Command::StreamsHeartbeat(..)
