@@ -35,6 +35,8 @@ use oncelog_engine::catalog::ISOLATION_CONFIG;
 const SIGNAL_CHECK: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
+// The broker holds the response to a commit for up to 25 s while its markers are slow.
+#[command(mut_arg("timeout", |timeout| timeout.default_value("30")))]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(crate) struct Produce {
     #[command(flatten)]
