@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-pytest_plugins = ["harness.toolchains", "harness.servers", "harness.frameworks", "pauses.plugin"]
+pytest_plugins = ["harness.toolchains", "harness.servers", "harness.frameworks", "pauses.plugin", "late.plugin"]
 
 
 def pytest_addoption(parser):

@@ -12,7 +12,7 @@ OUTCOMES = {}
 def pytest_addoption(parser):
     group = parser.getgroup("pauses")
     group.addoption("--clients", help="the libraries or pipelines to run, with commas between them")
-    group.addoption("--short", action="store_true", help="play three events with five pipelines")
+    group.addoption("--short", action="store_true", help="play the short form, also of the suite late")
     group.addoption("--repeat", type=int, default=1, help="how often each event is played")
     group.addoption("--default-settings", action="store_true", help="give no client a listed setting")
     group.addoption("--client-logs", action="store_true", help="turn the clients' debug logs on")
