@@ -292,7 +292,9 @@ fn a_dry_run_says_what_a_restore_does_and_changes_nothing() {
     stop_without_checkpoint(&mut broker);
     let own = broker.back_ends.clone();
     let earlier = RestoreRequest { at_wall_ms: Some(newest_wall_ms(&own)), ..PLAIN };
-    let losses = dry_run(&own, earlier).outcome.losses;
+    let mut losses = dry_run(&own, earlier).outcome.losses;
+    // The history is written on a timer, so it may or may not have grown since the checkpoint.
+    losses.retain(|loss| loss.partition != "__transactions-0");
     assert_eq!(losses.iter().map(|loss| loss.partition.as_str()).collect::<Vec<_>>(), ["t-0", "t-1"]);
     assert!(losses[0].bytes < 1_000 && (500_000..501_000).contains(&losses[1].bytes), "{losses:?}");
 
