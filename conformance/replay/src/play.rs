@@ -19,7 +19,8 @@ const RETRIES: Duration = Duration::from_secs(30);
 /// The delay between retries.
 const PAUSE: Duration = Duration::from_millis(10);
 /// The transient error codes of a broker or partition that is still loading.
-const LOADING: [i64; 4] = [6, 14, 15, 16];
+const LOADING: [i64; 4] = [6, LOAD_IN_PROGRESS, 15, 16];
+const LOAD_IN_PROGRESS: i64 = 14;
 
 /// A request and its response.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -111,7 +112,12 @@ impl Player<'_> {
             }
             Act::Await(name) => {
                 let (ask, id) = self.sent.remove(name).ok_or_else(|| format!("nothing was sent as `{name}`"))?;
-                let answer = self.receive(&ask, id)?;
+                let mut answer = self.receive(&ask, id)?;
+                // Other connections of the same producer may have overtaken it (T-261). None can overtake a new one now.
+                if codes(&answer).contains(&LOAD_IN_PROGRESS) {
+                    self.connections.remove(&ask.connection);
+                    answer = self.ask(&ask)?;
+                }
                 return self.exchange(step, &ask, answer).map(Some);
             }
             Act::Ask(ask) => {
