@@ -117,7 +117,10 @@ impl DeleteRecords {
             let start = deleted.map_err(|failure| {
                 let why = match failure.code() {
                     Some(OFFSET_OUT_OF_RANGE) => format!("the offset is beyond the end of the log: {failure}"),
-                    Some(POLICY_VIOLATION) => format!("the topic's cleanup.policy must include delete: {failure}"),
+                    Some(POLICY_VIOLATION) => format!(
+                        "the topic's cleanup.policy must include delete: {}",
+                        failure.name().unwrap_or_default()
+                    ),
                     Some(_) | None => explain("topic", &self.name, &failure),
                 };
                 format!("{text}the records of {}-{} are not deleted: {why}", part.topic, part.index)

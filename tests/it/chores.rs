@@ -116,7 +116,7 @@ fn records_are_deleted_before_an_offset() {
         ("consume t", "", 0, "c\n"),
         ("topic delete-records t --all", "", 0, "t-0 now starts at offset 0\nt-1 now starts at offset 3\n"),
         ("topic create kept --config cleanup.policy=compact", "", 0, "topic kept is created\n"),
-        ("topic delete-records kept --all", "", 1, "cleanup.policy must include delete"),
+        ("topic delete-records kept --all", "", 1, "cleanup.policy must include delete: POLICY_VIOLATION (44)\n"),
     ];
     play(&TestBroker::start(), &steps);
 }
