@@ -24,6 +24,7 @@ use crate::closing_members::{CLOSES, send_and_close};
 use crate::process::child::eventually;
 use crate::process::serve_among;
 use crate::raw::batch::Batch;
+use crate::raw::txn::Member;
 use crate::raw::{Client, Sent, http, text};
 use crate::scrub::{flip_last_byte, remove};
 use crate::sign_in::SignIn;
@@ -257,7 +258,7 @@ fn a_new_session_takes_over_from_a_fetch_that_still_waits() {
 }
 
 #[test]
-fn a_start_offset_beyond_the_log_returns_to_its_end_and_expires_with_its_group() {
+fn a_start_offset_beyond_the_log_returns_to_its_end_and_never_expires() {
     let (broker, clock) = with_manual_clock();
     let mut admin = prepare(broker.connect(), &[]);
     let partition = AlterShareGroupOffsetsRequestPartition::default().with_start_offset(50);
@@ -270,11 +271,12 @@ fn a_start_offset_beyond_the_log_returns_to_its_end_and_expires_with_its_group()
     assert_eq!(worker.fetch(1), [(0..=0, 1)], "G-708");
     assert_eq!(worker.ack(&[(0..=0, ACCEPT)]), 0);
     assert_eq!(admin.call(1, &heartbeat("a").with_member_epoch(-1)).error_code, 0);
-    clock.advance(6 * DAY_MS);
-    // The first request causes the turn that checks for expiry, and the second sees its result.
-    assert_eq!([(); 2].map(|()| admin.list_groups(5, &[], &[]).len()), [1, 1]);
-    clock.advance(DAY_MS);
-    eventually("no group", || admin.list_groups(5, &[], &[]).is_empty().then_some(()));
+    assert_eq!(admin.offset_commit("expires", &Member::default(), "t", 0, 0), 0);
+    clock.advance(8 * DAY_MS);
+    eventually("the sweep", || (admin.list_groups(5, &[], &[]).len() < 2).then_some(()));
+    assert_eq!(admin.list_groups(5, &[], &[]).first().map(|group| group[0].as_str()), Some("g"));
+    admin.produce("t", 0, None, &Batch { timestamp: clock.now().wall_ms, ..Batch::plain(1) });
+    assert_eq!(Worker::join(broker.connect(), "b").fetch(1), [(1..=1, 1)], "G-708");
 }
 
 #[test]

@@ -419,7 +419,7 @@ impl CoordinatorState {
                 .saturating_add(self.windows_of(&id).count())
                 .saturating_add(1);
             self.remove_offsets(self.expired_offsets(&id, retention_ms, now));
-            self.expire_windows(&id, retention_ms, now);
+            self.remove_orphaned_windows(&id);
             let empty = self.parts_with_offsets(&id).is_empty() && self.windows_of(&id).next().is_none();
             if empty && self.groups.get(&id).is_some_and(AnyGroup::is_removable) {
                 self.remove_group(&id);

@@ -85,7 +85,7 @@ impl CoordinatorState {
         for (id, configs) in loaded.group_configs {
             coordinator.group_configs.put(id, configs);
         }
-        coordinator.load_windows(loaded.windows, now);
+        coordinator.load_windows(loaded.windows);
         for (key, committed) in loaded.offsets {
             coordinator.advance_order_past(committed.order);
             coordinator.offsets.put(key, committed);

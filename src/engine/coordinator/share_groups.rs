@@ -71,7 +71,7 @@ impl CoordinatorState {
             Some(AnyGroup::Classic(_) | AnyGroup::Consumer(_) | AnyGroup::Streams(_)) => {
                 return Err(HeartbeatError::new(Refusal::GroupIdNotFound, "A group of another type has this id."));
             }
-            None => ShareGroup::new(now).heartbeat(request, context)?,
+            None => ShareGroup::default().heartbeat(request, context)?,
         };
         self.admit_group(id, step.next.bytes()).map_err(|refusal| HeartbeatError::new(refusal, GROUPS_ARE_FULL))?;
         Ok((reply, self.apply_share_step(id, step)))
@@ -134,7 +134,7 @@ impl CoordinatorState {
         self.admit(StateKind::Offsets, added.saturating_mul(window_bytes(id)), id.as_str())?;
         if is_new {
             self.admit_group(id, 0)?;
-            self.groups.put(id.clone(), AnyGroup::Share(ShareGroup::new(now)));
+            self.groups.put(id.clone(), AnyGroup::Share(ShareGroup::default()));
         }
         for (part, start) in starts {
             self.store_window(OffsetKey { group: id.clone(), part: *part }, Window::starting_at(*start), now);
@@ -193,15 +193,9 @@ impl CoordinatorState {
         }
     }
 
-    /// Removes the windows of a group that has had no members and no progress for the retention of offsets (G-708),
-    /// and those of deleted partitions.
-    pub(super) fn expire_windows(&mut self, id: &GroupId, retention_ms: i64, now: Now) {
-        let empty_since_ms = self.share_group(id).ok().and_then(ShareGroup::empty_since_ms);
-        let is_old = |wall_ms: i64| {
-            empty_since_ms.is_some_and(|since_ms| now.wall_ms >= wall_ms.max(since_ms).saturating_add(retention_ms))
-        };
-        let is_over = |window: &Window| is_old(window.stored_wall_ms()) && !window.owes_letters();
-        let old = self.windows_of(id).filter(|(part, window)| is_over(window) || !self.has_part(*part));
+    /// Removes a group's windows of deleted partitions. No other expires, because its waiting records would be skipped (G-708).
+    pub(super) fn remove_orphaned_windows(&mut self, id: &GroupId) {
+        let old = self.windows_of(id).filter(|(part, _)| !self.has_part(*part));
         for part in old.map(|(part, _)| part).collect::<Vec<_>>() {
             self.remove_window(OffsetKey { group: id.clone(), part });
         }
@@ -209,13 +203,13 @@ impl CoordinatorState {
 
     /// Restores the share groups. It deletes the windows whose partition is deleted, or whose id it
     /// has given to another group. Partitions and the other groups must be loaded.
-    pub(super) fn load_windows(&mut self, rows: Vec<(OffsetKey, WindowRow)>, now: Now) {
+    pub(super) fn load_windows(&mut self, rows: Vec<(OffsetKey, WindowRow)>) {
         for (OffsetKey { group: id, part }, row) in rows {
             if !self.has_part(part) || self.groups.get(&id).is_some_and(|group| group.share().is_none()) {
                 self.rows.put(RowKey::Window(id, part), None);
                 continue;
             }
-            self.groups.put(id.clone(), AnyGroup::Share(ShareGroup::new(now)));
+            self.groups.put(id.clone(), AnyGroup::Share(ShareGroup::default()));
             self.put_window(OffsetKey { group: id, part }, Some(Window::from_row(row)));
         }
     }

@@ -54,8 +54,6 @@ const LEAVE: i32 = -1;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShareGroup {
     epoch: i32,
-    /// When a member last left.
-    left_wall_ms: i64,
     members: SharedMap<MemberId, Arc<ShareMember>>,
     /// When each member's session times out.
     sessions: Deadlines,
@@ -133,22 +131,13 @@ impl ShareHeartbeat {
     }
 }
 
+impl Default for ShareGroup {
+    fn default() -> Self {
+        Self { epoch: 1, members: SharedMap::default(), sessions: Deadlines::default(), bytes: 0 }
+    }
+}
+
 impl ShareGroup {
-    pub fn new(now: Now) -> Self {
-        Self {
-            epoch: 1,
-            left_wall_ms: now.wall_ms,
-            members: SharedMap::default(),
-            sessions: Deadlines::default(),
-            bytes: 0,
-        }
-    }
-
-    /// Returns the wall-clock time since which the group has had no members. It is not before the last startup.
-    pub(crate) fn empty_since_ms(&self) -> Option<i64> {
-        self.is_empty().then_some(self.left_wall_ms)
-    }
-
     /// Handles ShareGroupHeartbeat (G-702).
     pub fn heartbeat(
         &self,
@@ -279,7 +268,6 @@ impl ShareStep {
         self.next.sessions.remove(&member.id);
         self.next.bytes = self.next.bytes.saturating_sub(member.bytes);
         self.next.raise_epoch();
-        self.next.left_wall_ms = now.wall_ms;
         let logged = Member {
             id: member.id.clone(),
             instance: None,

@@ -232,7 +232,7 @@ fn catalog(partitions: i64) -> Catalog {
 
 #[test]
 fn members_are_told_all_partitions_once_for_each_change() {
-    let mut group = ShareGroup::new(at(0));
+    let mut group = ShareGroup::default();
     for (member, epoch, has_names, partitions, expected, rule) in [
         ("a", 1, false, 2, Err(Refusal::UnknownMemberId), "a member from before a restart"),
         ("a", 0, true, 2, Ok((2, Some(2))), "a join"),
