@@ -76,7 +76,7 @@ pub(super) fn add(
 ) -> Result<(), ConfigError> {
     let topics = topics(vars);
     let mut given = by_property(vars);
-    kafka_nodes::warn(&given, sources);
+    kafka_nodes::check(&given, sources);
     if let (Some(topics), Some(variable)) = (&topics, given.get_mut("create.topics")) {
         variable.value = topics;
     }

@@ -42,7 +42,7 @@ pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<LoadedCon
     cluster::resolve(&mut config, &values, environment)?;
     config.console.registry = registry::resolve(&values, environment)?;
     if !config.cluster.is_enabled {
-        notes.extend(sources.single_node_note);
+        notes.extend(sources.on_single_node.transpose()?);
     }
     notes.extend(config.groups.warnings());
     notes.extend(security::warnings(&config, &values)?);

@@ -107,8 +107,8 @@ pub(super) struct Entry {
 pub(super) struct SourceEntries {
     pub(super) entries: Vec<Entry>,
     pub(super) notes: Vec<String>,
-    /// A warning that does not apply in cluster mode.
-    pub(super) single_node_note: Option<String>,
+    /// A warning or an error that does not apply in cluster mode.
+    pub(super) on_single_node: Option<Result<String, ConfigError>>,
     /// Invalid entries with their errors. Each fails startup unless a later entry overrides it.
     pub(super) invalid: Vec<(Entry, ConfigError)>,
 }

@@ -180,10 +180,17 @@ fn names_lead_to_settings() {
 }
 
 #[test]
-fn variables_of_a_kafka_cluster_cause_one_warning() {
+fn variables_of_a_kafka_cluster_are_refused_or_cause_one_warning() {
+    for var in [
+        "KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093",
+        "KAFKA_CONTROLLER_QUORUM_VOTERS='1@a:9093, 2@b:9093, 3@c:9093'",
+        "KAFKA_CFG_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:9093,b:9093",
+    ] {
+        let error = env(&[var]).unwrap_err().0;
+        assert!(error.contains(var.split_once('=').unwrap().0) && error.contains("cluster.database"), "{error}");
+    }
+    assert_eq!(env(&["KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,"]).unwrap().notes, [""; 0]);
     for (var, words) in [
-        ("KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093", "several Kafka nodes"),
-        ("KAFKA_CFG_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:9093,b:9093", "several Kafka nodes"),
         ("KAFKA_PROCESS_ROLES=broker", "several Kafka nodes"),
         ("KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=3", "several Kafka nodes"),
         ("KAFKA_CFG_PROCESS_ROLES=controller", "a controller alone"),
@@ -194,6 +201,7 @@ fn variables_of_a_kafka_cluster_cause_one_warning() {
     }
     let in_cluster = [
         "KAFKA_PROCESS_ROLES=broker",
+        "KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093",
         "ONCELOG_CLUSTER__DATABASE=postgres://oncelog@localhost/oncelog",
         "ONCELOG_CLUSTER__BUCKET=s3://b/oncelog",
         "AWS_ACCESS_KEY_ID=test",
