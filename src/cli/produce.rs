@@ -92,7 +92,7 @@ impl Produce {
         let topic = cluster.topic_to_write(&self.topic).await.map_err(|failure| self.explain(&failure))?;
         select_partitions(&topic, self.partition.as_slice())?;
         let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
-        // They only serve warnings, and the user may lack the permission to read them.
+        // The user may lack the permission to read them, and must still be able to write.
         let settings = cluster.settings(&self.topic).await.unwrap_or_default();
         // Only oncelog has this config, and it is what a user expects at the default address.
         if !settings.iter().any(|setting| setting.name == ISOLATION_CONFIG) {

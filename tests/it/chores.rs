@@ -90,18 +90,23 @@ fn a_shift_moves_one_partition_and_shows_what_it_skips() {
 }
 
 #[test]
-fn old_records_get_a_warning_or_new_timestamps() {
+fn an_expired_record_is_refused_unless_it_gets_a_new_timestamp() {
     let broker = TestBroker::start();
     told(&broker, "topic create kept --config cleanup.policy=compact");
+    told(&broker, "topic create stamped --config message.timestamp.type=LogAppendTime");
     let old = r#"{"key":"k","value":"old","ts":1000}"#;
-    for (line, is_warned) in
-        [("produce t --json", true), ("produce t --json --new-timestamps", false), ("produce kept --json", false)]
-    {
-        assert_eq!(notes(&broker, line, old).contains("--new-timestamps"), is_warned, "{line}");
-    }
-    assert_eq!(notes(&broker, "produce t --json", r#"{"value":"moon","ts":-14182940000}"#), "");
+    let second = format!("{{\"value\":\"fresh\"}}\n{old}");
+    let steps = [
+        ("produce t --json", old, 1, "give --new-timestamps"),
+        ("produce t --json --transactional-id x", &second, 1, "line 2: the record is so old"),
+        ("produce t --json --new-timestamps", old, 0, "wrote 1 record in topic t\n"),
+        ("produce kept --json", old, 0, "wrote 1 record in topic kept\n"),
+        ("produce stamped --json", old, 0, "wrote 1 record in topic stamped\n"),
+        ("produce t --json", r#"{"value":"moon","ts":-14182940000}"#, 0, "wrote 1 record in topic t\n"),
+    ];
+    play(&broker, &steps);
     let times = column(&json!(json_lines(&told(&broker, "consume t --json"))), "timestamp_unix_ms");
-    assert!(times[0] == 1_000 && times[1].as_i64() > Some(1 << 40) && times[2] == -14_182_940_000_i64, "{times}");
+    assert!(times[0].as_i64() > Some(1 << 40) && times[1] == -14_182_940_000_i64 && times[2].is_null(), "{times}");
     assert!(!notes(&broker, "produce t --json", "{value}").contains("kcat"));
 }
 

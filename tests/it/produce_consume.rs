@@ -39,8 +39,7 @@ pub(crate) fn finish(child: Child) -> (i32, String) {
     let said = output_of(child);
     let (text, other) = if said.status.success() { (said.stdout, said.stderr) } else { (said.stderr, said.stdout) };
     let other = String::from_utf8_lossy(&other);
-    let notes =
-        ["not all of these records are committed", "an open transaction hides", "--new-timestamps", "searching: "];
+    let notes = ["not all of these records are committed", "an open transaction hides", "searching: "];
     assert_eq!(other.lines().find(|line| !notes.iter().any(|note| line.contains(note))), None);
     (said.status.code().unwrap(), String::from_utf8(text).unwrap())
 }
@@ -132,7 +131,7 @@ fn a_failure_says_how_many_records_were_written() {
 
 #[test]
 fn json_is_copied_without_loss() {
-    let broker = TestBroker::start();
+    let broker = TestBroker::with(|config| config.topics.retention_ms = -1);
     let binary = json!({"base64": "/wA="});
     let twice = json!([{"name": "h", "value": "1"}, {"name": "h", "value": null}, {"name": "b", "value": binary}]);
     let rows = [

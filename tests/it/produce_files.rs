@@ -131,7 +131,7 @@ fn partitions_can_be_kept() {
 
 #[test]
 fn no_export_that_is_read_back_commits_an_open_or_aborted_record() {
-    let broker = TestBroker::start();
+    let broker = TestBroker::with(|config| config.topics.retention_ms = -1);
     let mut client = broker.connect();
     client.create_topic("t", 1);
     client.produce("t", 0, None, &Batch::plain(1));

@@ -32,7 +32,7 @@ pub(super) struct Format {
     /// Write each JSON record to the partition that it names
     #[arg(long, requires = "json", conflicts_with = "partition")]
     keep_partitions: bool,
-    /// Give each JSON record the current time, so that retention does not remove old records at once
+    /// Give each JSON record the current time; without this, one older than the topic's retention is refused
     #[arg(long, requires = "json")]
     new_timestamps: bool,
     /// Keep every byte of each line, including a carriage return or a byte order mark
@@ -142,13 +142,10 @@ impl Reader {
         self.schemas.encode(&mut record, decoded)?;
         record.timestamp_ms.take_if(|_| self.format.new_timestamps);
         // Retention takes a negative timestamp for none.
-        let is_expired =
-            |limit: &mut i64| record.timestamp_ms.is_some_and(|timestamp| (0..*limit).contains(&timestamp));
-        if self.target.expired_before_ms.take_if(is_expired).is_some() {
-            warn(
-                "the input has records that are older than the topic's retention.ms, so retention may remove them at its \
-                 next check; --new-timestamps gives them the current time",
-            );
+        let limit = self.target.expired_before_ms.unwrap_or(0);
+        if record.timestamp_ms.is_some_and(|timestamp| (0..limit).contains(&timestamp)) {
+            let remedy = "give --new-timestamps, or raise the topic's retention.ms first";
+            return Err(format!("the record is so old that retention could remove it at once: {remedy}"));
         }
         let headers = self.format.headers.iter();
         record.headers.extend(headers.map(|(name, value)| (name.clone().into(), Some(value.clone().into()))));

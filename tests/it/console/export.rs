@@ -21,7 +21,9 @@ pub(crate) fn export(broker: &TestBroker, query: &str) -> String {
 
 #[test]
 fn an_export_has_the_whole_view_and_is_read_back() {
-    let (broker, mut client) = with_topic(2);
+    let broker = TestBroker::with(|config| config.topics.retention_ms = -1);
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("t", 2), 0);
     let odd = vec![(Some(vec![0xff]), None), (Some(Vec::new()), Some(b"=1+1".to_vec()))];
     client.produce("t", 0, None, &Batch { records: odd, ..Batch::plain(1).headed("h", "v") });
     let owner = open(&mut client, "x", 1);

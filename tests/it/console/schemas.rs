@@ -66,7 +66,7 @@ fn with_values(url: Option<&str>, password: &str) -> TestBroker {
     let registry = url.map(|url| SchemaRegistry { url: url.to_owned(), user, password, ca_file: None });
     let broker = TestBroker::with(|config| config.console.registry = registry);
     let mut client = broker.connect();
-    client.create_topic("t", 1);
+    client.create_topic_with("t", 1, &[("retention.ms", "-1")]);
     let values =
         [&b"\0\0\0\0\x01\x02"[..], b"\0\0\0\0\x01", b"\0\0\0\0\x02x", b"\0\0\0\0\x03x", b"\0\0\0\0\x04x", b"plain"];
     client.produce(
