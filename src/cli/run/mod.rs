@@ -29,6 +29,8 @@ const VARIABLES: [&str; 5] =
 const NO_CLIENT: &str = "no client connected to the temporary broker, except perhaps oncelog's own commands. Have the \
     tests read its address from ONCELOG_CLIENT_BOOTSTRAP, name their own variable with --env, or give --port 9092 if \
     that port is in their source.";
+const NOTHING_PROBED: &str = "the run fails, because no group was probed, so it has shown nothing. Give \
+    --allow-untested if the tests send no offsets in a transaction.";
 const PASSED_ON: [c_int; 6] = [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
 // These exit codes are those of a shell.
 const NOT_EXECUTABLE: i32 = 126;
@@ -46,6 +48,9 @@ pub(crate) struct Run {
     /// With --chaos, leave this group alone; may be repeated
     #[arg(long = "exempt-group", value_name = "GROUP", requires = "chaos")]
     exempt_groups: Vec<String>,
+    /// With --chaos, pass even if no group was probed, as in tests that only produce
+    #[arg(long, requires = "chaos")]
+    allow_untested: bool,
     /// Fail if no client connects
     #[arg(long)]
     require_clients: bool,
@@ -153,6 +158,10 @@ impl Run {
             if let Ok(report) = ProbeReport::of(&running.broker).await {
                 report.lines().into_iter().for_each(warn);
                 has_failed |= report.failed;
+                if !self.allow_untested && !report.has_probed() {
+                    warn(NOTHING_PROBED);
+                    has_failed = true;
+                }
             } else {
                 warn("the probe has no verdicts, because the broker has stopped");
                 has_failed = true;

@@ -112,6 +112,12 @@ impl ProbeReport {
         Self { failed, is_complete, findings }
     }
 
+    /// Whether the probe has made any group abort.
+    pub fn has_probed(&self) -> bool {
+        use FindingKind::{Retried, Skipped, Stopped};
+        self.findings.iter().any(|found| matches!(found.kind, Retried | Skipped | Stopped))
+    }
+
     pub fn lines(&self) -> Vec<&str> {
         let mut lines: Vec<&str> = self.findings.iter().map(|found| found.message.as_str()).collect();
         if lines.is_empty() {
