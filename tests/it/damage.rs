@@ -12,7 +12,6 @@ use crate::backup::{said, text, well};
 use crate::broker::TestBroker;
 use crate::cluster::{self, evict, large};
 use crate::process::child::{eventually, output_of, page, series};
-use crate::process::copies::copy_dir;
 use crate::produce_consume::start;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::ReadCommitted;
@@ -163,9 +162,9 @@ fn a_broker_is_ready_after_a_repair_or_a_restore_only_if_that_has_worked() {
     for cure in ["--from", "--give-up", "restore"] {
         let mut broker = filled();
         let [linked, apart] = ["linked", "apart"].map(|name| broker.dir().path().join(name));
-        well(&["backup", text(&linked), "--admin", &broker.admin().to_string()]);
-        copy_dir(&linked, &apart);
-        // No read finds this, and the backup on the same disk shares it.
+        well(&["backup", text(&linked), "--link", "--admin", &broker.admin().to_string()]);
+        well(&["backup", text(&apart), "--admin", &broker.admin().to_string()]);
+        // No read finds this. Both backups are on the same disk, but only the linked one shares it.
         flip_last_byte(&segment(&broker, 1));
         broker.stop();
         let data = text(&broker.config().data_dir).to_owned();

@@ -14,7 +14,6 @@ use oncelog_test_support::dice::{Dice, repair_seeds};
 use crate::backup::{refused, said, text, well};
 use crate::broker::TestBroker;
 use crate::process::child::{eventually, page};
-use crate::process::copies::copy_dir;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation;
 use crate::raw::http::request;
@@ -69,10 +68,8 @@ fn committed(broker: &TestBroker) -> Records {
 
 /// Makes a backup that shares no file with the broker.
 fn back_up(broker: &TestBroker, name: &str) -> PathBuf {
-    let [linked, apart] = ["linked", name].map(|name| broker.dir().path().join(name));
-    well(&["backup", text(&linked), "--admin", &broker.admin().to_string()]);
-    copy_dir(&linked, &apart);
-    fs::remove_dir_all(linked).unwrap();
+    let apart = broker.dir().path().join(name);
+    well(&["backup", text(&apart), "--admin", &broker.admin().to_string()]);
     apart
 }
 
@@ -198,7 +195,7 @@ fn a_damaged_source_fails_the_backup_and_a_damaged_backup_replaces_nothing() {
     sound.stop();
     let (files, admin, target) = (logs(&broker), broker.admin().to_string(), broker.dir().path().join("backup"));
     let (first, last, data) = (&files[0], files.last().unwrap(), sound.config().data_dir.clone());
-    // A record of a linked segment, a base offset, a leader epoch, and the very last batch.
+    // A record of a closed segment, a base offset, a leader epoch, and the very last batch.
     for (path, bit, offsets) in [
         (first, 75 * 8, "offsets 0 to 1"),
         (first, 7 * 8 + 3, "offsets 0 to 1"),

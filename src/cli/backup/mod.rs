@@ -48,13 +48,14 @@ pub(crate) use manifest::differences;
 use manifest::{BackupFile, Manifest};
 pub(crate) use mark::{MarkRestored, mark_restored};
 pub(in crate::cli) use mark::{declared, effect_on_clients, mark};
-use partition::PartitionCopy;
+use partition::{PartitionCopy, Segments};
 pub(crate) use restore::{Restore, give_to_owner, restore};
 use target::BackupDir;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
 pub(crate) struct Backup {
     /// The directory to write the backup to; it must be empty or not exist
     #[arg(value_name = "TARGET")]
@@ -65,6 +66,9 @@ pub(crate) struct Backup {
     /// Keep the copy even if the broker's files are damaged
     #[arg(long)]
     pub even_damaged: bool,
+    /// Share closed segments with the broker instead of copying them, for a backup that you move elsewhere at once
+    #[arg(long)]
+    pub link: bool,
     #[command(flatten)]
     pub credentials: Credentials,
 }
@@ -75,7 +79,7 @@ pub(crate) type ReadAll<'a> = &'a dyn Fn(&Path) -> Result<Verified, String>;
 /// Copies the data directory of the broker at `admin`, verifies the copy and returns a summary to print. `data_dir` is
 /// tried if the broker's own path does not lead to its directory here. A failure leaves no backup.
 pub(crate) fn backup(
-    Backup { target, even_damaged, .. }: &Backup,
+    Backup { target, even_damaged, link, .. }: &Backup,
     admin: &AdminAccess,
     data_dir: Option<&Path>,
     read_all: ReadAll<'_>,
@@ -90,9 +94,10 @@ pub(crate) fn backup(
         Manifest::new(begun.release.clone(), begun.cluster_id.clone(), begun.moment_unix_ms, begun.partitions.len());
     manifest.files = copy_meta(&root, &backup_dir, &begun, &lease)?;
     manifest.files.append(&mut copy_kept(&root, &backup_dir, &lease)?);
+    let segments = if *link { Segments::Linked } else { Segments::copied(&root, backup_dir.root())? };
     let mut last_progress = clock.exact();
     for (done, files) in begun.partitions.iter().enumerate() {
-        let mut partition = PartitionCopy::new(&root, backup_dir.root(), files)?;
+        let mut partition = PartitionCopy::new(&root, backup_dir.root(), files, segments)?;
         partition.run(&|| lease.check_active())?;
         manifest.files.append(&mut partition.copied);
         if clock.exact().saturating_sub(last_progress) > PROGRESS_INTERVAL {
@@ -124,12 +129,12 @@ pub(crate) fn backup(
         print_progress(&format!("the backup is damaged, as the broker's files are:\n{damage}"));
     }
     let shared = manifest.files.iter().filter(|file| file.crc32c.is_none()).map(|file| file.bytes).sum();
+    let shared = format!(", {} of it shared with the broker's own files", size::decimal(shared));
     Ok(format!(
-        "{}: {totals} as of {}, {} of it shared with the broker's own files; made in {:.1} s, in which the broker \
-         paused for {:.1} ms\n",
+        "{}: {totals} as of {}{}; made in {:.1} s, in which the broker paused for {:.1} ms\n",
         target.display(),
         manifest.timestamp(),
-        size::decimal(shared),
+        if *link { shared.as_str() } else { "" },
         clock.exact().saturating_sub(began).as_secs_f64(),
         begun.pause_ms,
     ))

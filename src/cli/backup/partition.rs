@@ -4,6 +4,7 @@
 //! match, because recovery cannot do that.
 
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -19,7 +20,30 @@ use oncelog_store::os_disk::OsDisk;
 use super::copy::{CancelCheck, copy, read, write};
 use super::manifest::BackupFile;
 
+/// How segments get into the backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Segments {
+    /// A closed segment shares the broker's blocks where that is possible, and so shares their damage.
+    Linked,
+    CopiedElsewhere,
+    CopiedToBrokersDisk,
+}
+
+impl Segments {
+    pub(super) fn copied(root: &Path, target: &Path) -> Result<Self, String> {
+        let device =
+            |path: &Path| path.metadata().map(|it| it.dev()).map_err(|why| format!("{}: {why}", path.display()));
+        Ok(if device(root)? == device(target)? { Self::CopiedToBrokersDisk } else { Self::CopiedElsewhere })
+    }
+}
+
+/// Whether a copy of `bytes` leaves twice the space below which the broker refuses records by default.
+pub(super) fn leaves_room(bytes: u64, free_bytes: u64, capacity_bytes: u64) -> bool {
+    free_bytes >= bytes.saturating_add((capacity_bytes / 10).min(512 << 20))
+}
+
 pub(super) struct PartitionCopy<'a> {
+    segments: Segments,
     files: &'a PartitionFiles,
     from: Arc<OsDisk>,
     to: OsDisk,
@@ -28,7 +52,12 @@ pub(super) struct PartitionCopy<'a> {
 
 impl<'a> PartitionCopy<'a> {
     /// Finds the partition under `root`, even if a deletion has renamed it, and creates its directory under `target`.
-    pub(super) fn new(root: &Path, target: &Path, files: &'a PartitionFiles) -> Result<Self, String> {
+    pub(super) fn new(
+        root: &Path,
+        target: &Path,
+        files: &'a PartitionFiles,
+        segments: Segments,
+    ) -> Result<Self, String> {
         let dir = &files.dir;
         let topic =
             read_topic_id(&files.topic_id).ok_or_else(|| format!("{dir}: {} is not a topic id", files.topic_id))?;
@@ -39,7 +68,7 @@ impl<'a> PartitionCopy<'a> {
         });
         let from = from.map_err(|error| unreadable_message(dir, error.kind()))?;
         let to = OsDisk::new(&target.join(dir)).map_err(|error| format!("{dir} cannot be created: {error}"))?;
-        Ok(Self { files, from: Arc::new(from), to, copied: Vec::new() })
+        Ok(Self { segments, files, from: Arc::new(from), to, copied: Vec::new() })
     }
 
     /// Copies all files except producer snapshots that are newer than the backup point. Snapshots are read before the
@@ -71,10 +100,10 @@ impl<'a> PartitionCopy<'a> {
             self.copy_small(&file_name(base, FileKind::TimeIndex))?;
             self.copy_small(&file_name(base, FileKind::Gaps))?;
             let name = PathBuf::from(file_name(base, FileKind::Log));
-            if base < active {
+            if base < active && self.segments == Segments::Linked {
                 self.link_or_copy(&name, check_active)?
             } else {
-                self.copy_file(&name, Some(self.files.bytes), check_active)?
+                self.copy_file(&name, (base == active).then_some(self.files.bytes), check_active)?
             }
         }
         Ok(())
@@ -104,7 +133,7 @@ impl<'a> PartitionCopy<'a> {
         Ok(())
     }
 
-    /// The file of a closed segment is never written again, so a hard link or a reflink is as good as a copy.
+    /// The file of a closed segment is never written again, so a hard link or a reflink keeps its content.
     fn link_or_copy(&mut self, name: &Path, check_active: CancelCheck<'_>) -> Result<(), String> {
         let shared = self.from.link(name, &self.to, name).or_else(|_| self.from.reflink(name, &self.to, name));
         if shared.is_err() {
@@ -116,6 +145,13 @@ impl<'a> PartitionCopy<'a> {
     }
 
     fn copy_file(&mut self, name: &Path, bytes: Option<u64>, check_active: CancelCheck<'_>) -> Result<(), String> {
+        let has_room = || Ok(leaves_room(self.from.size(name)?, self.to.free_bytes()?, self.to.capacity_bytes()?));
+        if self.segments == Segments::CopiedToBrokersDisk
+            && !has_room().map_err(|error: io::Error| format!("{}/{}: {error}", self.files.dir, name.display()))?
+        {
+            let remedy = "name a directory on another disk, or give --link and move the backup there at once";
+            return Err(format!("the backup would fill the broker's disk, so none was made: {remedy}"));
+        }
         let copied = copy(&*self.from, &self.to, name, name, bytes, check_active)?;
         self.record(copied);
         Ok(())

@@ -129,3 +129,20 @@ fn the_packages_settings_are_named_only_if_they_exist() {
     assert!(!without.contains("--config"), "{without}");
     assert!(without.contains(std::env::current_dir().unwrap().join("data").to_str().unwrap()), "{without}");
 }
+
+#[test]
+fn a_copy_leaves_room_on_the_brokers_disk() {
+    for (bytes, free, capacity, fits) in [
+        (10, 20, 100, true),
+        (11, 20, 100, false),
+        (0, 9, 100, false),
+        (1, 513, 100_000, true),
+        (2, 513, 100_000, false),
+    ] {
+        assert_eq!(
+            super::partition::leaves_room(bytes << 20, free << 20, capacity << 20),
+            fits,
+            "{bytes} of {free} MiB"
+        );
+    }
+}
