@@ -87,10 +87,7 @@ impl Group {
         match self.subcommand.as_ref().unwrap_or(&GroupCommand::List) {
             GroupCommand::List => broker.with_cluster(async |cluster| self.list(cluster).await),
             GroupCommand::Show { name } => broker.with_cluster(async |cluster| self.show(cluster, name).await),
-            GroupCommand::Reset(reset) if reset.dry_run => {
-                broker.with_cluster(async |cluster| reset.run(cluster, as_json).await)
-            }
-            GroupCommand::Reset(reset) => broker.change(async |cluster| reset.run(cluster, as_json).await),
+            GroupCommand::Reset(reset) => reset.run(broker, as_json),
             GroupCommand::Settings { name } => broker.with_cluster(async |cluster| self.settings(cluster, name).await),
             GroupCommand::Set { name, changes } => broker.change(async |cluster| {
                 let said = changes.apply(cluster, Configured::Group, name, as_json).await?;

@@ -1,5 +1,7 @@
 //! `oncelog group reset`: resets a group's committed offsets.
 
+use std::io::{self, IsTerminal, Write};
+
 use super::names::GroupName;
 use clap::{Args, arg};
 use serde::Serialize;
@@ -11,14 +13,14 @@ use oncelog_config::units::duration_ms;
 use oncelog_engine::group::GroupType;
 use oncelog_engine::{SortedMap, SortedSet};
 
-use super::broker::{explain, offset_in_each, select_partitions};
+use super::broker::{BrokerArgs, explain, offset_in_each, select_partitions};
 use super::group::explain_with_absences;
 use super::table::{escape, json, or_dash, with_header};
 use super::{skipped, values};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-// Kafka's tool needs these two for what is the default here.
-#[command(arg = arg!(--execute).hide(true).conflicts_with("dry_run"))]
+#[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
+// Kafka's tool needs this for what is the default here.
 #[command(arg = arg!(--"all-topics").hide(true).conflicts_with("topics"))]
 pub(crate) struct Reset {
     #[command(flatten)]
@@ -31,6 +33,9 @@ pub(crate) struct Reset {
     /// Show what would change, and change nothing
     #[arg(long)]
     pub dry_run: bool,
+    /// Reset without asking, as a script must
+    #[arg(long, conflicts_with = "dry_run")]
+    pub execute: bool,
 }
 
 /// One `--topic` value. An empty `partitions` selects all partitions.
@@ -73,65 +78,129 @@ struct Row {
     to: i64,
 }
 
+/// What a reset would do.
+struct Plan {
+    is_active: bool,
+    is_share: bool,
+    committed: Offsets,
+    targets: Offsets,
+    /// The records that the group would skip, in words.
+    skipped: String,
+}
+
+type Offsets = SortedMap<PartitionName, i64>;
+
+impl Plan {
+    fn rows(&self) -> Vec<Row> {
+        let row = |(part, to): (&PartitionName, &i64)| {
+            let from = self.committed.get(part).copied();
+            Row { topic: part.topic.to_string(), partition: part.index, from, to: *to }
+        };
+        self.targets.iter().map(row).collect()
+    }
+
+    fn text(&self) -> String {
+        let cells = |row: &Row| {
+            vec![format!("{}-{}", escape(&row.topic), row.partition), or_dash(row.from), row.to.to_string()]
+        };
+        with_header(&["PARTITION", "FROM", "TO"], self.rows().iter().map(cells)) + &self.skipped
+    }
+}
+
+/// Shows the plan on standard error, and fails unless somebody at a terminal agrees to it.
+fn confirm(plan: &Plan) -> Result<(), String> {
+    let failed = |error: io::Error| format!("nothing is changed, because the question has failed: {error}");
+    write!(io::stderr(), "{}", plan.text()).map_err(failed)?;
+    if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+        return Err(
+            "nothing is changed: give --execute to reset these offsets, or --dry-run to only show them".to_owned()
+        );
+    }
+    write!(io::stderr(), "Reset these offsets? [y/N] ").map_err(failed)?;
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer).map_err(failed)?;
+    let agrees = ["y", "yes"].contains(&answer.trim().to_lowercase().as_str());
+    if agrees { Ok(()) } else { Err("nothing is changed".to_owned()) }
+}
+
 impl Reset {
-    /// Commits the new offsets, unless this is a dry run, and returns the output.
-    pub(super) async fn run(&self, cluster: &mut Cluster, as_json: bool) -> Result<String, String> {
-        let wrong = |failure: ClientError| explain("group", &self.name, &failure);
+    /// Runs the command and returns its output. The question is asked between two connections, so no timeout runs meanwhile.
+    pub(super) fn run(&self, broker: &BrokerArgs, as_json: bool) -> Result<String, String> {
+        if !self.dry_run {
+            broker.servers.announce();
+        }
+        let plan = broker.with_cluster(async |cluster| self.plan(cluster, as_json).await)?;
+        let is_asked = !self.dry_run && !self.execute;
+        if is_asked {
+            confirm(&plan)?;
+        }
+        if !self.dry_run {
+            broker.with_cluster(async |cluster| self.apply(cluster, &plan).await)?;
+        }
+        let end = match (self.dry_run, plan.is_active) {
+            (false, _) => "the offsets are reset",
+            (true, false) => "nothing is changed: this is a dry run",
+            (true, true) => "nothing is changed: this is a dry run, and the group is active: stop its members first",
+        };
+        let shown = if is_asked { String::new() } else { plan.text() };
+        if as_json { json(&plan.rows()) } else { Ok(format!("{shown}{end}\n")) }
+    }
+
+    async fn plan(&self, cluster: &mut Cluster, as_json: bool) -> Result<Plan, String> {
         let (is_active, is_share) = match cluster.group(&self.name).await {
             Ok(group) => (!group.members.is_empty(), group.kind == GroupType::Share),
             // A group may be given its first offsets before it has ever had a member.
             Err(failure) if failure.code() == Some(GROUP_ID_NOT_FOUND) && !self.topics.is_empty() => (false, false),
-            Err(failure) => return Err(wrong(failure)),
+            Err(failure) => return Err(self.explain(&failure)),
         };
         if is_active && !self.dry_run {
             let refusal = ClientError::Refused { what: "OffsetCommit", code: NON_EMPTY_GROUP };
             return Err(explain_with_absences(cluster, &self.name, &refusal).await);
         }
-        let committed = if is_share {
-            let starts = cluster.start_offsets(&self.name).await.map_err(wrong)?;
-            starts.into_iter().map(|(part, start)| (part, start.offset)).collect()
-        } else {
-            cluster.all_committed(&self.name).await.map_err(wrong)?
-        };
+        let committed = self.committed(cluster, is_share).await?;
         let parts = self.chosen(cluster, &committed).await?;
         let targets = self.target.offsets(cluster, &parts, &committed).await?;
-        let row = |(part, to): (&PartitionName, &i64)| {
-            let from = committed.get(part).copied();
-            Row { topic: part.topic.to_string(), partition: part.index, from, to: *to }
-        };
-        let rows: Vec<Row> = targets.iter().map(row).collect();
-        match (self.dry_run, is_share) {
-            (true, _) => {}
-            (false, true) => cluster.set_start_offsets(&self.name, &targets).await.map_err(wrong)?,
-            (false, false) => cluster.reset(&self.name, &targets).await.map_err(wrong)?,
+        let mut skipped = String::new();
+        if !as_json {
+            let starts = cluster.readable_offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::Start).await;
+            let starts = starts.unwrap_or_default();
+            let passed = targets
+                .iter()
+                .filter_map(|(part, to)| Some((part, *committed.get(part)?.max(starts.get(part).unwrap_or(&0))..*to)));
+            let passed: Vec<_> = passed.filter(|(_, range)| !range.is_empty()).collect();
+            skipped = skipped::describe(cluster, &passed).await;
         }
-        if as_json {
-            return json(&rows);
+        Ok(Plan { is_active, is_share, committed, targets, skipped })
+    }
+
+    async fn apply(&self, cluster: &mut Cluster, plan: &Plan) -> Result<(), String> {
+        let Plan { is_share, committed, targets, .. } = plan;
+        let before = self.committed(cluster, *is_share).await?;
+        if targets.keys().any(|part| before.get(part) != committed.get(part)) {
+            return Err("nothing is changed, because the group's offsets have moved meanwhile".to_owned());
         }
-        let cells = |row: &Row| {
-            vec![format!("{}-{}", escape(&row.topic), row.partition), or_dash(row.from), row.to.to_string()]
+        let applied = if *is_share {
+            cluster.set_start_offsets(&self.name, targets).await
+        } else {
+            cluster.reset(&self.name, targets).await
         };
-        let starts =
-            cluster.readable_offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::Start).await.unwrap_or_default();
-        let passed = targets
-            .iter()
-            .filter_map(|(part, to)| Some((part, *committed.get(part)?.max(starts.get(part).unwrap_or(&0))..*to)));
-        let passed: Vec<_> = passed.filter(|(_, range)| !range.is_empty()).collect();
-        let skipped = skipped::describe(cluster, &passed).await;
-        let end = match (self.dry_run, is_active) {
-            (false, _) => "the offsets are reset",
-            (true, false) => "nothing is changed: this is a dry run",
-            (true, true) => "nothing is changed: this is a dry run, and the group is active: stop its members first",
-        };
-        Ok(format!("{}{skipped}{end}\n", with_header(&["PARTITION", "FROM", "TO"], rows.iter().map(cells))))
+        applied.map_err(|failure| self.explain(&failure))
+    }
+
+    async fn committed(&self, cluster: &mut Cluster, is_share: bool) -> Result<Offsets, String> {
+        if is_share {
+            let starts = cluster.start_offsets(&self.name).await.map_err(|failure| self.explain(&failure))?;
+            return Ok(starts.into_iter().map(|(part, start)| (part, start.offset)).collect());
+        }
+        cluster.all_committed(&self.name).await.map_err(|failure| self.explain(&failure))
+    }
+
+    fn explain(&self, failure: &ClientError) -> String {
+        explain("group", &self.name, failure)
     }
 
     /// Returns the selected partitions. Fails if `--topic` names one that does not exist.
-    async fn chosen(
-        &self,
-        cluster: &mut Cluster,
-        committed: &SortedMap<PartitionName, i64>,
-    ) -> Result<Vec<PartitionName>, String> {
+    async fn chosen(&self, cluster: &mut Cluster, committed: &Offsets) -> Result<Vec<PartitionName>, String> {
         if self.topics.is_empty() {
             let found = cluster.topics().await.map_err(|failure| failure.to_string())?;
             let found: Vec<PartitionName> =
@@ -154,8 +223,8 @@ impl ResetPosition {
         &self,
         cluster: &mut Cluster,
         parts: &[PartitionName],
-        committed: &SortedMap<PartitionName, i64>,
-    ) -> Result<SortedMap<PartitionName, i64>, String> {
+        committed: &Offsets,
+    ) -> Result<Offsets, String> {
         let all = Isolation::ReadUncommitted;
         let starts = cluster.offsets(parts, all, OffsetSpec::Start).await.map_err(|failure| failure.to_string())?;
         let ends = cluster.offsets(parts, all, OffsetSpec::End).await.map_err(|failure| failure.to_string())?;

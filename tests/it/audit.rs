@@ -141,7 +141,7 @@ fn a_reset_is_logged_while_our_own_consumer_reads() {
         consume.args(["consume", "t", "-f", "--bootstrap", &address]).stdout(Stdio::piped()).spawn().unwrap();
     let mut output = consumer.stdout.take().unwrap();
     output.read_exact(&mut [0]).unwrap();
-    let reset = said(&["group", "reset", "g", "--to-latest", "--bootstrap", &address]);
+    let reset = said(&["group", "reset", "g", "--to-latest", "--execute", "--bootstrap", &address]);
     consumer.kill().and_then(|()| consumer.wait()).unwrap();
     let lines = new_lines(&server.log(), &mut 0);
     assert!(lines.last().unwrap().contains("from 0 to 1"), "{reset:?}: {lines:?}");

@@ -1,5 +1,8 @@
 //! Finds records and acts on them, with the commands and the console's routes.
 
+use std::io::Write;
+use std::process::{Command, Stdio};
+
 use serde_json::json;
 
 use crate::broker::TestBroker;
@@ -80,13 +83,43 @@ fn a_shift_moves_one_partition_and_shows_what_it_skips() {
     let shown = told(&broker, "group reset g --to-latest --dry-run");
     assert!(shown.contains("and up to 5 more in t-0") && !shown.contains("aborted"), "{shown}");
     assert_eq!(
-        told(&broker, "group reset g --topic t:0 --shift-by 1"),
+        told(&broker, "group reset g --topic t:0 --shift-by 1 --execute"),
         "PARTITION  FROM  TO\nt-0        1     2\n\nthe group skips these records:\n\
          PARTITION  OFFSET  KEY  VALUE\nt-0        1       b    poison\n\nthe offsets are reset\n"
     );
-    assert!(told(&broker, "group reset g --topic t:0 --shift-by 1").contains("its next record is at offset 4"));
-    assert_eq!(column(&told_json(&broker, "group reset g --shift-by -9"), "to"), json!([0, 0]));
-    assert_eq!(column(&told_json(&broker, "group reset g --shift-by 99"), "to"), json!([13, 0]));
+    assert!(
+        told(&broker, "group reset g --topic t:0 --shift-by 1 --execute").contains("its next record is at offset 4")
+    );
+    assert_eq!(column(&told_json(&broker, "group reset g --shift-by -9 --execute"), "to"), json!([0, 0]));
+    assert_eq!(column(&told_json(&broker, "group reset g --shift-by 99 --execute"), "to"), json!([13, 0]));
+}
+
+/// `script` gives the command a terminal.
+#[test]
+fn a_reset_needs_execute_or_a_yes_on_a_terminal() {
+    let broker = TestBroker::start();
+    assert_eq!(notes(&broker, "produce t", "a\nb\n"), "");
+    let mut client = broker.connect();
+    let line = "group reset --group g --all-topics --to-latest";
+    for (answer, offset) in [(None, 0), (Some("\n"), 0), (Some("no\n"), 0), (Some("y\n"), 2), (Some(" Yes \n"), 2)] {
+        assert_eq!(client.offset_commit("g", &Member::default(), "t", 0, 0), 0);
+        let (output, advice) = match answer {
+            None => (output_of(start(&broker, line, "y\n")), "give --execute"),
+            Some(answer) => {
+                let line = format!("{} {line} --bootstrap {}", env!("CARGO_BIN_EXE_oncelog"), broker.address());
+                let mut script = Command::new("script");
+                script.args(["-qec", &line, "/dev/null"]).stdin(Stdio::piped()).stdout(Stdio::piped());
+                let mut child = script.spawn().unwrap();
+                let mut keyboard = child.stdin.take().unwrap();
+                keyboard.write_all(answer.as_bytes()).unwrap();
+                (output_of(child), "Reset these offsets?")
+            }
+        };
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(said.contains("the group skips these records") && said.contains(advice), "{said}");
+        let after = (output.status.success(), client.offset_fetch("g", "t", 0, true).1);
+        assert_eq!(after, (offset > 0, offset), "{answer:?}: {said}");
+    }
 }
 
 #[test]

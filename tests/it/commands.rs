@@ -216,7 +216,7 @@ fn groups_go_on_from_elsewhere() {
         ("--by-duration PT1M", [8, 2]),
         ("--by-duration 5000w", [1, 0]),
     ] {
-        told(&broker, &format!("group reset g {target}"));
+        told(&broker, &format!("group reset g {target} --execute"));
         let found = [0, 1].map(|part| client.offset_fetch("g", "t", part, true));
         assert_eq!(found, offsets.map(|offset| (0, offset)), "{target}");
     }
@@ -234,7 +234,7 @@ fn groups_go_on_from_elsewhere() {
     assert!(told(&broker, "group reset g --to-latest --dry-run").contains("the group is active"));
     assert_eq!(client.leave("g", &member), 0);
     assert_eq!(client.offset_fetch("g", "t", 0, true), (0, 1), "what was refused has changed nothing");
-    told(&broker, "group reset new --to-earliest --topic t:1");
+    told(&broker, "group reset new --to-earliest --topic t:1 --execute");
     assert_eq!(client.offset_fetch("new", "t", 1, true), (0, 0));
 }
 

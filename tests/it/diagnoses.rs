@@ -172,7 +172,7 @@ fn a_static_member_that_is_away_is_named_and_can_be_removed() {
             refused(&scene.broker, "group remove-member g pod-1", &["no static member \"pod-1\""]);
             told(&scene.broker, "group remove-member g pod-0");
         }
-        told(&scene.broker, "group reset g --topic t --to-earliest");
+        told(&scene.broker, "group reset g --topic t --to-earliest --execute");
         scene.check("stopped", &[]);
     }
 }
@@ -228,7 +228,7 @@ fn a_former_topic_a_reset_and_the_aborts_for_another_group_are_no_causes() {
     scene.check("well", &["t-0, t-1, to which no member subscribes any more"]);
     scene.client.leave("g", &member);
 
-    told(&scene.broker, "group reset g --topic t --to-offset 2");
+    told(&scene.broker, "group reset g --topic t --to-offset 2 --execute");
     let member = scene.join(&[0, 1]);
     scene.check("unknown", &[]);
     scene.commit(&member, &[(0, 2), (1, 2)]);

@@ -237,7 +237,7 @@ fn offsets_that_are_done_and_deleted_count_once_in_the_lag_and_a_command_resets_
     assert_eq!(told_json(&broker, "group show g")["offsets"][0]["lag"], 2);
     broker.crash();
     broker.start_again(|_| {});
-    told(&broker, "group reset g --to-latest");
+    told(&broker, "group reset g --to-latest --execute");
     await_start(&broker, 6);
 }
 

@@ -116,7 +116,7 @@ fn commands_take_a_position_inside_the_gap() {
     stage.lose_disk(&GAP);
     let mut client = stage.start();
     assert_eq!(told(&stage.broker, "consume debits --from 15"), "");
-    told(&stage.broker, "group reset sink -t debits --to-offset 15");
+    told(&stage.broker, "group reset sink -t debits --to-offset 15 --execute");
     assert_eq!(client.offset_fetch("sink", "debits", 0, false), (0, 15));
 }
 
