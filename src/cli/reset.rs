@@ -184,7 +184,15 @@ impl Reset {
         } else {
             cluster.reset(&self.name, targets).await
         };
-        applied.map_err(|failure| self.explain(&failure))
+        applied.map_err(|failure| self.explain(&failure))?;
+        // With groups.offsets_skip_markers, the broker steps over a marker on which a reset has landed.
+        let after = self.committed(cluster, *is_share).await?;
+        let mut back = targets.iter().filter(|(part, to)| committed.get(*part) > Some(*to)).peekable();
+        if back.peek().is_some() && back.all(|(part, _)| after.get(part) >= committed.get(part)) {
+            let cause = "only transaction markers follow the new offsets, and the broker steps over them";
+            return Err(format!("the group reads nothing again, because {cause}: go further back"));
+        }
+        Ok(())
     }
 
     async fn committed(&self, cluster: &mut Cluster, is_share: bool) -> Result<Offsets, String> {

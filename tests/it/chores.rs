@@ -94,6 +94,16 @@ fn a_shift_moves_one_partition_and_shows_what_it_skips() {
     assert_eq!(column(&told_json(&broker, "group reset g --shift-by 99 --execute"), "to"), json!([13, 0]));
 }
 
+#[test]
+fn a_shift_that_only_reaches_a_skipped_marker_fails() {
+    let broker = TestBroker::with(|config| config.groups.offsets_skip_markers = true);
+    assert_eq!(notes(&broker, "produce t --transactional-id x", "a\nb\n"), "");
+    assert_eq!(broker.connect().offset_commit("g", &Member::default(), "t", 0, 2), 0);
+    refused(&broker, "group reset g --shift-by -1 --execute", &["reads nothing again", "go further back"]);
+    told(&broker, "group reset g --shift-by -2 --execute");
+    assert_eq!(broker.connect().offset_fetch("g", "t", 0, true), (0, 1));
+}
+
 /// `script` gives the command a terminal.
 #[test]
 fn a_reset_needs_execute_or_a_yes_on_a_terminal() {
