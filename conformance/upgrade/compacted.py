@@ -1,13 +1,9 @@
-"""A compacted topic that one broker version compacts and the other reads and extends."""
+"""A compacted topic that an earlier release writes, and this one reads and extends."""
 
 from __future__ import annotations
 
-import contextlib
-import pathlib
-
 from checks import until
-from clients import PARTITIONS, TIMEOUT_S, consumer, expect, owner, read, settings
-from confluent_kafka import KafkaException, TopicPartition
+from clients import PARTITIONS, TIMEOUT_S, expect, owner, read, settings
 from confluent_kafka.admin import AdminClient, NewTopic
 
 TOPIC = "table"
@@ -25,8 +21,8 @@ CONFIG = {
 class Table:
     """The latest committed value of each key in partition 0."""
 
-    def __init__(self, address: str, data: pathlib.Path) -> None:
-        self.address, self.folder = address, data / f"{TOPIC}-0"
+    def __init__(self, address: str) -> None:
+        self.address = address
         self.values: dict[str, bytes] = {}
         self.written = 0
         admin = AdminClient(settings(address))
@@ -55,20 +51,3 @@ class Table:
     def wait_until_compacted(self) -> None:
         until("compaction", lambda: len(read(self.address, TOPIC, "read_uncommitted")[0]) == len(self.values), TIMEOUT_S)
         self.check()
-
-    def touch(self) -> None:
-        """Makes the broker open the partition, whether or not it can serve it."""
-        with consumer(self.address, "reader") as reader, contextlib.suppress(KafkaException):
-            reader.get_watermark_offsets(TopicPartition(TOPIC, 0), 5)
-
-    def segments(self) -> dict[int, bytes]:
-        return {int(path.stem): path.read_bytes() for path in sorted(self.folder.glob("*.log"))}
-
-    def interrupt_swap(self, before: dict[int, bytes]) -> None:
-        """Puts back the segments that were merged into the first, as a crash just after the commit point leaves them."""
-        first, end = list(self.segments())[:2]
-        merged = [base for base in before if first < base < end]
-        expect("segments were merged", bool(merged), True)
-        for base in merged:
-            (self.folder / f"{base:020}.log").write_bytes(before[base])
-        (self.folder / f"{first:020}-{end:020}.swap").touch()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import functools
 import pathlib
 import shlex
 import shutil
@@ -10,7 +11,7 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 
 import launch
@@ -41,11 +42,6 @@ def is_first_release(program: pathlib.Path) -> bool:
     return "storage.journal_bytes" not in command(program, "config")
 
 
-def has_format_3(program: pathlib.Path) -> bool:
-    """That format came with cluster mode."""
-    return "cluster.database" in command(program, "config")
-
-
 def restore_as_final(program: pathlib.Path, backup: pathlib.Path, data: pathlib.Path) -> None:
     """The releases without the flag never fence."""
     flags = ["--final"] if "--final" in command(program, "restore", "--help") else []
@@ -53,7 +49,7 @@ def restore_as_final(program: pathlib.Path, backup: pathlib.Path, data: pathlib.
 
 
 class UpgradedBroker(launch.Broker):
-    """One data directory and one address, which the releases take turns to serve."""
+    """One data directory and one address, which an earlier release and then this one serve."""
 
     def __init__(self, folder: pathlib.Path) -> None:
         # The first release would refuse the cleaner's setting under its own name, and ignores Kafka's.
@@ -129,44 +125,34 @@ class Run:
         self.seen = busy
         print(f"pass {what}: {sum(writer.answered.value for writer in self.writers)} transactions so far", flush=True)
 
-    def round(self, old: pathlib.Path, new: pathlib.Path) -> None:
+    def after_kill(self, old: pathlib.Path, new: pathlib.Path) -> None:
         self.stop_under_load(signal.SIGKILL)
         self.opens_whole(new, "old killed, new opens")
-        self.stop_under_load(signal.SIGKILL)
-        if has_format_3(old):
-            self.opens_whole(old, "new killed, old opens")
-            self.stop_under_load(signal.SIGKILL)
-        else:
-            print(f"pass new killed, old refuses: {self.broker.refuses(old)}", flush=True)
-        self.opens_whole(new, "new opens after that")
-        self.stop_under_load(signal.SIGTERM)
-        self.opens_whole(old, "new stopped, old opens")
-        self.stop_under_load(signal.SIGTERM)
-        self.opens_whole(new, "old stopped, new opens")
-        self.stop_under_load(signal.SIGKILL)
-        self.broker.opens(new)
-        self.broker.shut_down()
-        self.opens_whole(old, "new killed, started and stopped at once, old opens")
+        for how in (signal.SIGKILL, signal.SIGTERM):
+            self.stop_under_load(how)
+            print(f"pass new ends by {how.name}, old refuses: {self.broker.refuses(old)}", flush=True)
+            self.opens_whole(new, "new opens after that")
 
     def restart(self, program: pathlib.Path) -> None:
         self.broker.shut_down()
         self.broker.opens(program)
 
-    def backup(self, maker: pathlib.Path, restorer: pathlib.Path, what: str) -> None:
-        """Begins while `maker` runs. The writers end first, so the backup must have all that they were told."""
-        self.start_load()
-        self.end_writers()
+    def backups(self, old: pathlib.Path, new: pathlib.Path) -> None:
+        """The writers end first, so each backup must have all that they were told."""
         backup = self.broker.folder / "backup"
-        command(maker, "backup", backup, "--admin", self.broker.admin_address)
-        self.broker.kill()
-        shutil.rmtree(self.broker.data)
-        command(restorer, "verify", backup)
-        restore_as_final(restorer, backup, self.broker.data)
-        self.opens_whole(restorer, what)
-        shutil.rmtree(backup)
+        for restorer, what in ((old, "old backs up, new starts, old restores"), (new, "old backs up, new restores")):
+            self.start_load()
+            self.end_writers()
+            command(old, "backup", backup, "--admin", self.broker.admin_address)
+            self.restart(new)
+            self.broker.kill()
+            shutil.rmtree(self.broker.data)
+            command(restorer, "verify", backup)
+            restore_as_final(restorer, backup, self.broker.data)
+            self.opens_whole(restorer, what)
+            shutil.rmtree(backup)
 
     def through_cluster(self, old: pathlib.Path, new: pathlib.Path, servers: dict[str, str]) -> None:
-        """Begins and ends while the old broker runs."""
         broker, single, backup = self.broker, self.broker.environment, self.broker.folder / "backup"
         cluster = {**single, **servers, "ONCELOG_DATA_DIR": str(broker.folder / "scratch")}
         if not is_first_release(old):
@@ -181,14 +167,12 @@ class Run:
         self.stop_under_load(signal.SIGKILL)
         shutil.rmtree(broker.data)
         command(new, "cluster", "export", backup, environment=cluster)
-        restorer = new if is_first_release(old) else old
-        restore_as_final(restorer, backup, broker.data)
+        restore_as_final(new, backup, broker.data)
         broker.environment = single
-        self.opens_whole(old, "leader killed, exported, old opens")
-        shutil.rmtree(backup)
+        self.opens_whole(new, "leader killed, exported, new opens")
 
     def gaps(self, old: pathlib.Path, new: pathlib.Path) -> None:
-        """Each release leaves a gap in a topic without transactions. Begins and ends while the old broker runs."""
+        """Each release leaves a gap in a topic without transactions."""
 
         def end() -> int:
             consumer = Consumer(settings(self.address) | {"group.id": "ends"})
@@ -200,72 +184,48 @@ class Run:
             command(new, "produce", PLAIN, "--bootstrap", self.address, text=value)
 
         command(new, "topic", "create", PLAIN, "--partitions", "1", "--bootstrap", self.address)
-        for maker, value, ends in ((old, "first", (102, 102)), (new, "second", (103, 204))):
+        for maker, value, expected in ((old, "first", 102), (new, "second", 103)):
             write(value)
             self.broker.shut_down()
             command(maker, "mark-restored", self.broker.data, "--gap", "100")
             self.broker.opens(maker)
-            for reader, expected in zip((new, old), ends, strict=True):
-                self.restart(reader)
-                expect(f"the end that {reader} gives after the {value} gap", end(), expected)
+            self.restart(new)
+            expect(f"the end after the {value} gap", end(), expected)
         write("third")
-        for reader in (new, old):
-            self.restart(reader)
-            values = command(new, "consume", PLAIN, "--bootstrap", self.address).split()
-            expect(f"the records that {reader} gives", (values, end()), (["first", "second", "third"], 205))
-        print("pass each release reads across the gaps of both", flush=True)
+        values = command(new, "consume", PLAIN, "--bootstrap", self.address).split()
+        expect("the records", (values, end()), (["first", "second", "third"], 205))
+        print("pass new reads across the gaps of both", flush=True)
 
-    def compaction(self, old: pathlib.Path, new: pathlib.Path) -> None:
-        """Begins while the old broker runs."""
-        table = Table(self.address, self.broker.data)
+    def after_stop(self, old: pathlib.Path, new: pathlib.Path) -> None:
+        table = Table(self.address)
         table.write()
-        self.restart(new)
-        table.wait_until_compacted()
-        self.restart(old)
-        table.check()
-        table.write()
-        table.check()
-        print("pass new compacted, old reads and appends", flush=True)
-        if is_first_release(old):
-            self.interrupted_swap(table, old, new)
-            return
-        table.wait_until_compacted()
-        self.restart(new)
-        table.check()
-        table.write()
-        table.wait_until_compacted()
-        print("pass old compacted, new reads, appends and compacts", flush=True)
-
-    def interrupted_swap(self, table: Table, old: pathlib.Path, new: pathlib.Path) -> None:
-        before = table.segments()
-        self.restart(new)
-        table.wait_until_compacted()
-        self.broker.shut_down()
-        table.interrupt_swap(before)
-        interrupted = table.segments()
-        self.broker.use(old)
-        self.broker.try_start()
-        table.touch()
-        until("a report of damage", lambda: "partition damaged" in self.broker.output(), TIMEOUT_S)
-        expect("the old broker left the segments alone", table.segments() == interrupted, True)
-        self.restart(new)
-        table.check()
-        print("pass swap interrupted, old reports damage, new opens", flush=True)
-
-    def play(self, old: pathlib.Path, new: pathlib.Path, rounds: int, servers: dict[str, str]) -> None:
-        self.broker.opens(old)
-        self.create_topics()
-        for _ in range(rounds):
-            self.round(old, new)
         if not is_first_release(old):
-            self.backup(old, new, "old backs up, new restores")
-            self.backup(new, old, "new backs up, old restores")
-        self.through_cluster(old, new, servers)
-        if command(old, "--version").split()[1] == "0.4.0":
-            self.gaps(old, new)
-        self.compaction(old, new)
-        self.broker.shut_down()
-        print(f"pass new verifies: {command(new, 'verify', self.broker.data).splitlines()[-1]}", flush=True)
+            table.wait_until_compacted()
+        self.stop_under_load(signal.SIGTERM)
+        self.opens_whole(new, "old stopped, new opens")
+        table.check()
+        table.write()
+        table.wait_until_compacted()
+        print("pass new reads, appends to and compacts the old one's compacted topic", flush=True)
+
+
+def play(leg: Callable[[Run, pathlib.Path, pathlib.Path], None], old: pathlib.Path, new: pathlib.Path) -> bool:
+    """Each leg begins with a new directory that the old broker serves, because none can go back to it."""
+    broker = UpgradedBroker(pathlib.Path(tempfile.mkdtemp(prefix="upgrade.")))
+    try:
+        broker.opens(old)
+        run = Run(broker)
+        run.create_topics()
+        leg(run, old, new)
+        broker.shut_down()
+        command(new, "verify", broker.data)
+    except (CheckFailed, KafkaException, OSError, subprocess.SubprocessError) as error:
+        print(f"upgrade FAILED: {error}; kept: {broker.folder}")
+        return False
+    finally:
+        broker.end()
+    shutil.rmtree(broker.folder)
+    return True
 
 
 def variables_in(script: pathlib.Path) -> dict[str, str]:
@@ -283,16 +243,16 @@ def main() -> int:
     if given.rounds < 1:
         words.error("--rounds must be at least 1")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    broker = UpgradedBroker(pathlib.Path(tempfile.mkdtemp(prefix="upgrade.")))
-    print(f"from {given.old}", flush=True)
-    try:
-        Run(broker).play(given.old.resolve(), given.new.resolve(), given.rounds, variables_in(given.servers))
-    except (CheckFailed, KafkaException, OSError, subprocess.SubprocessError) as error:
-        print(f"upgrade FAILED: {error}; kept: {broker.folder}")
+    old, new = given.old.resolve(), given.new.resolve()
+    print(f"from {old}", flush=True)
+    legs: list[Callable[[Run, pathlib.Path, pathlib.Path], None]] = [Run.after_kill, Run.after_stop] * given.rounds
+    legs.append(functools.partial(Run.through_cluster, servers=variables_in(given.servers)))
+    if not is_first_release(old):
+        legs.append(Run.backups)
+    if command(old, "--version").split()[1] == "0.4.0":
+        legs.append(Run.gaps)
+    if not all(play(leg, old, new) for leg in legs):
         return 1
-    finally:
-        broker.end()
-    shutil.rmtree(broker.folder)
     print(f"upgrade passed: rounds {given.rounds}")
     return 0
 

@@ -48,7 +48,7 @@ pub use journal::chain::REPAIR_MS;
 pub use journal::disk::ClusterDisk;
 pub use journal::evidence::{BEHIND, Behind, Evidence};
 pub use journal::follower::{Claimed, Follower, JoinError, Polled};
-pub use journal::format::{FORMAT, FileNumber, Retained};
+pub use journal::format::{FORMAT, FileNumber, Retained, outdated_format};
 pub use journal::rows::ClusterRows;
 pub use journal::writer::{DEPOSED, Writer};
 pub use restore::adopt::{Adopted, Adoption, adopt};

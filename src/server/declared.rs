@@ -7,7 +7,7 @@ use oncelog_engine::catalog::{
 };
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::broker::declared::{invalid_topic, topic_spec};
-use oncelog_runtime::cluster::KnownMembers;
+use oncelog_runtime::cluster::{KnownMembers, Leadership};
 
 use super::settings::defaults;
 use super::{StartError, declared_access};
@@ -44,6 +44,9 @@ pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), Star
         }
         None => Err(StartError(why)),
     };
+    if let Some(warning) = broker.leadership().and_then(Leadership::outdated_format) {
+        tracing::warn!("{warning}");
+    }
     declare_topics(broker, &config.create_topics).await.or_else(|error| skip("create_topics", error))?;
     declared_access::declare(broker, config).await.or_else(|error| skip("all declared users and ACLs", error))?;
     broker.limit_state(config.memory.state_bytes).await.map_err(failed)

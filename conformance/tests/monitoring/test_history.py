@@ -1,9 +1,10 @@
 """What applications and their operators get from the topic `__transactions`.
 
-The test of the downgrade builds 0.5.0 from the git history.
+The test of the upgrade builds 0.5.0 from the git history.
 """
 
 import random
+import shutil
 import subprocess
 
 import pytest
@@ -116,38 +117,19 @@ def test_a_subscription_to_all_topics_leaves_the_history_alone(broker, program, 
     consumer.close()
 
 
-def test_the_last_release_opens_a_directory_with_waiting_entries(broker, program):
+def test_the_first_start_after_a_release_without_history_begins_one(broker, program):
     [release] = shell('. "$0/lib/releases.sh"; earlier_release f6c8fa7d')
-    create_topics(program, broker.address)
     draw = random.Random(1)
-    names = []
-
-    def commit():
-        names.append(f"transfer-{len(names)}")
-        transfer(producer_for(broker.address, names[-1]), names[-1], draw)
-
-    def restart_as(next_program):
-        broker.kill()
+    broker.kill()
+    shutil.rmtree(broker.data)
+    for name, next_program in (("before", release), ("after", program)):
         broker.program = [next_program]
         broker.start()
-
-    def downgrade_with_a_waiting_entry():
-        """The kill races with the history's writer, which mostly loses."""
-        restart_as(program)
-        commit()
-        restart_as(release)
-        return f'"{names[-1]}"' not in output(release, "consume", HISTORY, "--bootstrap", broker.address)
-
-    commit()
-    until("the history has an entry", lambda: oncelog(program, "consume", HISTORY, "-b", broker.address).stdout)
-    until("an entry was waiting", downgrade_with_a_waiting_entry)
-    commit()
-    assert {key for *_, key, _ in read_committed(broker.address)} == set(names)
-
-    restart_as(program)
-    commit()
+        if name == "before":
+            create_topics(program, broker.address)
+        transfer(producer_for(broker.address, name), name, draw)
+        broker.kill()
+    broker.start()
+    assert {key for *_, key, _ in read_committed(broker.address)} == {"before", "after"}
     listed = oncelog(program, "txn", "history", "--json", "--admin", broker.admin_address)
-    ids = [line["id"] for line in json_lines(listed.stdout)]
-    assert (ids[0], ids[-1]) == (names[-1], names[0])
-    assert "an earlier release ran" in listed.stderr
-    assert "has a gap" in oncelog(program, *WHOLE, "--from", "0", "--bootstrap", broker.address).stderr
+    assert [line["id"] for line in json_lines(listed.stdout)] == ["after"]

@@ -134,6 +134,8 @@ pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
             }
         }
     }
+    let outdated = usage.as_ref().and_then(|usage| oncelog_cluster::outdated_format(usage.format?));
+    notes.extend(outdated.map(|warning| format!("as of its last checkpoint, {warning}")));
     let mut losses = Vec::from_iter(usage.as_ref().and_then(|usage| usage.possible_loss));
     if let Some(database) = &database {
         losses.extend(&database.possible_losses);

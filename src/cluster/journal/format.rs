@@ -12,7 +12,18 @@ use oncelog_store::StoreError;
 use crate::services::backend::{Position, Row};
 
 /// One number for frames, manifests, statements and files. A new kind of any of them needs a new format.
-pub const FORMAT: u8 = 2;
+pub const FORMAT: u8 = 3;
+
+/// Returns a warning for a cluster that still writes an earlier format.
+pub fn outdated_format(format: u8) -> Option<String> {
+    (format < FORMAT).then(|| {
+        format!(
+            "the cluster writes format {format}, in which each new leader sets the configs of declared topics back to \
+             create_topics: run `oncelog cluster upgrade` once you no longer need to go back to the earlier release"
+        )
+    })
+}
+
 /// The first format with pages.
 pub(crate) const PAGED: u8 = 2;
 const LEADER: &str = "the cluster's leader";

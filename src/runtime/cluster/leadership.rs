@@ -459,6 +459,11 @@ impl Leadership {
         }
     }
 
+    /// Returns a warning until the cluster is upgraded to this release's format. No new kind of row may be stored before.
+    pub fn outdated_format(&self) -> Option<String> {
+        oncelog_cluster::outdated_format(self.writer.replicated_state().format())
+    }
+
     /// Sends the claim of the newest format that a member knows, and returns that format. Fails if another lacks it.
     pub fn upgrade(&self) -> Result<u8, String> {
         let members = self.membership.view().members;

@@ -23,15 +23,13 @@ use crate::log::dirs_with_records;
 use crate::names::{META, META_WAL, NEW_META, UNUSED};
 use crate::this_boot::BootNotes;
 
-/// This table is not a migration, so older releases can still open the file. They ignore it and count on from the
-/// number in `boot`.
 const STARTS: &str = "CREATE TABLE IF NOT EXISTS start (first INTEGER PRIMARY KEY, last INTEGER NOT NULL)";
-/// The last client of each transactional id. Older releases ignore this table too.
+/// The last client of each transactional id.
 const CLIENTS: &str = "CREATE TABLE IF NOT EXISTS client (txn TEXT PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID";
-/// The members of the groups of the consumer protocol. Older releases ignore it, and see those groups as empty.
+/// The members of the groups of the consumer protocol.
 const MEMBERS: &str =
     "CREATE TABLE IF NOT EXISTS member (grp TEXT, id TEXT, body BLOB NOT NULL, PRIMARY KEY (grp, id)) WITHOUT ROWID";
-/// The progress of share groups, and the configs of groups. Older releases ignore these too.
+/// The progress of share groups, and the configs of groups.
 const SHARES: &str = "
     CREATE TABLE IF NOT EXISTS share (grp TEXT, part INTEGER, body BLOB NOT NULL, PRIMARY KEY (grp, part)) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS grp_config (grp TEXT PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID";
@@ -150,7 +148,7 @@ fn create(disk: &dyn Disk, root: &Path, cluster_id: &str, wall_ms: i64) -> Resul
     let failed = |error: rusqlite::Error| write_error(disk, "create", &error);
     let mut db = open_file(&root.join(new)).map_err(failed)?;
     db.execute_batch("PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF").map_err(failed)?;
-    schema::migrate(&mut db, 0)?;
+    schema::create(&mut db)?;
     let (boot, checksum) = begin(&mut db, new, None, cluster_id, wall_ms, disk)?;
     db.execute_batch("PRAGMA journal_mode = WAL").map_err(failed)?;
     let file = disk.open(new).map_err(unwritten)?;
@@ -173,7 +171,7 @@ fn reopen(disk: &Arc<dyn Disk>, root: &Path, fresh_cluster_id: &str, wall_ms: i6
     }
     let mut db = connect(&root.join(META)).map_err(|e| sql_error("open meta.db", &e))?;
     copied::refuse(&db, root, evidence)?;
-    let migrated = schema::check(&db)?;
+    schema::check(&db)?;
     // This comes before the checkpoint, which would copy a damaged write-ahead log into the database.
     let mut stored = Checksum::verify(&db)?;
     let left = BesideJournal::read(&db)?;
@@ -181,7 +179,7 @@ fn reopen(disk: &Arc<dyn Disk>, root: &Path, fresh_cluster_id: &str, wall_ms: i6
         truncate_wal(&db, &**disk)?;
     }
     db.execute_batch("PRAGMA synchronous = NORMAL;").map_err(|e| sql_error("configure", &e))?;
-    schema::migrate(&mut db, migrated)?;
+    schema::create(&mut db)?;
     if let Some(mut left) = left {
         left.fold(&db, &**disk, Checksum::beside_journal(stored.as_mut())?)?;
     }
@@ -262,8 +260,8 @@ pub(super) fn open_existing(root: &Path) -> Result<Option<Connection>, StoreErro
     Ok(Some(db))
 }
 
-/// Stores the new incarnation and clears the clean-shutdown flag in one commit. Fails with `Damaged` if there are logs
-/// with records but `meta.db` is new.
+/// Stores the new incarnation and the present format, and clears the clean-shutdown flag, in one commit. Fails with
+/// `Damaged` if there are logs with records but `meta.db` is new.
 fn begin(
     db: &mut Connection,
     file: &Path,
@@ -289,6 +287,7 @@ fn begin(
     let mut checksum = expected(stored, notes.as_ref(), clean);
     let starts = checksum.change_tables(&transaction, &[SCHEMA, "boot", "start"], || {
         create_tables(&transaction)?;
+        schema::migrate(&transaction)?;
         let starts = Incarnations::begin(ranges(&transaction)?, before, wall_ms);
         store(&transaction, &starts, &cluster_id)?;
         copied::record_birth(&transaction, starts.current(), file, disk).map(|()| starts)
@@ -316,7 +315,7 @@ pub(super) fn expected(stored: Option<Checksum>, notes: Option<&BootNotes>, clea
     checksum
 }
 
-/// Creates the tables that are no migration, if they are missing.
+/// Creates the tables that the first release did not have, if they are missing.
 pub(super) fn create_tables(db: &Connection) -> Result<(), rusqlite::Error> {
     [STARTS, CLIENTS, MEMBERS, SHARES, recent::TABLE].into_iter().try_for_each(|table| db.execute_batch(table))?;
     Checksum::create_table(db)

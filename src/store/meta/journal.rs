@@ -1,8 +1,7 @@
 //! Replays the journal into `meta.db`, which stores the id of the journal in use and the number of the last applied
 //! commit.
 //!
-//! While a journal is in use, `user_version` is 3, so that a release that cannot replay it or fold the recent commits
-//! refuses the directory.
+//! `user_version` tells whether a journal is in use ([`schema`]).
 
 use std::sync::Arc;
 
@@ -16,16 +15,12 @@ use super::checksum::{Checksum, SCHEMA, unreadable};
 use super::failure::write_error;
 use super::recent::Recent;
 use super::redo::{self, KnownRows};
+use super::schema::{self, Version};
 use super::{Meta, restart_wal, sql_error};
 use crate::StoreError;
 use crate::disk::Disk;
 use crate::journal::{JournaledRows, StoredJournal};
 use crate::this_boot::ThisBoot;
-
-/// `user_version` while a journal is in use. A later migration must skip this number and the next constant's.
-pub(super) const VERSION: i64 = 3;
-/// The same for the releases without the table `recent`.
-const EARLIER_VERSION: i64 = 2;
 
 #[derive(Clone, Copy)]
 struct JournalRow {
@@ -50,13 +45,9 @@ impl JournalRow {
     }
 }
 
-fn version(db: &Connection) -> Result<i64, rusqlite::Error> {
-    db.query_row("PRAGMA user_version", [], |row| row.get(0))
-}
-
 /// The id of the journal in use.
 pub(super) fn id(db: &Connection) -> Result<Option<u64>, rusqlite::Error> {
-    if ![EARLIER_VERSION, VERSION].contains(&version(db)?) {
+    if !Version::of(db)?.has_journal() {
         return Ok(None);
     }
     db.query_row("SELECT id FROM journal", [], |row| Ok(Some(row.get::<_, i64>(0)?.cast_unsigned())))
@@ -74,7 +65,7 @@ pub(super) type Change<'a> = dyn Fn(&mut Checksum, &mut KnownRows) -> Result<(),
 impl BesideJournal {
     /// Verifies what the last process has left, without changing anything.
     pub(super) fn read(db: &Connection) -> Result<Option<Self>, StoreError> {
-        if version(db).map_err(unreadable)? != VERSION {
+        if !Version::of(db).map_err(unreadable)?.has_recent() {
             return Ok(None);
         }
         let row = JournalRow::read(db).map_err(unreadable)?;
@@ -128,10 +119,11 @@ pub(super) fn change_tables(
 
 /// Stores that no journal is in use. All commits must be folded, and the caller must have begun a transaction.
 pub(super) fn retire(db: &Connection) -> Result<(), rusqlite::Error> {
-    if version(db)? == VERSION {
+    let version = Version::of(db)?;
+    if version.has_recent() {
         db.execute_batch("DELETE FROM recent")?;
     }
-    db.execute_batch("PRAGMA user_version = 1")
+    version.at_rest().store(db)
 }
 
 fn begin(db: &Connection, id: u64) -> Result<(), rusqlite::Error> {
@@ -141,7 +133,7 @@ fn begin(db: &Connection, id: u64) -> Result<(), rusqlite::Error> {
          DELETE FROM recent",
     )?;
     db.execute("INSERT OR REPLACE INTO journal VALUES (1, ?1, 0)", [id.cast_signed()])?;
-    db.pragma_update(None, "user_version", VERSION)
+    schema::BESIDE_JOURNAL.store(db)
 }
 
 impl Meta {

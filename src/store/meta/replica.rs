@@ -79,7 +79,7 @@ fn connect(root: &Path) -> Result<Connection, StoreError> {
 impl Replica {
     /// Creates the replica of an empty cluster in `root`.
     pub fn create(root: &Path) -> Result<Self, StoreError> {
-        Self::complete(connect(root)?, 0, "")
+        Self::complete(connect(root)?, "")
     }
 
     /// Turns the copy of a single node's `meta.db` in `root` into a replica, and returns its cluster id. No journal may
@@ -88,17 +88,17 @@ impl Replica {
         accept_copy(root)?;
         // Leaving the write-ahead log's mode moves all its commits into the file.
         let db = connect(root)?;
-        let migrated = schema::check(&db)?;
+        schema::check(&db)?;
         Checksum::verify(&db)?;
         let id = db.query_row("SELECT cluster FROM boot", [], |row| row.get(0)).map_err(unreadable)?;
         // A cluster's files are always as a crash leaves them, and an export of them is no copy of a running broker.
-        Self::complete(db, migrated, "UPDATE boot SET clean = 0; DROP TABLE IF EXISTS birth").map(|_| id)
+        Self::complete(db, "UPDATE boot SET clean = 0; DROP TABLE IF EXISTS birth").map(|_| id)
     }
 
-    /// Creates all tables that a commit can change.
-    fn complete(mut db: Connection, migrated: usize, changes: &str) -> Result<Self, StoreError> {
+    /// Creates the tables that the commits of every format expect.
+    fn complete(mut db: Connection, changes: &str) -> Result<Self, StoreError> {
         let mut checksum = Checksum::default();
-        schema::migrate(&mut db, migrated).map_err(broken)?;
+        schema::create(&mut db).map_err(broken)?;
         let created = create_tables(&db).and_then(|()| {
             [access::TABLES, quotas::TABLE, subscriptions::TABLE, changes]
                 .into_iter()

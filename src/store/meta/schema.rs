@@ -1,16 +1,16 @@
-//! The migrations of `meta.db`. Each is one transaction, and `user_version` counts those that have run.
+//! The first tables of `meta.db`, and its version. A release refuses a version that it does not know.
 
 use rusqlite::Connection;
 
-use super::{journal, sql_error};
+use super::sql_error;
 use crate::StoreError;
 
 /// "oncelog" as SQLite's application id: `OnCe`.
 const APPLICATION_ID: i64 = 0x4F6E_4365;
 
-/// One script per version, in order. A released script must never be edited.
-const MIGRATIONS: &[&str] = &[
-    "CREATE TABLE format (component TEXT PRIMARY KEY, writes INTEGER NOT NULL, reads_from INTEGER NOT NULL) WITHOUT ROWID;
+/// The other tables are created by the startup or the commit that first needs them.
+const FIRST_TABLES: &str = "
+     CREATE TABLE format (component TEXT PRIMARY KEY, writes INTEGER NOT NULL, reads_from INTEGER NOT NULL) WITHOUT ROWID;
      INSERT INTO format VALUES ('meta', 1, 1), ('log', 2, 2), ('snapshot', 1, 1);
      CREATE TABLE boot (one INTEGER PRIMARY KEY CHECK (one = 1), incarnation INTEGER NOT NULL, clean INTEGER NOT NULL,
                         cluster TEXT NOT NULL);
@@ -26,51 +26,86 @@ const MIGRATIONS: &[&str] = &[
      CREATE TABLE txn (id TEXT PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID;
      CREATE TABLE pending (txn TEXT, grp TEXT, part INTEGER, body BLOB NOT NULL,
                            PRIMARY KEY (txn, grp, part)) WITHOUT ROWID;
-     CREATE TABLE owed (seq INTEGER PRIMARY KEY, body BLOB NOT NULL);",
-];
+     CREATE TABLE owed (seq INTEGER PRIMARY KEY, body BLOB NOT NULL);";
 
-fn version(db: &Connection) -> Result<i64, StoreError> {
-    db.query_row("PRAGMA user_version", [], |row| row.get(0)).map_err(|error| sql_error("version", &error))
+/// SQLite's `user_version`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Version(i64);
+
+const EMPTY: Version = Version(0);
+const EARLIER_AT_REST: Version = Version(1);
+const EARLIER_WITHOUT_RECENT: Version = Version(2);
+const EARLIER_BESIDE_JOURNAL: Version = Version(3);
+const AT_REST: Version = Version(4);
+pub(super) const BESIDE_JOURNAL: Version = Version(5);
+
+impl Version {
+    pub(super) fn of(db: &Connection) -> rusqlite::Result<Self> {
+        db.query_row("PRAGMA user_version", [], |row| row.get(0)).map(Self)
+    }
+
+    pub(super) fn has_journal(self) -> bool {
+        self == EARLIER_WITHOUT_RECENT || self.has_recent()
+    }
+
+    pub(super) fn has_recent(self) -> bool {
+        self == EARLIER_BESIDE_JOURNAL || self == BESIDE_JOURNAL
+    }
+
+    /// The format stays, so that the backup of an earlier release's broker remains one that this broker can open.
+    pub(super) fn at_rest(self) -> Self {
+        if self < AT_REST { EARLIER_AT_REST } else { AT_REST }
+    }
+
+    pub(super) fn store(self, db: &Connection) -> rusqlite::Result<()> {
+        db.pragma_update(None, "user_version", self.0)
+    }
 }
 
-fn unknown_version(version: i64) -> String {
-    format!(
-        "meta.db has version {version} and this release knows {}; start the newer release that wrote it",
-        journal::VERSION
-    )
+/// Moves the database to the present format, within the caller's transaction. No row has to change for that.
+pub(super) fn migrate(db: &Connection) -> rusqlite::Result<()> {
+    if Version::of(db)?.has_journal() { BESIDE_JOURNAL } else { AT_REST }.store(db)
+}
+
+fn version(db: &Connection) -> Result<Version, StoreError> {
+    Version::of(db).map_err(|error| sql_error("version", &error))
+}
+
+fn unknown_version(Version(version): Version) -> String {
+    let known = BESIDE_JOURNAL.0;
+    format!("meta.db has version {version} and this release knows {known}; start the newer release that wrote it")
 }
 
 /// For a copy whose bytes are verified, so that a high version cannot be damage.
 pub(super) fn refuse_newer(db: &Connection) -> Result<(), StoreError> {
     let version = version(db)?;
-    if version > journal::VERSION { Err(StoreError::NewerFormat(unknown_version(version))) } else { Ok(()) }
+    if version > BESIDE_JOURNAL { Err(StoreError::NewerFormat(unknown_version(version))) } else { Ok(()) }
 }
 
-/// Returns the number of migrations that have run. Fails with `Damaged` if the file belongs to another program or a
-/// newer release.
-pub(super) fn check(db: &Connection) -> Result<usize, StoreError> {
+/// Fails with `Damaged` if the file belongs to another program or a newer release.
+pub(super) fn check(db: &Connection) -> Result<(), StoreError> {
     let version = version(db)?;
     let application: i64 =
         db.query_row("PRAGMA application_id", [], |row| row.get(0)).map_err(|e| sql_error("application id", &e))?;
-    if version > 0 && application != APPLICATION_ID {
+    if version > EMPTY && application != APPLICATION_ID {
         return Err(StoreError::damaged("meta.db belongs to another program".to_owned()));
     }
-    if !(0..=journal::VERSION).contains(&version) {
+    if !(EMPTY..=BESIDE_JOURNAL).contains(&version) {
         return Err(StoreError::damaged(unknown_version(version)));
     }
-    Ok(usize::try_from(version).unwrap_or(usize::MAX))
+    Ok(())
 }
 
-/// Runs the migrations after the first `done`.
-pub(super) fn migrate(db: &mut Connection, done: usize) -> Result<(), StoreError> {
-    for (number, script) in MIGRATIONS.iter().enumerate().skip(done) {
-        let transaction = db.transaction().map_err(|e| sql_error("migration", &e))?;
-        transaction.execute_batch(script).map_err(|e| sql_error("migration", &e))?;
-        let next = i64::try_from(number).unwrap_or(i64::MAX).saturating_add(1);
-        transaction
-            .execute_batch(&format!("PRAGMA application_id = {APPLICATION_ID}; PRAGMA user_version = {next};"))
-            .map_err(|e| sql_error("migration", &e))?;
-        transaction.commit().map_err(|e| sql_error("migration", &e))?;
+/// Gives an empty database its first tables.
+pub(super) fn create(db: &mut Connection) -> Result<(), StoreError> {
+    if version(db)? != EMPTY {
+        return Ok(());
     }
-    Ok(())
+    let created = db.transaction().and_then(|transaction| {
+        transaction.execute_batch(FIRST_TABLES)?;
+        transaction.pragma_update(None, "application_id", APPLICATION_ID)?;
+        EARLIER_AT_REST.store(&transaction)?;
+        transaction.commit()
+    });
+    created.map_err(|error| sql_error("migration", &error))
 }

@@ -19,6 +19,8 @@ const NEWEST_PAGES: usize = 1_000;
 /// What a cluster keeps in the bucket.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct BucketUsage {
+    /// The format of the newest checkpoint.
+    pub format: Option<u8>,
     /// The retained checkpoints, oldest first.
     pub checkpoints: Vec<Retained>,
     /// The size of the newest one's files.
@@ -73,6 +75,7 @@ impl Bucket {
 
     fn compare(&self, manifest: &Manifest, pages: &[Span<Arc<PiecePage>>]) -> Result<BucketUsage, StoreError> {
         let mut usage = BucketUsage {
+            format: Some(manifest.format),
             checkpoints: manifest.checkpoints.clone(),
             live_bytes: manifest.live_bytes(),
             possible_loss: manifest.dirs.iter().find_map(|dir| PossibleLoss::named(dir)),
