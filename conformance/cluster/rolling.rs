@@ -79,6 +79,7 @@ fn there_and_back(cluster: &mut Cluster<'_>, earlier: &Path) -> (Load, Bulk) {
     let present = cluster.options.broker.clone();
     cluster.make_three(None);
     cluster.set("CLUSTER__HISTORY_MS", "3600000");
+    cluster.set("CREATE_TOPICS", "declared:1:1:retention.ms=60000");
     cluster.nodes.iter_mut().for_each(|node| node.process.set_program(earlier));
     cluster.start_three();
     let mut bulk = Bulk::create(cluster.run, "bulk");
@@ -98,7 +99,7 @@ fn there_and_back(cluster: &mut Cluster<'_>, earlier: &Path) -> (Load, Bulk) {
     (load, bulk)
 }
 
-/// From the latest release to this one, back, and on again with empty disks.
+/// From the latest release to this one, back, and on again with empty disks and into the newest format.
 pub(super) fn from_latest_release(cluster: &mut Cluster<'_>) {
     let latest = cluster.options.latest_release.clone().unwrap();
     let present = cluster.options.broker.clone();
@@ -108,7 +109,14 @@ pub(super) fn from_latest_release(cluster: &mut Cluster<'_>) {
         node.destroy();
         node.process.set_program(&present);
     };
-    roll(cluster, &mut load, &replace, &|_| {});
+    assert_eq!(set_declared_retention(cluster, "-1"), "60000");
+    roll(cluster, &mut load, &replace, &|cluster| assert_says(&cluster.nodes[0].output(UPGRADE, 1), "format"));
+    assert!(cluster.nodes.iter().any(|node| node.logged("run `oncelog cluster upgrade`") > 0));
+    assert_eq!(set_declared_retention(cluster, "-1"), "60000", "the earlier format keeps the earlier behavior");
+    load.burst(Duration::from_millis(300));
+    assert_says(&cluster.nodes[0].output(UPGRADE, 0), "now writes format 3");
+    roll(cluster, &mut load, &Node::destroy, &|_| {});
+    assert_eq!(set_declared_retention(cluster, "-1"), "-1");
     bulk.check();
     cluster.say(&format!("upgraded again: {}", load.finish()));
     bulk.is_restored = true;
@@ -116,6 +124,15 @@ pub(super) fn from_latest_release(cluster: &mut Cluster<'_>) {
     cluster.pairs.committed = cluster.pairs.shown();
     rescue_of(cluster, &latest);
     bulk.check();
+}
+
+/// Returns the value before.
+fn set_declared_retention(cluster: &mut Cluster<'_>, value: &str) -> String {
+    let leader = cluster.await_three();
+    let mut client = crate::raw::Client::connect(cluster.nodes[leader].process.address());
+    let (key, before) = client.given_to("declared").remove(0);
+    assert_eq!(client.alter_keys((2, "declared"), &[(&key, 0, Some(value))]), 0);
+    before
 }
 
 /// From the first release with three brokers to this one, back, and on again into the newest format.
@@ -131,15 +148,15 @@ pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
     });
     let open = cluster.pairs.begin();
     load.burst(Duration::from_millis(300));
-    assert_says(&cluster.nodes[0].output(UPGRADE, 0), "now writes format 2");
+    assert_says(&cluster.nodes[0].output(UPGRADE, 0), "now writes format 3");
     cluster.pairs.commit(&open);
-    let in_format_2 = Moment::take(cluster);
+    let in_format_3 = Moment::take(cluster);
     // Each broker starts from the bucket alone.
     roll(cluster, &mut load, &Node::destroy, &|_| {});
     bulk.check();
-    cluster.say(&format!("upgraded again, to format 2: {}", load.finish()));
+    cluster.say(&format!("upgraded again, to format 3: {}", load.finish()));
     bulk.is_restored = true;
-    for moment in [in_format_2, in_format_1] {
+    for moment in [in_format_3, in_format_1] {
         moment.restore(cluster);
         bulk.check();
     }

@@ -300,7 +300,7 @@ settings! {
             "percentage of the time that compaction may run while transactions are being committed; compaction takes more if it falls behind";
     }
 
-    create_topics: Vec<DeclaredTopic> = "", Accepts::Topics, "topics that are created or updated at every startup";
+    create_topics: Vec<DeclaredTopic> = "", Accepts::Topics, "topics that startup creates, or updates if their declaration has changed";
 
     [transactions: Transactions] {
         version: i16 = 1, count("", 1, 2),

@@ -232,6 +232,7 @@ mod tests {
             parts: [0, 1].map(PartitionId).into_iter().collect(),
             settings: TopicSettings::default(),
             raised_epoch: None,
+            declared: None,
             replicas: Some(Replicas { factor: Some(1), ..Replicas::default() }.with([(1, vec![3, 1])]).into()),
         };
         for (lists, expected) in [

@@ -57,12 +57,14 @@ async fn declare_topics(broker: &Broker, topics: &[DeclaredTopic]) -> Result<(),
     if topics.is_empty() {
         return Ok(());
     }
-    let declared = broker.catalog().declare(&topics.iter().map(topic_spec).collect::<Vec<_>>());
+    let declared = broker.catalog().declare(&topics.iter().map(topic_spec).collect::<Vec<_>>(), broker.declarations());
     apply(broker, &declared, true).await?;
     for difference in &declared.differences {
         log_difference(difference);
     }
-    apply(broker, &declared, false).await
+    apply(broker, &declared, false).await?;
+    broker.store_declarations(topics).await;
+    Ok(())
 }
 
 async fn apply(broker: &Broker, declared: &DeclarationPlan, validate_only: bool) -> Result<(), StartError> {
@@ -114,7 +116,11 @@ fn log_difference(difference: &Difference) {
     match difference {
         Difference::Setting { topic, key, was, declared } => {
             let was = was.as_deref().unwrap_or("not set");
-            tracing::warn!(%topic, key, was, declared, "a declared topic is set back to what create_topics says");
+            tracing::warn!(%topic, key, was, declared, "a declared topic gets the config that create_topics says");
+        }
+        Difference::KeptSetting { topic, key, kept, declared } => {
+            let kept = kept.as_deref().unwrap_or("not set");
+            tracing::warn!(%topic, key, kept, declared, "a declared topic keeps a config that differs from create_topics");
         }
         Difference::MorePartitions { topic, current: held, declared } => {
             tracing::warn!(%topic, held, declared, "a declared topic has more partitions than declared, and keeps them");

@@ -25,7 +25,7 @@ fn pairs(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
 }
 
 #[test]
-fn declared_topics_are_there_and_stay_as_declared() {
+fn declared_topics_are_there_and_follow_their_declarations() {
     let mut broker = TestBroker::with(|config| {
         config.create_topics = vec![
             declared("a", Some(3), &[("retention.ms", "5")]),
@@ -46,14 +46,38 @@ fn declared_topics_are_there_and_stay_as_declared() {
     broker.start_again(|_| {});
     let mut client = broker.connect();
     assert_eq!(["a", "b", "c"].map(|topic| partitions(&mut client, topic)), [5, 1, 4]);
-    assert_eq!(client.given_to("a"), pairs(&[("retention.ms", "5"), ("segment.ms", "7")]));
+    assert_eq!(client.given_to("a"), pairs(&[("retention.ms", "9"), ("segment.ms", "7")]), "a restart keeps a change");
     drop(client);
+    broker.crash();
+    broker.reconfigure(|config| config.create_topics[0] = declared("a", None, &[("retention.ms", "6")]));
+    broker.start_again(|_| {});
+    assert_eq!(broker.connect().given_to("a"), pairs(&[("retention.ms", "6"), ("segment.ms", "7")]));
     broker.stop();
     broker.reconfigure(|config| config.create_topics.clear());
     broker.start_again(|_| {});
     let mut client = broker.connect();
     assert_eq!(["a", "b", "c"].map(|topic| partitions(&mut client, topic)), [5, 1, 4], "nothing is ever deleted");
     assert_eq!(client.produce("a", 2, None, &Batch::plain(1)).base_offset, 1);
+}
+
+#[test]
+fn a_first_declaration_changes_nothing_that_was_set() {
+    let mut broker = TestBroker::start();
+    for deletes_first in [false, true] {
+        let mut client = broker.connect();
+        if deletes_first {
+            assert_eq!(client.delete_topic("a"), 0);
+        }
+        assert_eq!(client.create_topic("a", 1), 0);
+        assert_eq!(client.alter_keys((2, "a"), &[("retention.ms", SET, Some("-1"))]), 0);
+        drop(client);
+        broker.stop();
+        let retention = if deletes_first { "6" } else { "5" };
+        let topic = declared("a", None, &[("retention.ms", retention), ("segment.ms", "7")]);
+        broker.reconfigure(|config| config.create_topics = vec![topic]);
+        broker.start_again(|_| {});
+        assert_eq!(broker.connect().given_to("a"), pairs(&[("retention.ms", "-1"), ("segment.ms", "7")]));
+    }
 }
 
 /// Startup reports the error and changes nothing. The next startup can open the directory immediately.

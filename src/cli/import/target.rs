@@ -143,7 +143,8 @@ impl Target {
             parts.push(part);
             counters.next_part += 1;
         }
-        let topic = Topic { id, name: name.into(), parts, settings, raised_epoch: None, replicas: None };
+        let topic =
+            Topic { id, name: name.into(), parts, settings, raised_epoch: None, declared: None, replicas: None };
         if before.is_some_and(|before| **before == topic) {
             return Ok(());
         }

@@ -1,10 +1,19 @@
 //! Plans the changes that make topics match `create_topics`.
 
 use crate::TopicName;
-use crate::catalog::{Catalog, Change, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind, Topic};
+use crate::catalog::{Catalog, Change, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind, Topic, TopicSettings};
 
 #[cfg(test)]
 mod tests;
+
+/// Whether the broker can store what was declared before.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Declarations {
+    /// A config is applied when its declaration changes, so a restart takes back nothing that an operator has set.
+    Stored,
+    /// A cluster in an earlier format applies every declared config, as its members of the earlier release do.
+    NotStored,
+}
 
 /// The requests that apply the declarations. They delete nothing and leave undeclared configs unchanged.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -22,7 +31,7 @@ pub struct DeclarationPlan {
 /// How an existing topic differs from its declaration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Difference {
-    /// A config differs and is reset to the declared value.
+    /// A config differs and gets the declared value.
     Setting {
         topic: TopicName,
         key: String,
@@ -30,26 +39,37 @@ pub enum Difference {
         was: Option<String>,
         declared: String,
     },
+    /// A config differs and stays, because its declaration has not changed.
+    KeptSetting { topic: TopicName, key: String, kept: Option<String>, declared: String },
     /// The topic has more partitions than declared, and keeps them.
     MorePartitions { topic: TopicName, current: i32, declared: i32 },
 }
 
 impl Catalog {
     /// Compares the declarations with the existing topics.
-    pub fn declare(&self, specs: &[CreateTopic]) -> DeclarationPlan {
+    pub fn declare(&self, specs: &[CreateTopic], declarations: Declarations) -> DeclarationPlan {
         let mut declared = DeclarationPlan::default();
         for spec in specs {
             match self.topic(&spec.name) {
                 None => declared.create.push(spec.clone()),
-                Some(topic) => declared.compare(topic, spec),
+                Some(topic) => declared.compare(topic, spec, declarations),
             }
         }
         declared
     }
 }
 
+impl CreateTopic {
+    /// Returns its configs as they are stored for the next comparison.
+    pub(crate) fn declaration(&self) -> TopicSettings {
+        TopicSettings::stored(
+            self.configs.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))).collect(),
+        )
+    }
+}
+
 impl DeclarationPlan {
-    fn compare(&mut self, topic: &Topic, spec: &CreateTopic) {
+    fn compare(&mut self, topic: &Topic, spec: &CreateTopic, declarations: Declarations) {
         let current = topic.partition_count();
         match spec.partitions {
             Some(count) if count > current => {
@@ -64,12 +84,23 @@ impl DeclarationPlan {
         for (key, value) in &spec.configs {
             let was = topic.settings.get(key);
             let declared = value.clone().unwrap_or_default();
-            if was != Some(&*declared) {
-                let topic = topic.name.clone();
-                let key = key.clone();
-                let was = was.map(str::to_owned);
+            if was == Some(&*declared) {
+                continue;
+            }
+            let applies = match (declarations, &topic.declared) {
+                (Declarations::NotStored, _) => true,
+                (Declarations::Stored, Some(earlier)) => earlier.get(key) != Some(&*declared),
+                // Nothing tells whether the value or the declaration is the newer one.
+                (Declarations::Stored, None) => was.is_none(),
+            };
+            let topic = topic.name.clone();
+            let key = key.clone();
+            let was = was.map(str::to_owned);
+            if applies {
                 keys.push((key.clone(), ChangeConfigs::SET, value.clone()));
                 self.differences.push(Difference::Setting { topic, key, was, declared });
+            } else {
+                self.differences.push(Difference::KeptSetting { topic, key, kept: was, declared });
             }
         }
         if !keys.is_empty() {

@@ -30,7 +30,7 @@ pub use alter::{AlterOp, Alteration};
 pub use broker::{BrokerLevels, Defaults, Replication, broker_default};
 pub use change::{Change, ChangeConfigs};
 pub use create::{AutoCreate, CreateTopic, Creator, MAX_NEW_PARTITIONS, MetadataLookup, TopicPlan};
-pub use declare::{DeclarationPlan, Difference};
+pub use declare::{DeclarationPlan, Declarations, Difference};
 pub use describe::{ConfigEntry, ConfigSource, ConfigType, ConfigValue, ResourceKind, Synonym};
 pub use grow::GrowTopic;
 pub use names::{BadName, CLUSTER_METADATA, Case, MAX_NAME_LENGTH, OFFSETS, check_name, is_internal};
@@ -85,7 +85,8 @@ pub fn name_bytes(name: &str, partitions: usize) -> usize {
 
 /// Estimates the memory of a topic's name and configs.
 fn text_bytes(topic: &Topic) -> usize {
-    name_bytes(topic.name.as_str(), topic.parts.len()).saturating_add(topic.settings.bytes())
+    let configs = topic.declared.iter().chain([&topic.settings]).map(TopicSettings::bytes);
+    configs.fold(name_bytes(topic.name.as_str(), topic.parts.len()), usize::saturating_add)
 }
 
 impl Catalog {

@@ -47,8 +47,15 @@ impl Topic {
         }
         let mut configs = decode_configs(reader.rest())?;
         let words = configs.remove(CLUSTER_KEY);
-        let mut topic =
-            Self { id, name, parts, settings: TopicSettings::stored(configs), raised_epoch: None, replicas: None };
+        let mut topic = Self {
+            id,
+            name,
+            parts,
+            settings: TopicSettings::stored(configs),
+            raised_epoch: None,
+            declared: None,
+            replicas: None,
+        };
         if let Some(words) = words {
             topic.read_cluster_words(&words).ok_or(damaged("replicas"))?;
         }

@@ -18,6 +18,7 @@ pub(super) fn topic(name: &str, number: u8, parts: &[i64]) -> Topic {
         parts: parts.iter().copied().map(PartitionId).collect(),
         settings: TopicSettings::default(),
         raised_epoch: None,
+        declared: None,
         replicas: None,
     }
 }

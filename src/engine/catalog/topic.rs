@@ -14,6 +14,8 @@ pub struct Topic {
     /// The partition ids, indexed by partition number.
     pub parts: Vec<PartitionId>,
     pub settings: TopicSettings,
+    /// The configs that `create_topics` has last declared for it. They are stored in a row of their own.
+    pub declared: Option<TopicSettings>,
     /// The leader epoch that it was created with, if a deletion had raised that above the incarnation. No later
     /// incarnation is below it, so it is stored only for a cluster's followers, with the replicas.
     pub raised_epoch: Option<i32>,

@@ -38,7 +38,7 @@ impl CoordinatorState {
         let topics: Vec<Arc<Topic>> = self.catalog().iter().map(Arc::clone).collect();
         let parts: Vec<PartitionId> = topics.iter().flat_map(|topic| topic.parts.iter().copied()).collect();
         parts.iter().for_each(|part| self.remove_part(*part));
-        topics.iter().for_each(|topic| self.rows.put(RowKey::Topic(topic.id), None));
+        topics.iter().for_each(|topic| self.remove_topic_rows(topic));
         self.next_catalog = Some(Arc::new(Catalog::default()));
         let groups = self.remove_all_groups();
         let open = self.remove_open_transactions();

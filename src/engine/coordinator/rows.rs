@@ -6,6 +6,7 @@ use super::clients::LastClient;
 use super::history::HistoryRow;
 use super::offsets::StoredOffset;
 use crate::access::{Acl, SaltSecret, ScramCredential, ScramMechanism};
+use crate::catalog::TopicSettings;
 use crate::client_metrics::Subscription;
 use crate::group::GroupOverrides;
 use crate::group::share::WindowRow;
@@ -56,6 +57,8 @@ pub enum RowKey {
     /// The highest leader epoch in use. The next incarnation starts from it.
     LeaderEpoch,
     Topic(TopicId),
+    /// The configs that `create_topics` has last declared for the topic.
+    Declaration(TopicId),
     Part(PartitionId),
     Group(GroupId),
     Member(GroupId, MemberId),
@@ -85,6 +88,7 @@ pub enum RowValue {
     LeaderEpoch(i32),
     /// A topic, encoded by the catalog.
     Topic(Vec<u8>),
+    Declaration(TopicSettings),
     Part(PartitionRow),
     /// A group, encoded by the group engine.
     Group(Vec<u8>),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::CoordinatorState;
 use super::offsets::OffsetKey;
 use super::rows::{IdCounters, PartitionRow, RowKey, RowValue};
-use crate::catalog::{Catalog, Topic, TopicPlan, TopicSettings};
+use crate::catalog::{Catalog, CreateTopic, Topic, TopicPlan, TopicSettings};
 use crate::log::incarnations::epoch_by_clock;
 use crate::{GroupId, Now, PartitionId, Refusal, SortedSet, TopicId, TopicName};
 
@@ -16,7 +16,15 @@ impl CoordinatorState {
         let parts = created.iter().map(|(part, _)| *part).collect();
         let raised_epoch = self.raised_epoch.get(&()).copied();
         let TopicPlan { settings, replicas, .. } = planned;
-        self.put_topic(Topic { id, name: TopicName::from(name), parts, settings, raised_epoch, replicas });
+        self.put_topic(Topic {
+            id,
+            name: TopicName::from(name),
+            parts,
+            settings,
+            declared: None,
+            raised_epoch,
+            replicas,
+        });
         created
     }
 
@@ -34,6 +42,24 @@ impl CoordinatorState {
             self.put_topic(Topic { settings, ..topic.clone() });
         }
         differs
+    }
+
+    /// Stores the configs that `create_topics` declares for an existing topic. Returns true if they are new.
+    pub fn store_declaration(&mut self, spec: &CreateTopic) -> bool {
+        let configs = spec.declaration();
+        let outdated = self.catalog().topic(&spec.name).filter(|topic| topic.declared.as_ref() != Some(&configs));
+        let Some(topic) = outdated.map(Arc::clone) else { return false };
+        self.rows.put(RowKey::Declaration(topic.id), Some(RowValue::Declaration(configs.clone())));
+        self.next_catalog = Some(Arc::new(self.catalog().with(Topic { declared: Some(configs), ..(*topic).clone() })));
+        true
+    }
+
+    /// A cluster in an earlier format has no declarations, and must not get the statement that deletes one.
+    pub(super) fn remove_topic_rows(&mut self, topic: &Topic) {
+        self.rows.put(RowKey::Topic(topic.id), None);
+        if topic.declared.is_some() {
+            self.rows.put(RowKey::Declaration(topic.id), None);
+        }
     }
 
     /// Gives partitions of a topic other replicas (M-241).
@@ -84,7 +110,7 @@ impl CoordinatorState {
             self.remove_part(part);
         }
         for topic in topics {
-            self.rows.put(RowKey::Topic(topic.id), None);
+            self.remove_topic_rows(topic);
             self.next_catalog = Some(Arc::new(self.catalog().without(&topic.name)));
         }
     }

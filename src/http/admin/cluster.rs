@@ -137,6 +137,9 @@ async fn upgrade(call: Call) -> RouteResult {
     let requester = call.requester()?;
     let previous_format = leadership.writer.replicated_state().format();
     let format = audit(&requester, "upgrade", leadership.upgrade())?;
-    let is_confirmed = call.ops()?.broker.confirm_lead().await;
+    let ops = call.ops()?;
+    // The next leader can then tell that a declaration has changed.
+    ops.broker.store_declarations(&ops.config.create_topics).await;
+    let is_confirmed = ops.broker.confirm_lead().await;
     if is_confirmed { ok(&Upgrade { previous_format, format }) } else { Err(ApiError::unavailable(SHUTTING_DOWN)) }
 }

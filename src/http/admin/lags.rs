@@ -293,6 +293,7 @@ mod tests {
             parts: parts.iter().copied().map(PartitionId).collect(),
             settings: TopicSettings::default(),
             raised_epoch: None,
+            declared: None,
             replicas: None,
         };
         Catalog::of([topic(1, "a", &[1, 2]), topic(2, "b", &[3]), topic(3, "other", &[4])])

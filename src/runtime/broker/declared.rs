@@ -1,9 +1,11 @@
 //! The topics that the configuration declares, which startup creates and a reset creates again.
 
 use oncelog_config::DeclaredTopic;
-use oncelog_engine::catalog::{Catalog, CatalogError, CreateTopic, TopicPlan};
+use oncelog_engine::catalog::{Catalog, CatalogError, CreateTopic, Declarations, TopicPlan};
 
 use crate::broker::Broker;
+use crate::cluster::Leadership;
+use crate::messages::Command;
 
 pub fn topic_spec(topic: &DeclaredTopic) -> CreateTopic {
     let configs = topic.configs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect();
@@ -24,4 +26,23 @@ pub fn planned(broker: &Broker, topics: &[DeclaredTopic]) -> Result<Vec<(String,
         Err(CatalogError { message, .. }) => Err(invalid_topic(&name, &message)),
     });
     validated.collect()
+}
+
+impl Broker {
+    pub fn declarations(&self) -> Declarations {
+        match self.leadership().and_then(Leadership::outdated_format) {
+            Some(_) => Declarations::NotStored,
+            None => Declarations::Stored,
+        }
+    }
+
+    /// Stores declarations that have been applied. A full disk must not stop a startup, so a failure is only logged.
+    pub async fn store_declarations(&self, topics: &[DeclaredTopic]) {
+        if topics.is_empty() || self.declarations() == Declarations::NotStored {
+            return;
+        }
+        if let Err(why) = self.request(Command::StoreDeclarations(topics.iter().map(topic_spec).collect())).await {
+            tracing::warn!(?why, "create_topics is not stored, so the next startup applies its changes again");
+        }
+    }
 }

@@ -110,6 +110,9 @@ fn take_row(loaded: &mut LoadedRows, key: RowKey, value: RowValue) {
         // The harness numbers the startups itself.
         (RowKey::LeaderEpoch, RowValue::LeaderEpoch(_)) => {}
         (RowKey::Topic(_), RowValue::Topic(body)) => loaded.topics.push(Topic::decode(&body).expect("a topic")),
+        (RowKey::Declaration(id), RowValue::Declaration(configs)) => {
+            loaded.topics.iter_mut().find(|topic| topic.id == id).expect("its topic").declared = Some(configs);
+        }
         (RowKey::Part(part), RowValue::Part(row)) => loaded.parts.push((part, row)),
         (RowKey::Group(id), RowValue::Group(body)) => {
             loaded.groups.push((id, GroupRow::decode(&body).expect("a group")));

@@ -270,6 +270,8 @@ pub enum Command {
         specs: Vec<GrowTopic>,
         validate_only: bool,
     },
+    /// What the setting `create_topics` declares. A cluster in an earlier format must not get it.
+    StoreDeclarations(Vec<CreateTopic>),
     /// AlterPartitionReassignments for one topic.
     Reassign(Reassignment),
     /// AlterConfigs, IncrementalAlterConfigs.

@@ -115,9 +115,12 @@ impl Tables<'_> {
     }
 
     pub(super) fn load_catalog(&self) -> Result<LoadedRows, StoreError> {
+        let mut declarations = self.load_declarations()?;
+        let declare = |topic: Topic| Topic { declared: declarations.remove(&topic.id), ..topic };
+        let topics =
+            self.rows("topic", "SELECT body FROM topic", |row| Ok(Topic::decode(row.get_ref(0)?.as_blob()?).ok()))?;
         Ok(LoadedRows {
-            topics: self
-                .rows("topic", "SELECT body FROM topic", |row| Ok(Topic::decode(row.get_ref(0)?.as_blob()?).ok()))?,
+            topics: topics.into_iter().map(declare).collect(),
             parts: self.rows("part", "SELECT * FROM part", |row| Ok(Some(part(row)?)))?,
             ..LoadedRows::default()
         })

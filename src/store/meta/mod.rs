@@ -11,6 +11,7 @@ mod body;
 mod boot;
 mod checksum;
 mod copied;
+mod declarations;
 mod failure;
 mod inspect;
 mod journal;
@@ -357,6 +358,7 @@ fn is_journaled(key: &RowKey) -> bool {
         | RowKey::SaltSecret
         | RowKey::Quota(_)
         | RowKey::Subscription(_)
+        | RowKey::Declaration(_)
         | RowKey::LeaderEpoch => false,
         RowKey::IdCounters
         | RowKey::Topic(_)
@@ -425,8 +427,8 @@ fn checkpoint(db: &Connection, disk: &dyn Disk, mode: &str) -> Result<(), StoreE
 fn may_use_reserve(rows: &Rows) -> bool {
     let is_essential = |key: &RowKey| match key {
         RowKey::Txn(_) | RowKey::PendingMarkers(_) | RowKey::Unfinished(_) | RowKey::Part(_) => true,
-        // A startup stores its gap before it serves.
-        RowKey::History(_) => true,
+        // A startup stores its gap and its declarations before it serves.
+        RowKey::History(_) | RowKey::Declaration(_) => true,
         // A Deny or a new password revokes access, which has to work on a full disk too.
         RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret => true,
         // A quota slows down the client that is filling the disk.

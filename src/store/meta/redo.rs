@@ -14,7 +14,7 @@ use oncelog_engine::{SortedMap, SortedSet};
 
 use self::Leaves::{Nothing, OnlyRow, Queried, Row};
 use super::checksum::{Checksum, Selection, sum_of, value_of};
-use super::{access, body, quotas, subscriptions};
+use super::{access, body, declarations, quotas, subscriptions};
 
 const VERSION: u8 = 1;
 
@@ -60,6 +60,8 @@ pub(super) enum Statement {
     DropStarts,
     PutBoot,
     RaiseEpoch,
+    PutDeclaration,
+    DropDeclaration,
 }
 
 /// A table, and the query that finds the rows which a statement changes, given the statement's first parameters.
@@ -81,6 +83,7 @@ const PENDING_OF_TXN: Changed = ("pending", "SELECT * FROM pending WHERE txn = ?
 const CREDENTIAL: Changed = ("credential", "SELECT * FROM credential WHERE user = ?1");
 const SALT_SECRET: Changed = ("salt_secret", "SELECT * FROM salt_secret");
 const SUBSCRIPTION: Changed = ("client_metrics", "SELECT * FROM client_metrics WHERE name = ?1");
+const DECLARATION: Changed = ("declaration", "SELECT * FROM declaration WHERE topic = ?1");
 const START: Changed = ("start", "SELECT * FROM start");
 const BOOT: Changed = ("boot", "SELECT * FROM boot");
 const QUOTA: Changed =
@@ -109,7 +112,7 @@ enum Leaves {
     Queried,
 }
 
-const SQL: [(Changed, Leaves, &str); 38] = [
+const SQL: [(Changed, Leaves, &str); 40] = [
     (MARK, OnlyRow, "UPDATE mark SET producer_ids_end = ?1, next_part = ?2"),
     (PENDING_OF_TXN, Nothing, "DELETE FROM pending WHERE txn = ?1"),
     (TOPIC, Row, "INSERT OR REPLACE INTO topic VALUES (?1, ?2)"),
@@ -148,6 +151,8 @@ const SQL: [(Changed, Leaves, &str); 38] = [
     (START, Queried, "DELETE FROM start"),
     (BOOT, Queried, "INSERT OR REPLACE INTO boot VALUES (1, ?1, 0, ?2)"),
     (BOOT, Queried, "UPDATE boot SET incarnation = ?1"),
+    (DECLARATION, Row, "INSERT OR REPLACE INTO declaration VALUES (?1, ?2)"),
+    (DECLARATION, Nothing, "DELETE FROM declaration WHERE topic = ?1"),
 ];
 
 pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
@@ -232,7 +237,8 @@ fn statements_of(commit: &[u8]) -> Reader<'_> {
     Reader::new(statements)
 }
 
-/// Whether a commit has one of the rare statements, which change ACLs, credentials, quotas, subscriptions or the epoch.
+/// Whether a commit has one of the rare statements, which change ACLs, credentials, quotas, subscriptions, declarations
+/// or the epoch.
 pub fn changes_rules(commit: &[u8]) -> bool {
     let mut from = statements_of(commit);
     std::iter::from_fn(|| Encoded::take(&mut from)).any(|it| it.number > Statement::DropGroupConfigs as u8)
@@ -352,6 +358,9 @@ pub(super) fn execute(
     let mut next = from.u8();
     while let Some(number) = next {
         let ((table, query), leaves, sql) = SQL.get(usize::from(number)).ok_or(Error::InvalidQuery)?;
+        if number >= Statement::PutDeclaration as u8 {
+            declarations::create_table(db, checksum)?;
+        }
         let mut statement = db.prepare_cached(sql)?;
         let key_columns = key_columns(table);
         while next == Some(number) {
@@ -421,6 +430,9 @@ fn put(out: &mut Writer, key: &RowKey, value: &RowValue) -> Result<(), Error> {
             add(out, Statement::Marks, &[Integer(marks.producer_ids_end), Integer(marks.next_part)])
         }
         (RowKey::Topic(id), RowValue::Topic(body)) => add(out, Statement::PutTopic, &[Blob(&id.0), Blob(body)]),
+        (RowKey::Declaration(id), RowValue::Declaration(configs)) => {
+            add(out, Statement::PutDeclaration, &[Blob(&id.0), Blob(&configs.encode())]);
+        }
         (RowKey::Part(part), RowValue::Part(row)) => put_part(out, part.0, row),
         (RowKey::Group(id), RowValue::Group(body)) => add(out, Statement::PutGroup, &[id.as_str().into(), Blob(body)]),
         (RowKey::Member(group, id), RowValue::Member(body)) => {
@@ -490,6 +502,7 @@ fn put_part(out: &mut Writer, part: i64, row: &PartitionRow) {
 fn remove(out: &mut Writer, key: &RowKey) {
     match key {
         RowKey::Topic(id) => add(out, Statement::DropTopic, &[Blob(&id.0)]),
+        RowKey::Declaration(id) => add(out, Statement::DropDeclaration, &[Blob(&id.0)]),
         RowKey::Part(part) => add(out, Statement::DropPart, &[Integer(part.0)]),
         RowKey::Group(id) => add(out, Statement::DropGroup, &[id.as_str().into()]),
         RowKey::Member(group, id) => add(out, Statement::DropMember, &[group.as_str().into(), id.as_str().into()]),

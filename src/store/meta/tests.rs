@@ -718,6 +718,7 @@ fn the_journal_restores_every_kind_of_change_that_the_log_lost() {
         parts: vec![PartitionId(0)],
         settings: TopicSettings::default(),
         raised_epoch: None,
+        declared: None,
         replicas: None,
     };
     let mut rows = every_row();

@@ -115,6 +115,7 @@ pub(crate) fn every_row() -> Vec<(RowKey, RowValue)> {
         parts: vec![part],
         settings,
         raised_epoch: None,
+        declared: None,
         replicas: None,
     };
     let position = ConsumerOffset { offset: 3, leader_epoch: 1, metadata: "m".to_owned() };

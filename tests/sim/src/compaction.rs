@@ -4,6 +4,7 @@
 //! A consumer follows the log and is never behind the cleaner, so it sees every committed record. What it has seen is the
 //! *truth*, with which the compacted log is compared.
 
+mod declared;
 mod letters;
 mod members;
 mod threads;
@@ -39,6 +40,7 @@ use crate::run::{Mode, mount};
 use crate::sizes::small_options;
 use crate::swarm::JOURNAL_BYTES;
 use crate::vfs;
+use declared::Declared;
 use letters::Letters;
 use members::Members;
 use threads::Threads;
@@ -57,6 +59,8 @@ pub struct Totals {
     pub crashes_in_swaps: u64,
     /// The starts that followed a restore of the very state that a crash had left.
     pub restores: u64,
+    /// The starts that found a stored declaration of the topic.
+    pub declarations: u64,
     pub removed_records: usize,
     pub scrubs: u64,
     /// The batches that a consumer was not sent, because its topic hides them.
@@ -90,6 +94,7 @@ struct World<'a> {
     letters: Option<Letters>,
     members: Members,
     threads: Threads,
+    declared: Declared,
     truth: Records,
     /// The offset that the following consumer has reached.
     followed: Offset,
@@ -146,6 +151,7 @@ pub fn run(mode: Mode, seed: u64, totals: &mut Totals) {
         letters,
         members,
         threads,
+        declared: Declared::default(),
         truth,
         followed: 0,
         unfiltered: 0,
@@ -423,6 +429,7 @@ impl World<'_> {
     fn crash(&mut self) {
         let restores = |world: &Self| world.cluster.as_ref().map_or(0, |cluster| cluster.borrow().restores);
         let restores_before = restores(self);
+        self.declared.before_crash(&mut self.harness);
         let marks = self.cluster.is_none() && self.dice.once_in(5);
         loop {
             let cut = [PowerCut::LoseAll, PowerCut::Seed(self.dice.draw()), PowerCut::Seed(self.dice.draw())];
@@ -470,6 +477,11 @@ impl World<'_> {
         }
         invariants::nothing_hangs(&self.harness);
         self.check();
+        self.totals.declarations += u64::from(self.declared.check(&self.harness));
+        let format = self.cluster.as_ref().map(|it| it.borrow_mut().leader().writer.replicated_state().format());
+        if format.is_none_or(|format| format == oncelog_cluster::FORMAT) {
+            self.declared.declare(&mut self.harness);
+        }
     }
 
     /// Ends all transactions and compacts without faults. No key may then be left twice.

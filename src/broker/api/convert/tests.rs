@@ -11,6 +11,7 @@ pub(in crate::api) fn catalog() -> Catalog {
         parts: parts.iter().copied().map(PartitionId).collect(),
         settings: TopicSettings::default(),
         raised_epoch: None,
+        declared: None,
         replicas: None,
     };
     Catalog::of([topic("a", 1, &[1, 2]), topic("b", 2, &[7])])

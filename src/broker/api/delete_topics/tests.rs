@@ -25,6 +25,7 @@ fn repeated_topics() {
         parts,
         settings: TopicSettings::default(),
         raised_epoch: None,
+        declared: None,
         replicas: None,
     }]);
     let check = |requested: &[DeleteTarget], valid: &[DeleteTarget], refused: &[DeleteTarget]| {

@@ -57,6 +57,7 @@ fn a_topic_is_complete_in_every_version() {
         parts: vec![PartitionId(4), PartitionId(5)],
         settings: TopicSettings::default(),
         raised_epoch: None,
+        declared: None,
         replicas: None,
     };
     let brokers = Brokers { leader: 1, registered: [1, 2].into_iter().collect(), are_all_replicas: false };

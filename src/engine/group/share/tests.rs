@@ -226,6 +226,7 @@ fn catalog(partitions: i64) -> Catalog {
         parts,
         settings: TopicSettings::default(),
         raised_epoch: None,
+        declared: None,
         replicas: None,
     }])
 }

@@ -127,6 +127,13 @@ impl Coordinator {
         effects.after_commit.push(AfterCommit::Reply(to, Reply::Grown(results)));
     }
 
+    pub(super) fn store_declarations(&mut self, to: ReplyTo, specs: &[CreateTopic], effects: &mut Effects) {
+        if specs.iter().filter(|spec| self.state.store_declaration(spec)).count() > 0 {
+            effects.after_commit.push(AfterCommit::Catalog(CatalogChange::default()));
+        }
+        effects.after_commit.push(AfterCommit::Reply(to, Reply::Done));
+    }
+
     pub(super) fn reassign(&mut self, to: ReplyTo, reassignment: &Reassignment, effects: &mut Effects) {
         let Some(topic) = self.state.catalog().topic_by_id(reassignment.topic).map(Arc::clone) else {
             return effects.reply_result(to, Err(Refusal::UnknownTopicOrPartition));

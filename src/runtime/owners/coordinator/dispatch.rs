@@ -77,6 +77,7 @@ impl Coordinator {
             Command::CreateTopics(specs) => self.create_topics(to, specs, effects),
             Command::DeleteTopics(keys) => self.delete_topics(to, keys, now, effects),
             Command::GrowTopics { specs, validate_only } => self.grow_topics(to, specs, *validate_only, effects),
+            Command::StoreDeclarations(specs) => self.store_declarations(to, specs, effects),
             Command::Reassign(reassignment) => self.reassign(to, reassignment, effects),
             Command::ChangeConfigs { resources, validate_only } => {
                 self.change_configs(to, resources, *validate_only, effects);

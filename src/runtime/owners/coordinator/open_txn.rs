@@ -362,6 +362,7 @@ fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
         | Command::CreateTopics(_)
         | Command::DeleteTopics(_)
         | Command::GrowTopics { .. }
+        | Command::StoreDeclarations(_)
         | Command::Reassign(_)
         | Command::ChangeAccess(_)
         | Command::Audited(..)

@@ -15,6 +15,7 @@ use oncelog_cluster::{
     ReachableKind, RestoreRequest, Restored, Writer, inspect_replica, preview, reachable_states, restore, timestamp,
 };
 use oncelog_engine::access::{Acl, Operation, PatternType, Permission, ResourceType};
+use oncelog_engine::catalog::TopicSettings;
 use oncelog_engine::coordinator::rows::{IdCounters, RowKey, RowValue, Rows};
 use oncelog_engine::{Now, TopicId};
 use oncelog_store::StoreError;
@@ -209,6 +210,10 @@ impl World {
         rows.put(RowKey::IdCounters, Some(RowValue::IdCounters(ids)));
         rows.put(RowKey::Acl(Arc::new(acl_of(number))), Some(RowValue::Acl));
         rows.put(RowKey::Acl(Arc::new(acl_of(number - 1))), None);
+        // Its table comes with its first row, so some copies lack it. The checksum of each restored replica covers it.
+        if number > 3 && self.writer().replicated_state().format() == oncelog_cluster::FORMAT {
+            rows.put(RowKey::Declaration(TopicId([2; 16])), Some(RowValue::Declaration(TopicSettings::default())));
+        }
         self.rows.commit(&rows).unwrap();
         self.writer().confirm().unwrap();
         self.transfers.push(Transfer { ends: self.logs.each_ref().map(Vec::len), wall_ms: self.now.wall_ms });

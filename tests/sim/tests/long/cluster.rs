@@ -64,6 +64,7 @@ fn transactions_survive_take_overs() {
 fn compaction_and_groups_survive_take_overs() {
     let mut totals = compaction::Totals::default();
     if play_seeds("cluster-compaction", 20, |seed| compaction::run(Mode::Cluster, seed, &mut totals)) {
+        assert!(totals.declarations > 0, "{totals:?}");
         assert!(totals.crashes_in_swaps > 0 && totals.removed_records > 0 && totals.letters > 0, "{totals:?}");
         assert!(totals.follower_batches > 0 && totals.bulk_bytes > 0, "{totals:?}");
     }

@@ -97,8 +97,8 @@ fn every_known_bug_is_seen() {
 fn compaction_and_groups_survive_crashes() {
     let mut totals = compaction::Totals::default();
     if play_seeds("compaction", 30, |seed| compaction::run(Mode::Node, seed, &mut totals)) {
-        let compaction::Totals { crashes_in_swaps, scrubs, redeliveries, handovers, .. } = totals;
-        assert!(![crashes_in_swaps, scrubs, redeliveries, handovers].contains(&0), "{totals:?}");
+        let compaction::Totals { crashes_in_swaps, scrubs, redeliveries, handovers, declarations, .. } = totals;
+        assert!(![crashes_in_swaps, scrubs, redeliveries, handovers, declarations].contains(&0), "{totals:?}");
         assert!(totals.removed_records > 0 && totals.letters > 0, "{totals:?}");
         assert!(totals.hidden_batches > 0 && totals.task_moves > 0, "{totals:?}");
     }
