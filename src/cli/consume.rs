@@ -13,7 +13,7 @@ use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, StringValue
 use oncelog_client::codes::OFFSET_OUT_OF_RANGE;
 use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, SESSION_TIMEOUT};
 use oncelog_config::{ConfigError, Flags};
-use oncelog_engine::SortedSet;
+use oncelog_engine::{SortedMap, SortedSet, TopicId};
 use oncelog_payload::{Condition, Filter};
 
 use super::broker::{BrokerArgs, Offsets, block_on, explain, offset_in_each, select_partitions};
@@ -146,6 +146,9 @@ pub(super) fn hidden_records(topic: &str) -> String {
     )
 }
 
+/// The id of each topic, to which the positions belong.
+type TopicIds<'a> = SortedMap<&'a str, TopicId>;
+
 /// The offsets of the selected partitions when the command began.
 struct Bounds {
     /// Where `--from` points.
@@ -176,6 +179,10 @@ impl Consume {
         self.more_topics.iter().map(String::as_str).chain([&*self.topic]).collect()
     }
 
+    fn first_partition(&self, topic: &str) -> PartitionName {
+        PartitionName::new(topic, self.partitions.iter().copied().min().unwrap_or(0))
+    }
+
     /// Markers come after their records, so grouping by them reads everything and leaves out what the level hides.
     fn fetched_isolation(&self) -> Isolation {
         if self.by_transaction { Isolation::ReadUncommitted } else { self.isolation }
@@ -201,12 +208,14 @@ impl Consume {
             let mut cluster =
                 self.broker.connect(if self.group.is_some() { timeout + SESSION_TIMEOUT } else { timeout }).await?;
             let mut parts = Vec::new();
+            let mut ids = SortedMap::new();
             for name in self.topics() {
-                let topic = cluster.topic(name).await.map_err(|failure| explain("topic", name, &failure))?;
-                parts.extend(select_partitions(&topic, &self.partitions)?);
+                let failed = |failure| explain("topic", name, &failure);
+                parts.extend(select_partitions(&cluster.topic(name).await.map_err(failed)?, &self.partitions)?);
+                ids.insert(name, cluster.topic_from_leader(&self.first_partition(name)).await.map_err(failed)?.0);
             }
             let bounds = self.bounds(&mut cluster, &parts).await?;
-            Printer::new(self, cluster, bounds, output).run().await
+            Printer::new(self, cluster, bounds, ids, output).run().await
         })?
     }
 

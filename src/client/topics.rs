@@ -99,6 +99,19 @@ impl Cluster {
         Ok(topic_id_text(TopicId(found.topic_id.into_bytes())))
     }
 
+    /// Asks the partition's leader for its topic, so the answer is no older than the last fetch. The id is all zeros if the
+    /// broker is too old to tell it.
+    pub async fn topic_from_leader(&mut self, part: &PartitionName) -> Result<(TopicId, Topic), ClientError> {
+        let recipient = Recipient::Leader(part.clone());
+        let leader = self.find(&recipient).await?;
+        let named = MetadataRequestTopic::default().with_name(Some(text(&part.topic).into()));
+        let response = self.metadata_from(leader, 4..=12, Some(vec![named])).await;
+        let found = response.inspect_err(|_| self.forget(&recipient))?.topics.pop();
+        let found = found.ok_or_else(|| ClientError::protocol("Metadata", "the response omits the topic"))?;
+        ClientError::check_code("Metadata", found.error_code, None)?;
+        Ok((TopicId(found.topic_id.into_bytes()), topic(&found)))
+    }
+
     /// Works like [`Self::topic`], but lets the broker create a missing topic, as producers do.
     pub async fn topic_to_write(&mut self, name: &str) -> Result<Topic, ClientError> {
         let named = MetadataRequestTopic::default().with_name(Some(text(name).into()));

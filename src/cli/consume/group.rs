@@ -18,6 +18,10 @@ pub(super) struct Group<'a> {
     last_heartbeat: Instant,
     /// The positions after printed records that are not committed yet.
     uncommitted: Offsets,
+    /// The last commit. It names its topics, so it may have reached a topic that was created again just before.
+    last_sent: Offsets,
+    /// Those positions in such a topic, from which it must not be read.
+    suspect: Offsets,
 }
 
 enum State {
@@ -29,7 +33,15 @@ enum State {
 
 impl<'a> Group<'a> {
     pub(super) fn new(name: &'a str, timeout: Duration) -> Self {
-        Self { name, timeout, state: State::Outside, last_heartbeat: Instant::now(), uncommitted: Offsets::new() }
+        Self {
+            name,
+            timeout,
+            state: State::Outside,
+            last_heartbeat: Instant::now(),
+            uncommitted: Offsets::new(),
+            last_sent: Offsets::new(),
+            suspect: Offsets::new(),
+        }
     }
 
     pub(super) fn must_join(&self) -> bool {
@@ -51,6 +63,8 @@ impl<'a> Group<'a> {
         let mut positions = Offsets::new();
         for part in assigned {
             let committed = retrying(self.timeout, async || cluster.committed(self.name, &part).await).await?;
+            let suspect = self.suspect.remove(&part);
+            let committed = committed.filter(|offset| suspect != Some(*offset));
             // A partition that has no start was added after the command began.
             let position = committed.or_else(|| starts.get(&part).copied()).unwrap_or(0);
             if committed.is_none() {
@@ -70,9 +84,9 @@ impl<'a> Group<'a> {
     /// Fails if the group has gone on without this member. The records are then printed again, here or by another member.
     pub(super) async fn commit(&mut self, cluster: &mut Cluster) -> Result<(), ClientError> {
         let Some(member) = self.membership().filter(|_| !self.uncommitted.is_empty()) else { return Ok(()) };
-        retrying(self.timeout, async || cluster.commit(member, &self.uncommitted).await).await?;
-        self.uncommitted.clear();
-        Ok(())
+        let committed = retrying(self.timeout, async || cluster.commit(member, &self.uncommitted).await).await;
+        self.last_sent.clone_from(&self.uncommitted);
+        committed.map(|()| self.uncommitted.clear())
     }
 
     pub(super) async fn heartbeat_if_due(&mut self, cluster: &mut Cluster) -> Result<(), ClientError> {
@@ -88,8 +102,18 @@ impl<'a> Group<'a> {
         if !result.as_ref().is_err_and(must_rejoin) {
             return result;
         }
-        self.state = self.membership().cloned().map_or(State::Outside, State::Rebalancing);
+        self.rejoin();
         Ok(())
+    }
+
+    pub(super) fn rejoin(&mut self) {
+        self.state = self.membership().cloned().map_or(State::Outside, State::Rebalancing);
+    }
+
+    /// Drops the positions in a topic that was deleted.
+    pub(super) fn forget(&mut self, topic: &str) {
+        self.uncommitted.retain(|part, _| &*part.topic != topic);
+        self.suspect.extend(self.last_sent.take_where(|part, _| &*part.topic == topic));
     }
 
     /// Commits, and leaves so that the next member need not wait for this one's session to expire.

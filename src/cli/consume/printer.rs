@@ -8,7 +8,7 @@ use std::time::Duration;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use tokio::time::{Instant, sleep, timeout};
 
-use oncelog_client::codes::KAFKA_STORAGE_ERROR;
+use oncelog_client::codes::{KAFKA_STORAGE_ERROR, UNKNOWN_TOPIC_OR_PARTITION};
 use oncelog_client::{ClientError, Cluster, Isolation, PartitionName, PartitionRead};
 use oncelog_engine::batch::Header;
 use oncelog_engine::log::outline::BatchHead;
@@ -18,7 +18,7 @@ use oncelog_payload::json_line::{State, Transaction};
 use super::group::{Group, HEARTBEAT_INTERVAL};
 use super::output::{Grouping, Output, Piece, Stop};
 use super::transactions::{MAX_KEPT_BYTES, Ready, Transactions};
-use super::{Bounds, Consume, NOWHERE, Offsets, Start};
+use super::{Bounds, Consume, NOWHERE, Offsets, Start, TopicIds};
 use crate::cli::streaming::{Interrupt, retrying};
 use crate::cli::table::warn;
 
@@ -31,6 +31,7 @@ pub(super) struct Printer<'a> {
     args: &'a Consume,
     cluster: Cluster,
     bounds: Bounds,
+    ids: TopicIds<'a>,
     group: Option<Group<'a>>,
     /// The next offset in each partition that this consumer reads.
     positions: Offsets,
@@ -46,7 +47,7 @@ pub(super) struct Printer<'a> {
 }
 
 impl<'a> Printer<'a> {
-    pub(super) fn new(args: &'a Consume, cluster: Cluster, bounds: Bounds, output: Output) -> Self {
+    pub(super) fn new(args: &'a Consume, cluster: Cluster, bounds: Bounds, ids: TopicIds<'a>, output: Output) -> Self {
         let group = args.group.as_deref().map(|name| Group::new(name, args.broker.timeout));
         let positions = bounds.starts.clone();
         let remaining = args.max_records.unwrap_or(u64::MAX);
@@ -54,6 +55,7 @@ impl<'a> Printer<'a> {
             args,
             cluster,
             bounds,
+            ids,
             group,
             positions,
             remaining,
@@ -98,8 +100,14 @@ impl<'a> Printer<'a> {
         let quiet_time = if io::stderr().is_terminal() { QUIET_TIME } else { QUIET_TIME_OF_LOGS };
         let began = Instant::now();
         while self.remaining > 0 && !interrupt.has_come() && !is_output_closed() {
+            let committed = match &mut self.group {
+                Some(group) => group.commit(&mut self.cluster).await,
+                None => Ok(()),
+            };
+            if committed.as_ref().is_err_and(is_unknown) && self.renew_topics(self.args.broker.timeout).await? {
+                continue;
+            }
             if let Some(group) = &mut self.group {
-                let committed = group.commit(&mut self.cluster).await;
                 group.note_rebalance(committed)?;
                 group.heartbeat_if_due(&mut self.cluster).await?;
                 if group.must_join() {
@@ -120,14 +128,72 @@ impl<'a> Printer<'a> {
                 // The group has more members than the topic has partitions.
                 sleep(FETCH_WAIT).await;
             }
-            for read in self.fetch_readable(unread).await? {
+            for read in self.fetch_current(unread).await? {
                 self.print(read).await?;
+            }
+            if self.group.is_some() {
+                // Printing can take long, and an old position must not be committed for a new topic.
+                self.renew_topics(self.args.broker.timeout).await?;
             }
             if is_search && began.elapsed() >= quiet_time {
                 self.show_progress();
             }
         }
         if self.damaged.is_empty() { Ok(()) } else { Err(Stop::Damaged(describe_damage(&self.damaged))) }
+    }
+
+    /// A Fetch names its topics, so its records count only if they are still the same topics afterwards.
+    async fn fetch_current(&mut self, from: Offsets) -> Result<Vec<PartitionRead>, Stop> {
+        let reads = self.fetch_readable(from).await;
+        let has_waited = reads.as_ref().is_err_and(|failure| !is_unknown(failure));
+        let patience = if has_waited { Duration::ZERO } else { self.args.broker.timeout };
+        match (self.renew_topics(patience).await, reads) {
+            (Ok(true), _) => Ok(Vec::new()),
+            // One of Kafka's brokers can learn of a new partition later than the others.
+            (Ok(false), Err(failure)) if is_unknown(&failure) => {
+                sleep(FETCH_WAIT).await;
+                Ok(Vec::new())
+            }
+            (Ok(false) | Err(Stop::Client(_)), Err(failure)) => Err(failure.into()),
+            (Ok(false), Ok(reads)) => Ok(reads),
+            (Err(stop), _) => Err(stop),
+        }
+    }
+
+    /// With `--follow`, new partitions are read from their beginning. Returns whether a topic was created again.
+    async fn renew_topics(&mut self, patience: Duration) -> Result<bool, Stop> {
+        let mut is_any_new = false;
+        for (name, known_id) in &mut self.ids {
+            let first = self.args.first_partition(name);
+            let (id, topic) = retrying(patience, async || self.cluster.topic_from_leader(&first).await).await?;
+            if std::mem::replace(known_id, id) != id {
+                let event = format!("topic {name:?} was deleted and created again");
+                let is_other = |part: &PartitionName, _: &mut i64| &*part.topic != *name;
+                self.group.iter_mut().for_each(|group| group.forget(name));
+                if !self.args.follow {
+                    return Err(Stop::Incomplete(format!("{event} before it was read to its end")));
+                }
+                warn(&format!("{event}, and is now read from its beginning"));
+                for offsets in [&mut self.positions, &mut self.bounds.starts, &mut self.bounds.ends, &mut self.damaged]
+                {
+                    offsets.retain(is_other);
+                }
+                self.transactions.forget(name);
+                is_any_new = true;
+            }
+            let selected = &self.args.partitions;
+            for part in topic.parts().filter(|part| selected.is_empty() || selected.contains(&part.index)) {
+                if !self.args.follow || self.bounds.starts.contains_key(&part) {
+                    continue;
+                }
+                self.bounds.starts.insert(part.clone(), 0);
+                match &mut self.group {
+                    Some(group) => group.rejoin(),
+                    None => drop(self.positions.insert(part, 0)),
+                }
+            }
+        }
+        Ok(is_any_new)
     }
 
     fn show_progress(&self) {
@@ -207,8 +273,12 @@ impl<'a> Printer<'a> {
     }
 
     async fn fetch(&mut self, from: &Offsets) -> Result<Vec<PartitionRead>, ClientError> {
-        let fetch = async || self.cluster.read(from, self.bounds.isolation, FETCH_WAIT).await;
-        retrying(self.args.broker.timeout, fetch).await
+        let fetch = async || match self.cluster.read(from, self.bounds.isolation, FETCH_WAIT).await {
+            // A topic that was created again may never get this partition.
+            Err(failure) if is_unknown(&failure) => Ok(Err(failure)),
+            reads => reads.map(Ok),
+        };
+        retrying(self.args.broker.timeout, fetch).await?
     }
 
     async fn print(&mut self, read: PartitionRead) -> Result<(), Stop> {
@@ -320,6 +390,10 @@ impl<'a> Printer<'a> {
         }
         written.and(heartbeat.map_err(Stop::from))
     }
+}
+
+fn is_unknown(failure: &ClientError) -> bool {
+    failure.code() == Some(UNKNOWN_TOPIC_OR_PARTITION)
 }
 
 /// Returns the outcome of each batch, by its base offset, whose producer has a marker after it.

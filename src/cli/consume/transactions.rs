@@ -75,6 +75,12 @@ impl Transactions {
         keys.into_iter().filter_map(|key| self.end(key, None)).collect()
     }
 
+    /// Drops the transactions of a topic that was deleted, because their markers never come.
+    pub(super) fn forget(&mut self, topic: &str) {
+        let keys: Vec<_> = self.open.keys().filter(|(part, _)| &*part.topic == topic).cloned().collect();
+        keys.into_iter().for_each(|key| drop(self.end(key, None)));
+    }
+
     fn keep(&mut self, key: (PartitionName, i64), offsets: Range<i64>, batch: &Bytes) {
         let open = self.open.entry(key).or_insert(Open { offsets: offsets.clone(), batches: Some(Vec::new()) });
         open.offsets.end = offsets.end;
