@@ -164,7 +164,7 @@ CASES = [
 
 
 def expected(case: Case, client: str, offer_ids: str, is_ours: bool) -> list[str]:
-    if client == "franz-go" and offer_ids == "always" and case.change is not restore:
+    if client == "franz-go" and offer_ids != "never" and case.change is not restore:
         return [STOPS]
     if case.change is not recreate or case.count <= OLD:
         return [ALL]
@@ -204,6 +204,9 @@ def check(broker: Client, cache: Path, offer_ids: str) -> int:
             failures += outcome not in wanted
             verdict = f"{offer_ids} {case.name} {client} {outcome}"
             print(f"pass {verdict}" if outcome in wanted else f"FAIL {verdict} (expected: {' or '.join(wanted)})", flush=True)
+    if broker.server and offer_ids != "never" and "franz-go reads no new topic" not in broker.server.log.read_text():
+        print("FAIL the log does not warn of the franz-go consumer that has stopped", flush=True)
+        failures += 1
     return failures
 
 
@@ -212,7 +215,7 @@ def main() -> int:
     parser.add_argument("--broker")
     parser.add_argument("--cache", type=Path)
     parser.add_argument("--bootstrap")
-    parser.add_argument("offers", nargs="*", default=["auto", "always", "never"])
+    parser.add_argument("offers", nargs="*", default=["auto", "never"])
     options = parser.parse_args()
     if options.bootstrap:
         return check(Client(options.bootstrap), options.cache, "always")

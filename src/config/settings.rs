@@ -250,7 +250,7 @@ settings! {
         accept_replication_factor: bool = false, Switch,
             "on a single node, accept a replication factor above 1 and create the topic with one replica";
         offer_ids: OfferIds = "auto", Choice(OfferIds::WORDS),
-            "whether clients may name topics by id in requests for records and offsets; auto allows it for all clients except franz-go";
+            "whether clients may name topics by id in requests for records and offsets; auto is the same as always";
         default_partitions: i32, count("partitions", 1, 10_000), kafka "num.partitions",
             "default partition count of a new topic";
         // A comma-separated list. With an empty list, records are never deleted.

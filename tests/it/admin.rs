@@ -43,7 +43,7 @@ fn api_versions_lists_what_is_served() {
         assert_eq!(answer.finalized_features_epoch >= 0, version >= 3, "version {version}");
         let listed: Vec<_> =
             answer.api_keys.iter().map(|row| (row.api_key, row.min_version, row.max_version)).collect();
-        let classic = oncelog_broker::api::offer(&oncelog_config::Config::builtin(), "");
+        let classic = oncelog_broker::api::offer(&oncelog_config::Config::builtin());
         let expected: Vec<_> = (Api::ALL.iter().filter(|api| !api.is_telemetry()))
             .map(|api| (api.key(), api.versions().listed, api.highest_listed(classic)))
             .collect();

@@ -29,17 +29,8 @@ const FEATURES_FROM_0_SINCE: i16 = 4;
 /// The software name of franz-go.
 pub(super) const FRANZ_GO: &str = "kgo";
 
-/// When a topic is recreated, this client keeps sending the old id for good, but it goes on if it fetches by name.
-const KEEPS_OLD_TOPIC_IDS: &str = FRANZ_GO;
-
-/// Returns what a client with this software name is offered. Only topic ids depend on the name (V-123).
-pub fn offer(config: &Config, software: &str) -> Offer {
-    let topic_ids = match config.topics.offer_ids {
-        OfferIds::Auto => software != KEEPS_OLD_TOPIC_IDS,
-        OfferIds::Always => true,
-        OfferIds::Never => false,
-    };
-    Offer { transactions: config.transactions.protocol(), topic_ids }
+pub fn offer(config: &Config) -> Offer {
+    Offer { transactions: config.transactions.protocol(), topic_ids: config.topics.offer_ids != OfferIds::Never }
 }
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
@@ -69,7 +60,7 @@ pub(super) fn respond(
     if call.version >= NAMES_SOFTWARE_SINCE && !named {
         return call.encode(&ApiVersionsResponse::default().with_error_code(code_of(Refusal::InvalidRequest)));
     }
-    let mut offer = offer(config, &request.client_software_name);
+    let mut offer = offer(config);
     // A client keeps this connection if the broker takes over, and must be able to go on in the protocol that it uses.
     if transaction_version >= 2 {
         offer.transactions = TxnProtocol::EpochPerTransaction;

@@ -8,6 +8,7 @@ use oncelog_engine::txn::late::LATE;
 use oncelog_runtime::reading::FetchReader;
 use oncelog_wire::{Api, codes};
 
+use super::api_versions::FRANZ_GO;
 use super::ctx::Call;
 
 /// How much of a text that the client may have chosen is logged.
@@ -65,6 +66,10 @@ const NOTICES: &[(Refusal, &str)] = &[
     (Refusal::FencedMemberEpoch, "the member's epoch is outdated, so it loses its partitions"),
 ];
 
+/// Other clients go on with the new id of a topic that was created again.
+const STOPS_FRANZ_GO: &str = "the topic was deleted, and franz-go reads no new topic of that name until it is restarted or \
+                              the application calls PurgeTopicsFromClient and AddConsumeTopics";
+
 /// What a refused request was about.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Subject<'a> {
@@ -79,13 +84,17 @@ impl Subject<'_> {
     pub(super) fn log(self, reader: &FetchReader, call: &Call, refusal: Refusal, cause: Option<&str>) {
         let find =
             |causes: &[(Refusal, &'static str)]| causes.iter().find(|(listed, _)| *listed == refusal).map(|it| it.1);
-        let Some(usual_cause) = find(WARNINGS).or(find(NOTICES)) else { return };
+        let is_franz_go = call.peer.state.software.get().is_some_and(|(name, _)| name == FRANZ_GO);
+        let stops =
+            is_franz_go && refusal == Refusal::UnknownTopicId && matches!(call.api, Api::Fetch | Api::ShareFetch);
+        let warning = if stops { Some(STOPS_FRANZ_GO) } else { find(WARNINGS) };
+        let Some(usual_cause) = warning.or(find(NOTICES)) else { return };
         let Self { group, transactional_id, topic, partition } = self;
         let is_named = group.or(transactional_id).or(topic).is_some();
         // The probe's refusals have another cause, and their own line.
         let may_be_probe =
             call.api == Api::TxnOffsetCommit && refusal == Refusal::IllegalGeneration && reader.is_probing();
-        if !is_named && find(WARNINGS).is_none() || may_be_probe {
+        if !is_named && warning.is_none() || may_be_probe {
             return;
         }
         let names = [call.client_id.as_deref(), group, transactional_id, topic].map(|name| name.map(cut));
@@ -102,7 +111,7 @@ impl Subject<'_> {
                 )
             };
         }
-        if find(WARNINGS).is_some() { line!(warn) } else { line!(info) }
+        if warning.is_some() { line!(warn) } else { line!(info) }
     }
 }
 

@@ -74,7 +74,7 @@ impl Console {
             })
         });
         let listeners: Value = listeners.collect();
-        let offer = oncelog_broker::api::offer(config, "");
+        let offer = oncelog_broker::api::offer(config);
         let api =
             |api: &Api| json!({ "name": api.name(), "min": api.versions().lowest, "max": api.highest_listed(offer) });
         self.reply(json!({

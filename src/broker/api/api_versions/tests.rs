@@ -20,7 +20,7 @@ fn software_names() {
 /// V-124, T-001: librdkafka disables compression if the broker does not list Produce version 0 (C-110).
 #[test]
 fn produce_is_listed_from_0() {
-    let rows = offered(offer(&Config::builtin(), ""));
+    let rows = offered(offer(&Config::builtin()));
     let produce = rows.iter().find(|row| row.api_key == 0).unwrap();
     assert_eq!((produce.min_version, produce.max_version), (0, 9));
     assert!(rows.is_sorted_by_key(|row| row.api_key));
@@ -28,19 +28,16 @@ fn produce_is_listed_from_0() {
 
 /// V-123.
 #[test]
-fn topic_ids_depend_on_the_setting_and_the_client() {
-    for (offer_ids, transactions, software, expected) in [
-        (OfferIds::Auto, 1, "apache-kafka-java", [9, 18]),
-        (OfferIds::Auto, 2, "librdkafka", [13, 18]),
-        (OfferIds::Auto, 2, "", [13, 18]),
-        (OfferIds::Auto, 1, "kgo", [9, 12]),
-        (OfferIds::Auto, 2, "kgo", [12, 12]),
-        (OfferIds::Always, 2, "kgo", [13, 18]),
-        (OfferIds::Never, 2, "librdkafka", [12, 12]),
+fn topic_ids_depend_on_the_setting() {
+    for (offer_ids, transactions, expected) in [
+        (OfferIds::Auto, 1, [9, 18]),
+        (OfferIds::Auto, 2, [13, 18]),
+        (OfferIds::Always, 2, [13, 18]),
+        (OfferIds::Never, 2, [12, 12]),
     ] {
         let mut config = Config::builtin();
         (config.topics.offer_ids, config.transactions.version) = (offer_ids, transactions);
-        let listed = [Api::Produce, Api::Fetch].map(|api| api.highest_listed(offer(&config, software)));
-        assert_eq!(listed, expected, "{offer_ids:?}, transaction version {transactions}, {software}");
+        let listed = [Api::Produce, Api::Fetch].map(|api| api.highest_listed(offer(&config)));
+        assert_eq!(listed, expected, "{offer_ids:?}, transaction version {transactions}");
     }
 }
