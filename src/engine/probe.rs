@@ -6,14 +6,15 @@
 //! 1. It refuses a group's first TxnOffsetCommit that moves an offset. The partitions that would have moved are *owed*.
 //! 2. A partition is settled when anybody fetches it below its first refused offset.
 //! 3. A later request that names an owed partition is refused if it goes beyond what was refused before. Otherwise it is
-//!    a retry from memory, which passes and settles its partitions.
+//!    a retry from memory, which passes and settles its partitions. The same offsets are no proof, so [`Repeat`] follows
+//!    its results.
 //! 4. If the application starts again after it has gone on without owed input, a fetch no longer clears it: the new start
 //!    finds that input only because the probe has refused the commits that would have lost it.
 
 use std::sync::Arc;
 
 use crate::coordinator::clients::TxnClient;
-use crate::{GroupId, Offset, PartitionId, SortedMap, SortedSet, TopicName, TransactionalId};
+use crate::{GroupId, Offset, PartitionId, SortedMap, SortedSet, TopicId, TopicName, TransactionalId};
 
 /// Beyond this, no further group or partition is probed.
 const MAX_BYTES: usize = 8 << 20;
@@ -36,10 +37,18 @@ pub struct SentOffset {
 /// What the coordinator has done for a group.
 #[derive(Debug, Clone)]
 pub enum Observation {
-    Refused(TransactionalId, Vec<SentOffset>),
+    Refused {
+        id: TransactionalId,
+        offsets: Vec<SentOffset>,
+        /// Whether the transaction had added a partition.
+        has_results: bool,
+    },
     Staged(TransactionalId, Vec<SentOffset>),
-    /// A transaction has committed records, and offsets that were all the group's own already.
-    WroteAgain,
+    /// A transaction has committed these.
+    TxnCommitted {
+        offsets: Vec<SentOffset>,
+        results: Results,
+    },
     /// A new member has asked to join.
     Joined,
     /// A member has committed these outside a transaction.
@@ -67,10 +76,45 @@ enum Stage {
     WentOn,
 }
 
+/// What a committed transaction has written.
+#[derive(Debug, Clone, Copy)]
+pub struct Results {
+    /// At most this many.
+    pub records: i64,
+    /// The first of the topics that have them.
+    pub topic: Option<TopicId>,
+}
+
+/// What shows that the results of the aborted transaction were written again, if nobody has fetched its input again.
+#[derive(Debug, Clone, Copy, Default)]
+enum Repeat {
+    #[default]
+    Shown,
+    /// Not all refused offsets are committed yet, and no record is.
+    Awaited { had_results: bool },
+    /// One transaction has committed the offsets of several records. If it had the results of only one of them, those of the
+    /// next follow with the same offsets.
+    Committed { inputs: i64, results: Results },
+    /// The offsets were committed without their results, or ahead of them.
+    Missing,
+}
+
+impl Repeat {
+    /// One record is the aborted transaction's, one the repeat's, and one follows.
+    const LEAST_INPUTS: i64 = 3;
+
+    /// Tells the results of the batch's next record from those of a timer, which go to another topic, or are fewer than
+    /// a whole batch has.
+    fn is_next_record(inputs: i64, first: Results, next: Results) -> bool {
+        next.topic == first.topic && (first.records < inputs || next.records >= first.records)
+    }
+}
+
 #[derive(Debug, Clone)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 struct RefusedOffsets {
     first: SentOffset,
+    is_committed: bool,
     highest: Offset,
     is_owed: bool,
     /// Whether it was owed when the application started again after it had gone on.
@@ -84,6 +128,7 @@ struct RefusedOffsets {
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Trial {
     stage: Stage,
+    repeat: Repeat,
     /// The producer that was refused first, or else one that has sent offsets.
     pub client: Option<Arc<TxnClient>>,
     /// The id that was refused first, and whether it has had a new producer since. The epoch cannot tell that, because
@@ -96,7 +141,8 @@ pub struct Trial {
     pub overtaken: Option<SentOffset>,
     /// A transaction's offset that a member has committed again, as automatic commits do.
     pub echoed: Option<SentOffset>,
-    /// Whether [`Observation::WroteAgain`] has followed a new start. Without a new start it is only output without input.
+    /// Whether a new start has committed records without moving an offset. Without a new start that is only output without
+    /// input.
     pub wrote_again: bool,
     /// Whether a member or a producer has started since the offsets last moved.
     has_new_start: bool,
@@ -106,12 +152,18 @@ impl Trial {
     pub fn verdict(&self) -> Verdict {
         match self.stage {
             Stage::Armed => Verdict::Untested,
+            Stage::Refused | Stage::WentOn if self.lacks_results() => Verdict::Skipped,
             Stage::Refused | Stage::WentOn if self.refused.values().any(|it| it.is_skipped) => Verdict::Skipped,
             Stage::Refused | Stage::WentOn if !self.owes_any() => Verdict::Retried,
             Stage::Refused if self.refused.values().any(|it| it.is_owed && it.restarts_at_end) => Verdict::RestartSkips,
             Stage::Refused => Verdict::Stopped,
             Stage::WentOn => Verdict::Skipped,
         }
+    }
+
+    /// Whether the refused offsets were committed without their results.
+    pub fn lacks_results(&self) -> bool {
+        matches!(self.repeat, Repeat::Missing)
     }
 
     /// Returns the refused offsets that are skipped or still owed, or all of them if none is.
@@ -142,9 +194,10 @@ impl Trial {
         }
     }
 
-    fn note_refused(&mut self, id: TransactionalId, offsets: Vec<SentOffset>, starts: &Starts) {
+    fn note_refused(&mut self, id: TransactionalId, offsets: Vec<SentOffset>, had_results: bool, starts: &Starts) {
         if self.stage == Stage::Armed {
             self.stage = Stage::Refused;
+            self.repeat = Repeat::Awaited { had_results };
             self.producer = Some((id, false));
         } else {
             self.note_progress(&id, &offsets);
@@ -153,6 +206,7 @@ impl Trial {
             let restarts_at_end = !sent.has_committed && starts.began_at_end(&sent);
             let new = || RefusedOffsets {
                 first: sent.clone(),
+                is_committed: false,
                 highest: sent.offset,
                 is_owed: true,
                 is_skipped: false,
@@ -190,6 +244,34 @@ impl Trial {
                 self.staged.insert(sent.part, sent);
             }
         }
+    }
+
+    fn note_txn_committed(&mut self, offsets: &[SentOffset], results: Results) {
+        let moved = offsets.iter().map(|sent| sent.offset.saturating_sub(sent.committed).max(0));
+        let inputs = moved.fold(0, i64::saturating_add);
+        let stays = offsets.iter().all(|sent| sent.offset == sent.committed);
+        let is_empty = results.records == 0;
+        self.wrote_again |= stays && !is_empty && self.has_new_start;
+        if !offsets.iter().any(|sent| self.refused.contains_key(&sent.part)) {
+            return;
+        }
+        for sent in offsets {
+            self.refused.entry(sent.part).and_modify(|it| it.is_committed |= sent.offset >= it.first.offset);
+        }
+        let is_whole = self.refused.values().all(|refused| refused.is_committed);
+        self.repeat = match self.repeat {
+            Repeat::Awaited { had_results: true } if is_empty && is_whole => Repeat::Missing,
+            Repeat::Awaited { .. } if !is_empty && inputs >= Repeat::LEAST_INPUTS => {
+                Repeat::Committed { inputs, results }
+            }
+            // The input may come again in parts, of which some have no results.
+            Repeat::Awaited { .. } if is_empty && !is_whole => self.repeat,
+            Repeat::Committed { inputs, results: first } if stays && !self.has_new_start => {
+                if Repeat::is_next_record(inputs, first, results) { Repeat::Missing } else { self.repeat }
+            }
+            Repeat::Awaited { .. } | Repeat::Committed { .. } | Repeat::Shown => Repeat::Shown,
+            Repeat::Missing => Repeat::Missing,
+        };
     }
 
     fn note_committed(&mut self, offsets: Vec<SentOffset>) {
@@ -271,7 +353,7 @@ impl Probe {
             self.bytes = self.bytes.saturating_add(GROUP_BYTES).saturating_add(group.as_str().len());
         }
         let trial = self.open.entry(group.clone()).or_default();
-        let is_first = trial.stage == Stage::Armed && matches!(observation, Observation::Refused(..));
+        let is_first = trial.stage == Stage::Armed && matches!(observation, Observation::Refused { .. });
         if is_first || trial.client.is_none() {
             trial.client = client;
         }
@@ -283,9 +365,11 @@ impl Probe {
             offsets
         };
         match observation {
-            Observation::Refused(id, offsets) => trial.note_refused(id, admit(trial, offsets), &self.starts),
+            Observation::Refused { id, offsets, has_results } => {
+                trial.note_refused(id, admit(trial, offsets), has_results, &self.starts);
+            }
             Observation::Staged(id, offsets) => trial.note_staged(&id, admit(trial, offsets)),
-            Observation::WroteAgain => trial.wrote_again |= trial.has_new_start,
+            Observation::TxnCommitted { offsets, results } => trial.note_txn_committed(&offsets, results),
             Observation::Joined => trial.note_new_start(),
             Observation::Committed(offsets) => trial.note_committed(offsets),
             Observation::Overtaken(sent) => {
@@ -302,6 +386,9 @@ impl Probe {
                 && offset < refused.first.offset
             {
                 refused.is_owed = false;
+                if matches!(trial.repeat, Repeat::Awaited { .. }) {
+                    trial.repeat = Repeat::Shown;
+                }
             }
         }
     }
@@ -351,7 +438,8 @@ mod tests {
         };
         let mut probe = Probe::default();
         for number in 0..5_000 {
-            probe.record(&format!("{number}").into(), None, Observation::Refused("id".into(), vec![sent(0)]));
+            let refusal = Observation::Refused { id: "id".into(), offsets: vec![sent(0)], has_results: true };
+            probe.record(&format!("{number}").into(), None, refusal);
         }
         assert!(probe.is_full() && probe.open.len() < MAX_BYTES / GROUP_BYTES);
         assert!(!probe.refuses(&"new".into(), &[sent(0)]));

@@ -20,7 +20,7 @@ use crate::raw::http::request;
 use crate::raw::txn::{Member, txn_offset_commit_request};
 use Step::{
     Abort, Commit, Crowd, DeleteGroup, Fault, Fetch, Input, Instance, Lookup, Operator, Plain, Refused, Rejoin, Sent,
-    Stranger, Write,
+    Stranger, Tick, Write,
 };
 
 #[derive(Debug, Clone, Copy)]
@@ -43,8 +43,10 @@ enum Step {
     Fault(&'static str),
     /// The application goes on with a new producer of this transactional id.
     Instance(&'static str),
-    /// It adds its output to the transaction.
-    Write,
+    /// It writes this many records in the transaction.
+    Write(u8),
+    /// It writes a record to another topic.
+    Tick,
     /// It asks ListOffsets for this timestamp in partition 0.
     Lookup(i64),
     /// Partition 0 gets ten more records.
@@ -60,6 +62,7 @@ struct Application<'a> {
     member: Member,
     id: &'static str,
     owner: Pid,
+    sequence: i32,
 }
 
 impl<'a> Application<'a> {
@@ -71,7 +74,7 @@ impl<'a> Application<'a> {
         }
         let member = join(&mut client);
         let owner = open(&mut client, "app", 1);
-        Self { broker, client, member, id: "app", owner }
+        Self { broker, client, member, id: "app", owner, sequence: 1 }
     }
 
     fn send(&mut self, member: &Member, offsets: &[(i32, i64)]) -> i16 {
@@ -113,8 +116,20 @@ impl<'a> Application<'a> {
                 Instance(id) => {
                     self.id = id;
                     self.owner = self.client.owner(id);
+                    self.sequence = 0;
                 }
-                Write => assert_eq!(self.client.add_partitions(self.id, self.owner, &[("t", 0)]), [0]),
+                Write(records) => {
+                    assert_eq!(self.client.add_partitions(self.id, self.owner, &[("t", 0)]), [0]);
+                    let batch = Batch::transactional(self.owner, self.sequence, records.into());
+                    assert_eq!(self.client.produce("t", 0, Some(self.id), &batch).code, 0);
+                    self.sequence += i32::from(records);
+                }
+                Tick => {
+                    assert_eq!(self.client.create_topic("ticks", 1), 0);
+                    assert_eq!(self.client.add_partitions(self.id, self.owner, &[("ticks", 0)]), [0]);
+                    let batch = Batch::transactional(self.owner, 0, 1);
+                    assert_eq!(self.client.produce("ticks", 0, Some(self.id), &batch).code, 0);
+                }
                 Lookup(timestamp) => assert_eq!(self.client.list_offsets("in", 0, timestamp, ReadCommitted).0, 0),
                 Input => assert_eq!(self.client.produce("in", 0, None, &Batch::plain(10)).code, 0),
                 Crowd => {
@@ -140,6 +155,7 @@ fn admin_json(broker: &TestBroker, path: &str) -> Value {
     request(broker.admin(), &format!("GET /v1/{path}"), &["Host: localhost"], "").json()
 }
 
+const TWO: &[(i32, i64)] = &[(0, 2)];
 const TEN: &[(i32, i64)] = &[(0, 10)];
 const TWENTY: &[(i32, i64)] = &[(0, 20)];
 const FORTY: &[(i32, i64)] = &[(0, 40)];
@@ -147,11 +163,24 @@ const OTHER: &[(i32, i64)] = &[(1, 10)];
 const LAST: &[(i32, i64)] = &[(0, 29)];
 const BOTH: &[(i32, i64)] = &[(0, 10), (1, 10)];
 
+/// A `!` marks a kind that does not always fail the run.
+fn judge(broker: &TestBroker, rows: &[(&str, &[Step], &str)]) {
+    for (what, steps, expected) in rows {
+        cause(broker, "reset");
+        cause(broker, "probe");
+        Application::start(broker).play(what, steps);
+        let report = admin_json(broker, "faults/probe");
+        let kinds = report["findings"].as_array().unwrap().iter().map(|found| found["kind"].as_str().unwrap());
+        assert_eq!(kinds.collect::<Vec<_>>().join(" "), expected.replace('!', ""), "T-626: {what}");
+        assert_eq!(report["failed"], ["skipped", "overtaken", "!"].iter().any(|it| expected.contains(it)), "{what}");
+    }
+}
+
 #[test]
 fn the_probe_judges_what_follows_its_refusal() {
     let rows: &[(&str, &[Step], &str)] = &[
         ("a rewind", &[Refused(TEN), Fetch(0, 0), Sent(TWENTY), Commit], "retried"),
-        ("from memory", &[Refused(TEN), Sent(TEN), Commit, Sent(TWENTY)], "retried"),
+        ("from memory", &[Refused(TEN), Write(10), Sent(TEN), Commit, Sent(TWENTY)], "retried"),
         ("carried over", &[Refused(TEN), Refused(TWENTY), Sent(TWENTY)], "retried"),
         ("no rewind", &[Refused(TEN), Fetch(0, 10), Refused(TWENTY), Fetch(0, 10)], "skipped"),
         ("on to another partition", &[Refused(TEN), Sent(&[(1, 10)])], "skipped"),
@@ -165,7 +194,7 @@ fn the_probe_judges_what_follows_its_refusal() {
         ("a request that fails anyway", &[Stranger], "untested"),
         ("a reset", &[Refused(TEN), Refused(TWENTY), Fault("reset")], "skipped"),
         ("a new group", &[Refused(TEN), DeleteGroup, Rejoin, Refused(TEN), Fetch(0, 0)], "stopped retried"),
-        ("an echo", &[Refused(TEN), Sent(TEN), Commit, Plain(10)], "retried automatic_commits"),
+        ("an echo", &[Refused(TEN), Write(10), Sent(TEN), Commit, Plain(10)], "retried automatic_commits"),
         ("overtaken", &[Refused(TEN), Sent(TEN), Plain(10)], "retried overtaken"),
         ("no +1", &[Refused(TEN), Fetch(0, 0), Sent(&[(0, 29), (1, 29)]), Commit], "retried missing_plus_one"),
         ("one is at its end", &[Refused(TEN), Fetch(0, 0), Sent(&[(0, 29), (1, 30)]), Commit], "retried"),
@@ -184,41 +213,77 @@ fn the_probe_judges_what_follows_its_refusal() {
         ("a rewind from the end", &[Lookup(-1), Input, Refused(FORTY), Fetch(0, 30)], "retried"),
         (
             "a result twice",
-            &[Refused(LAST), Sent(LAST), Commit, Rejoin, Write, Sent(LAST), Commit],
+            &[Refused(LAST), Write(29), Sent(LAST), Commit, Rejoin, Write(1), Sent(LAST), Commit],
             "retried missing_plus_one!",
         ),
         (
             "a timer's result",
-            &[Refused(LAST), Sent(LAST), Commit, Write, Sent(LAST), Commit],
+            &[Refused(LAST), Write(29), Sent(LAST), Commit, Write(1), Sent(LAST), Commit],
             "retried missing_plus_one",
         ),
         (
             "its abort",
-            &[Refused(LAST), Sent(LAST), Commit, Rejoin, Write, Sent(LAST), Abort],
+            &[Refused(LAST), Write(29), Sent(LAST), Commit, Rejoin, Write(1), Sent(LAST), Abort],
             "retried missing_plus_one",
         ),
         (
             "only offsets twice",
-            &[Refused(LAST), Sent(LAST), Commit, Rejoin, Sent(LAST), Commit],
+            &[Refused(LAST), Write(29), Sent(LAST), Commit, Rejoin, Sent(LAST), Commit],
             "retried missing_plus_one",
         ),
-        ("a result without input", &[Refused(TEN), Sent(TEN), Commit, Write, Sent(TEN), Commit], "retried"),
+        (
+            "a result without input",
+            &[Refused(TEN), Write(10), Sent(TEN), Commit, Write(1), Sent(TEN), Commit],
+            "retried",
+        ),
         ("an exempt group", &[Fault("probe?exempt_group=x&exempt_group=g"), Sent(TEN), Plain(10)], ""),
     ];
     let (broker, _) = by_hand();
-    // A `!` marks a kind that does not always fail the run.
-    for (what, steps, expected) in rows {
-        cause(&broker, "reset");
-        cause(&broker, "probe");
-        Application::start(&broker).play(what, steps);
-        let report = admin_json(&broker, "faults/probe");
-        let kinds = report["findings"].as_array().unwrap().iter().map(|found| found["kind"].as_str().unwrap());
-        assert_eq!(kinds.collect::<Vec<_>>().join(" "), expected.replace('!', ""), "T-626: {what}");
-        assert_eq!(report["failed"], ["skipped", "overtaken", "!"].iter().any(|it| expected.contains(it)), "{what}");
-    }
+    judge(&broker, rows);
     cause(&broker, "probe");
     cause(&broker, "reset");
     Application::start(&broker).play("a reset arms it again", &[Refused(TEN)]);
+}
+
+#[test]
+fn the_probe_takes_the_same_offsets_for_no_proof() {
+    let rows: &[(&str, &[Step], &str)] = &[
+        ("an empty repeat", &[Refused(TEN), Sent(TEN), Commit, Write(10), Sent(TWENTY), Commit], "skipped"),
+        ("a reader after it", &[Refused(TEN), Sent(TEN), Commit, Fetch(0, 0)], "skipped"),
+        ("one that was carried over", &[Refused(TEN), Refused(TWENTY), Sent(TWENTY), Commit], "skipped"),
+        ("one that is aborted", &[Refused(TEN), Sent(TEN), Abort, Write(1), Sent(TEN), Commit], "retried"),
+        ("offsets before results", &[Refused(TEN), Sent(TEN), Write(1), Commit], "retried"),
+        ("there were no results", &[Abort, Refused(TEN), Sent(TEN), Commit], "retried"),
+        ("no results after a rewind", &[Refused(TEN), Fetch(0, 0), Sent(TEN), Commit], "retried"),
+        ("in parts", &[Refused(TEN), Write(1), Sent(&[(0, 5)]), Commit, Sent(TEN), Commit], "retried"),
+        ("a filter", &[Refused(TEN), Write(1), Sent(TEN), Commit, Write(1), Sent(TWENTY), Commit], "retried"),
+        ("the next records", &[Refused(TEN), Write(1), Sent(TEN), Commit, Write(1), Sent(TEN), Commit], "skipped"),
+        (
+            "with a filtered one between",
+            &[Refused(BOTH), Write(2), Sent(BOTH), Commit, Sent(BOTH), Commit, Write(2), Sent(BOTH), Commit],
+            "skipped",
+        ),
+        (
+            "a timer after a rewind",
+            &[Refused(TEN), Fetch(0, 0), Write(1), Sent(TEN), Commit, Write(1), Sent(TEN), Commit],
+            "retried",
+        ),
+        ("a part without results first", &[Refused(BOTH), Sent(OTHER), Commit, Write(1), Sent(TEN), Commit], "retried"),
+        ("and last", &[Refused(BOTH), Write(1), Sent(TEN), Commit, Sent(OTHER), Commit], "retried"),
+        ("two empty parts", &[Refused(BOTH), Sent(OTHER), Commit, Sent(TEN), Commit], "skipped"),
+        (
+            "many results of each",
+            &[Refused(TEN), Write(20), Sent(TEN), Commit, Write(20), Sent(TEN), Commit],
+            "skipped",
+        ),
+        (
+            "a timer after two records",
+            &[Refused(TWO), Write(1), Sent(TWO), Commit, Write(1), Sent(TWO), Commit],
+            "retried",
+        ),
+        ("one in another topic", &[Refused(TEN), Write(1), Sent(TEN), Commit, Tick, Sent(TEN), Commit], "retried"),
+    ];
+    judge(&by_hand().0, rows);
 }
 
 #[test]
@@ -318,7 +383,7 @@ fn an_overtaken_commit_stays_listed_across_a_restart() {
         let Application { member, owner, .. } = app;
         broker.stop();
         broker.start_again(|_| {});
-        let mut app = Application { broker: &broker, client: broker.connect(), member, id: "app", owner };
+        let mut app = Application { broker: &broker, client: broker.connect(), member, id: "app", owner, sequence: 1 };
         app.play(what, &[*after, &[Fault("timeout?transactional_id=app")]].concat());
         assert_eq!(app.client.end_txn("app", app.owner, true), PRODUCER_FENCED);
         app.owner = app.client.owner("app");

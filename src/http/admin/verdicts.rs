@@ -143,7 +143,7 @@ impl Finding {
             offset: sent.offset,
             committed_offset: sent.committed,
         };
-        let message = message(kind, fails, &who, offsets);
+        let message = message(kind, fails, trial, &who, offsets);
         Self {
             kind,
             fails,
@@ -155,7 +155,7 @@ impl Finding {
     }
 }
 
-fn message(kind: FindingKind, fails: bool, who: &str, offsets: &[SentOffset]) -> String {
+fn message(kind: FindingKind, fails: bool, trial: &Trial, who: &str, offsets: &[SentOffset]) -> String {
     let at = places(offsets, |sent| format!("offset {}", sent.offset));
     let input = places(offsets, |sent| match sent.offset.saturating_sub(1) {
         last if last == sent.committed => format!("offset {last}"),
@@ -163,6 +163,10 @@ fn message(kind: FindingKind, fails: bool, who: &str, offsets: &[SentOffset]) ->
     });
     match kind {
         FindingKind::Retried => format!("retried: {who} went back to the input of an aborted transaction: {input}."),
+        FindingKind::Skipped if trial.lacks_results() => format!(
+            "skipped: {who} committed the offsets of an aborted transaction without all of its results: {input}. After an \
+             abort, seek back to the committed offsets, and send an offset only with or after the results of its input."
+        ),
         FindingKind::Skipped => format!(
             "skipped: {who} went on without the input of an aborted transaction: {input}. After an abort, seek back to \
              the committed offsets. If the consumer cannot seek, as in Sarama's groups, end its session and consume again."

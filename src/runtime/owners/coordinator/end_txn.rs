@@ -373,8 +373,8 @@ impl Coordinator {
         let records = |part| ending.seals.get(&part).map_or(TxnRecords::Unknown, |seal| seal.records);
         let entry = self.state.entry_of(id, outcome, cause.into(), &records, now);
         let aborted = txn.and_then(Txn::ongoing).filter(|_| outcome == Outcome::Abort).cloned();
-        if let Some(open) = txn.and_then(Txn::ongoing).filter(|_| outcome == Outcome::Commit && partitions > 0) {
-            self.observe_commit(open, effects);
+        if let Some(open) = txn.and_then(Txn::ongoing).filter(|_| outcome == Outcome::Commit) {
+            self.observe_commit(open, &records, effects);
         }
         let Ok(decision_id) = self.state.decide(id, number, resolution, &|part| ending.log_end(part), now) else {
             effects.after_commit.push(AfterCommit::Void(id.clone()));

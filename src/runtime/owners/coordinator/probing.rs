@@ -9,8 +9,9 @@ use parking_lot::MutexGuard;
 use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::group::share::letters::REDRIVE_SUFFIX;
-use oncelog_engine::probe::{Observation, Probe, SentOffset};
-use oncelog_engine::txn::{ConsumerOffset, Ongoing, TxnClaim};
+use oncelog_engine::probe::{Observation, Probe, Results, SentOffset};
+use oncelog_engine::txn::lost::TxnRecords;
+use oncelog_engine::txn::{ConsumerOffset, Ongoing, Txn, TxnClaim};
 use oncelog_engine::{GroupId, Now, PartitionId, Refusal};
 use oncelog_metrics::FaultKind;
 
@@ -54,7 +55,8 @@ impl Coordinator {
         if let Some(sent) = probed.take_if(|sent| self.probe().is_some_and(|probe| probe.refuses(group, sent))) {
             // A request that fails anyway keeps its own error, and tests nothing.
             self.state.check_staging(claimed, group, claim, offsets, now)?;
-            effects.observe(group, client(), Observation::Refused(id.clone(), sent));
+            let has_results = self.state.txns.get(id).and_then(Txn::ongoing).is_some_and(|open| !open.parts.is_empty());
+            effects.observe(group, client(), Observation::Refused { id: id.clone(), offsets: sent, has_results });
             return Err(Refusal::IllegalGeneration);
         }
         self.state.stage_for_group(claimed, group, claim, offsets.clone(), now)?;
@@ -64,14 +66,30 @@ impl Coordinator {
         Ok(())
     }
 
-    /// Call it with a transaction that has records and is about to commit.
-    pub(super) fn observe_commit(&self, open: &Ongoing, effects: &mut Effects) {
-        let stays = |key, offset| offset == self.state.reached_offset(key);
-        if let Some((key, _)) = open.staged.first_key_value()
-            && self.probed_offsets(&key.group, &[]).is_some()
-            && open.staged.iter().all(|(key, staged)| stays(key, staged.position.offset))
-        {
-            effects.observe(&key.group, None, Observation::WroteAgain);
+    /// Call it with a transaction that is about to commit.
+    pub(super) fn observe_commit(
+        &self,
+        open: &Ongoing,
+        records: &dyn Fn(PartitionId) -> TxnRecords,
+        effects: &mut Effects,
+    ) {
+        if self.probe().is_none() {
+            return;
+        }
+        let at_most = |part: &PartitionId| match records(*part) {
+            TxnRecords::None => 0,
+            TxnRecords::Between { first, last } => last.saturating_sub(first).saturating_add(1),
+            TxnRecords::Unknown => i64::MAX,
+        };
+        let written = open.parts.iter().filter(|part| at_most(part) > 0);
+        let topic = written.filter_map(|part| Some(self.state.catalog().part(*part)?.0.id)).min();
+        let results = Results { records: open.parts.iter().map(at_most).fold(0, i64::saturating_add), topic };
+        for group in open.groups.iter() {
+            let staged = open.staged.iter().filter(|(key, _)| key.group == *group);
+            let staged: Vec<_> = staged.map(|(key, staged)| (key.part, staged.position.clone())).collect();
+            if let Some(offsets) = self.probed_offsets(group, &staged).filter(|offsets| !offsets.is_empty()) {
+                effects.observe(group, None, Observation::TxnCommitted { offsets, results });
+            }
         }
     }
 
