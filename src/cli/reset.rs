@@ -11,6 +11,7 @@ use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName,
 use oncelog_clock::Clock;
 use oncelog_config::units::duration_ms;
 use oncelog_engine::group::GroupType;
+use oncelog_engine::group::reset::{PlannedMove, ResetTo};
 use oncelog_engine::{SortedMap, SortedSet};
 
 use super::broker::{BrokerArgs, explain, offset_in_each, select_partitions};
@@ -81,7 +82,7 @@ struct Row {
 /// What a reset would do.
 struct Plan {
     is_active: bool,
-    is_share: bool,
+    kind: GroupType,
     committed: Offsets,
     targets: Offsets,
     /// The records that the group would skip, in words.
@@ -147,46 +148,42 @@ impl Reset {
     }
 
     async fn plan(&self, cluster: &mut Cluster, as_json: bool) -> Result<Plan, String> {
-        let (is_active, is_share) = match cluster.group(&self.name).await {
-            Ok(group) => (!group.members.is_empty(), group.kind == GroupType::Share),
+        let (is_active, kind) = match cluster.group(&self.name).await {
+            Ok(group) => (!group.members.is_empty(), group.kind),
             // A group may be given its first offsets before it has ever had a member.
-            Err(failure) if failure.code() == Some(GROUP_ID_NOT_FOUND) && !self.topics.is_empty() => (false, false),
+            Err(failure) if failure.code() == Some(GROUP_ID_NOT_FOUND) && !self.topics.is_empty() => {
+                (false, GroupType::Classic)
+            }
             Err(failure) => return Err(self.explain(&failure)),
         };
         if is_active && !self.dry_run {
             let refusal = ClientError::Refused { what: "OffsetCommit", code: NON_EMPTY_GROUP };
             return Err(explain_with_absences(cluster, &self.name, &refusal).await);
         }
-        let committed = self.committed(cluster, is_share).await?;
+        let committed = self.committed(cluster, kind).await?;
         let parts = self.chosen(cluster, &committed).await?;
-        let targets = self.target.offsets(cluster, &parts, &committed).await?;
-        let mut skipped = String::new();
-        if !as_json {
-            let starts = cluster.readable_offsets(&parts, Isolation::ReadUncommitted, OffsetSpec::Start).await;
-            let starts = starts.unwrap_or_default();
-            let passed = targets
-                .iter()
-                .filter_map(|(part, to)| Some((part, *committed.get(part)?.max(starts.get(part).unwrap_or(&0))..*to)));
-            let passed: Vec<_> = passed.filter(|(_, range)| !range.is_empty()).collect();
-            skipped = skipped::describe(cluster, &passed).await;
-        }
-        Ok(Plan { is_active, is_share, committed, targets, skipped })
+        let moves = self.target.moves(cluster, &parts, &committed).await?;
+        let passed = moves.iter().map(|(part, planned)| (part, planned.from..planned.to));
+        let passed: Vec<_> = passed.filter(|(_, range)| !range.is_empty()).collect();
+        let skipped = if as_json { String::new() } else { skipped::describe(cluster, &passed).await };
+        let targets = moves.into_iter().map(|(part, planned)| (part, planned.to)).collect();
+        Ok(Plan { is_active, kind, committed, targets, skipped })
     }
 
     async fn apply(&self, cluster: &mut Cluster, plan: &Plan) -> Result<(), String> {
-        let Plan { is_share, committed, targets, .. } = plan;
-        let before = self.committed(cluster, *is_share).await?;
+        let Plan { kind, committed, targets, .. } = plan;
+        let before = self.committed(cluster, *kind).await?;
         if targets.keys().any(|part| before.get(part) != committed.get(part)) {
             return Err("nothing is changed, because the group's offsets have moved meanwhile".to_owned());
         }
-        let applied = if *is_share {
+        let applied = if *kind == GroupType::Share {
             cluster.set_start_offsets(&self.name, targets).await
         } else {
             cluster.reset(&self.name, targets).await
         };
         applied.map_err(|failure| self.explain(&failure))?;
         // With groups.offsets_skip_markers, the broker steps over a marker on which a reset has landed.
-        let after = self.committed(cluster, *is_share).await?;
+        let after = self.committed(cluster, *kind).await?;
         let mut back = targets.iter().filter(|(part, to)| committed.get(*part) > Some(*to)).peekable();
         if back.peek().is_some() && back.all(|(part, _)| after.get(part) >= committed.get(part)) {
             let cause = "only transaction markers follow the new offsets, and the broker steps over them";
@@ -195,8 +192,8 @@ impl Reset {
         Ok(())
     }
 
-    async fn committed(&self, cluster: &mut Cluster, is_share: bool) -> Result<Offsets, String> {
-        if is_share {
+    async fn committed(&self, cluster: &mut Cluster, kind: GroupType) -> Result<Offsets, String> {
+        if kind == GroupType::Share {
             let starts = cluster.start_offsets(&self.name).await.map_err(|failure| self.explain(&failure))?;
             return Ok(starts.into_iter().map(|(part, start)| (part, start.offset)).collect());
         }
@@ -227,38 +224,36 @@ impl Reset {
 }
 
 impl ResetPosition {
-    async fn offsets(
+    async fn moves(
         &self,
         cluster: &mut Cluster,
         parts: &[PartitionName],
         committed: &Offsets,
-    ) -> Result<Offsets, String> {
-        let all = Isolation::ReadUncommitted;
-        let starts = cluster.offsets(parts, all, OffsetSpec::Start).await.map_err(|failure| failure.to_string())?;
-        let ends = cluster.offsets(parts, all, OffsetSpec::End).await.map_err(|failure| failure.to_string())?;
-        if self.to_earliest {
-            return Ok(starts);
-        }
-        if let Some(by) = self.shift_by {
-            let shifted = |(part, end): (PartitionName, i64)| {
-                let none = || format!("the group has no offset to shift in {}-{}", escape(&part.topic), part.index);
-                let start = starts.get(&part).copied().unwrap_or(0);
-                let to = committed.get(&part).ok_or_else(none)?.saturating_add(by).min(end).max(start);
-                Ok((part, to))
-            };
-            return ends.into_iter().map(shifted).collect();
-        }
-        if let Some(offset) = self.to_offset {
-            let ends = cluster.next_offsets(ends).await.map_err(|failure| failure.to_string())?;
-            return offset_in_each(offset, &starts, &ends);
-        }
+    ) -> Result<SortedMap<PartitionName, PlannedMove>, String> {
+        let mut look_up = async |at| {
+            cluster.offsets(parts, Isolation::ReadUncommitted, at).await.map_err(|failure| failure.to_string())
+        };
+        let starts = look_up(OffsetSpec::Start).await?;
+        let mut ends = look_up(OffsetSpec::End).await?;
         let since = self.by_duration.map(|back| Clock::system().now().wall_ms.saturating_sub(back));
-        let Some(since) = self.to_datetime.or(since) else { return Ok(ends) };
-        // A partition with no record at or after that time is reset to its end, as in Kafka's own tool.
-        let found = cluster
-            .offsets(parts, all, OffsetSpec::Since(since.max(0)))
-            .await
-            .map_err(|failure| failure.to_string())?;
-        Ok(ends.into_iter().chain(found).collect())
+        let mut named = Offsets::new();
+        if let Some(since) = self.to_datetime.or(since) {
+            named = look_up(OffsetSpec::Since(since.max(0))).await?;
+        } else if let Some(offset) = self.to_offset {
+            ends = cluster.next_offsets(ends).await.map_err(|failure| failure.to_string())?;
+            named = offset_in_each(offset, &starts, &ends)?;
+        }
+        let plan = |(part, end): (PartitionName, i64)| {
+            let target = match (named.get(&part), self.shift_by) {
+                (Some(offset), _) => ResetTo::Offset(*offset),
+                (None, Some(by)) => ResetTo::Shift(by),
+                (None, None) if self.to_earliest => ResetTo::Earliest,
+                // A partition with no record at or after a time is reset to its end too, as in Kafka's own tool.
+                (None, None) => ResetTo::Latest,
+            };
+            let planned = target.plan(committed.get(&part).copied(), starts.get(&part).copied().unwrap_or(0)..end);
+            (part, planned)
+        };
+        Ok(ends.into_iter().map(plan).collect())
     }
 }

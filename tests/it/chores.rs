@@ -76,7 +76,8 @@ fn a_shift_moves_one_partition_and_shows_what_it_skips() {
     assert_eq!(notes(&broker, "produce t -p 0 -K :", "a:good\nb:poison\n"), "");
     assert_eq!(notes(&broker, "produce t -p 0 --transactional-id x --abort", "aborted\n"), "");
     assert_eq!(notes(&broker, "produce t -p 0", &"later\n".repeat(9)), "");
-    refused(&broker, "group reset g --topic t:0 --shift-by 1", &["no offset to shift in t-0"]);
+    let shown = told(&broker, "group reset g --topic t:0 --shift-by 1 --dry-run");
+    assert!(shown.contains("t-0        -     1") && shown.contains("a    good"), "{shown}");
     for (part, offset) in [(0, 1), (1, 0)] {
         assert_eq!(broker.connect().offset_commit("g", &Member::default(), "t", part, offset), 0);
     }

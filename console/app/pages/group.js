@@ -77,6 +77,7 @@ function Why({ group }) {
   if (group.diagnosis === 'slow') return html`<${Notice} kind="open"><p><strong>The consumers are falling behind.</strong> ${counted(own, 'offset is', 'offsets are')} ready to be read. This lag is not caused by an open transaction.</p>${held}</${Notice}>`;
   if (waits.length > 0) return html`<${Notice} kind="open">${held}</${Notice}>`;
   if (CAUSES[group.diagnosis]) return null;
+  if (group.offsets.every((each) => each.committed_offset === null)) return html`<${Notice}><p><strong>The group has committed no offsets.</strong> A member starts where its settings say.${own > 0 && ` From the beginning, ${counted(own, 'offset is', 'offsets are')} ready to be read.`}</p></${Notice}>`;
   const unknown = group.offsets.filter((each) => left(each) === null && each.high_watermark !== 0).length;
   if (unknown > 0) return html`<${Notice}><p><strong>The lag is unknown in ${counted(unknown, 'partition')}.</strong> The group has not committed an offset there yet, or the partition cannot be read.${own > 0 && ` In the other partitions, the lag is ${counted(own, 'offset')}.`}</p></${Notice}>`;
   return html`<${Notice} kind=${group.share?.dead_letters?.problem ? '' : 'good'}><p><strong>The group keeps up.</strong> ${own === 0 ? 'It has read every available record.' : `Its lag is ${counted(own, 'offset')}.`}</p></${Notice}>`;
@@ -164,7 +165,7 @@ export function Group({ id, tab = '' }) {
       ${group.streams && html`<${Tasks} id=${id} tasks=${group.streams.tasks} />`}
       <h2 class="section">Offsets</h2>${group.offsets.length > 0 ? html`<${Table} stack caption="Offsets of ${id}" columns=${group.share ? STARTS : OFFSETS} items=${group.offsets} keyOf=${place} />` : html`<p class="dim">The group has no offsets yet.</p>`}
       ${group.share && html`<${Queue} group=${group} queue=${group.share} />`}
-      <h2 class="section">Members</h2>${running ? html`<${Table} stack caption="Members of ${id}" columns=${MEMBERS} items=${group.members} keyOf="member_id" />` : html`<p class="dim">The group has no members. Its offsets are kept.</p>`}
+      <h2 class="section">Members</h2>${running ? html`<${Table} stack caption="Members of ${id}" columns=${MEMBERS} items=${group.members} keyOf="member_id" />` : html`<p class="dim">The group has no members.${group.offsets.length > 0 && ' Its offsets are kept.'}</p>`}
       ${running && html`<p class="scan">To reset the offsets or delete the group, stop all members first.</p>`}`}
     ${away !== null && html`<${Confirm} title="Remove this member?" action="Remove member" onClose=${() => setAway(null)} onDo=${async () => { await change('POST', `${path}/remove-member`, { instance_id: away }); again(); }}>
       <p>The group stops waiting for the static member <${Raw} text=${away} cut=${200} />, and gives its partitions to the other members. If it comes back, it joins anew.</p></${Confirm}>`}

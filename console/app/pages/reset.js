@@ -1,6 +1,7 @@
 // Resets a group's offsets after showing a preview.
-import { change, now, useAsk, useAttempt } from '../api.js';
+import { change, MOST_ITEMS, now, useAsk, useAttempt } from '../api.js';
 import { html, useEffect, useState } from '../html.js';
+import { may } from '../rights.js';
 import { Choice, Refused } from '../ui/bits.js';
 import { Short } from '../ui/bytes.js';
 import { Dialog } from '../ui/dialog.js';
@@ -11,22 +12,22 @@ import { count, counted, localTime, place } from '../words.js';
 
 const TO = [['earliest', 'Oldest'], ['latest', 'End'], ['offset', 'Offset'], ['time', 'Time'], ['shift', 'Shift by']];
 
-/** Returns the reset target for the API, or nothing if the partition's bounds are unknown. @param {T.Committed} each @param {string} to @param {string} value */
-function target({ topic, partition, committed_offset: committed, log_start: start, high_watermark: end }, to, value) {
-  if (start === null || end === null) return [];
-  if (to === 'time') return { topic, partition, time_unix_ms: new Date(value).getTime() };
-  const wanted = to === 'earliest' ? start : to === 'latest' ? end : Math.trunc(Number(value)) + (to === 'shift' ? committed ?? end : 0);
-  return { topic, partition, offset: Math.min(end, Math.max(start, wanted)) };
+/** What the broker is asked to plan. @param {string} to @param {string} value */
+function target(to, value) {
+  if (to === 'time') return { time_unix_ms: new Date(value).getTime() };
+  if (to === 'earliest' || to === 'latest') return { to };
+  const number = Math.min(Number.MAX_SAFE_INTEGER, Math.max(Number.MIN_SAFE_INTEGER, Math.trunc(Number(value))));
+  return to === 'shift' ? { shift_by: number } : { offset: number };
 }
 
 /** The preview has the first records of the first partitions. */
 const PREVIEWED = { partitions: 3, records: 5 };
 
-const step = (/** @type {T.Moved} */ each) => each.offset - (each.before ?? each.offset);
+const step = (/** @type {T.Moved} */ each) => each.offset - each.from;
 
 /** @type {T.Column<T.Moved>[]} */
 const COLUMNS = [
-  { head: 'Partition', wide: true, cell: place }, { head: 'Current', number: true, cell: (each) => (each.before === null ? 'none' : each.before) },
+  { head: 'Partition', wide: true, cell: place }, { head: 'Current', number: true, cell: (each) => each.before ?? html`<span title="The lag counts from the first offset">none (${each.from})</span>` },
   { head: 'New', number: true, cell: (each) => html`<strong>${each.offset}</strong>` },
   { head: 'Change', number: true, cell: (each) => (step(each) === 0 ? html`<span class="dim">0</span>` : `${step(each) > 0 ? '+' : '−'}${count(Math.abs(step(each)))}`) },
 ];
@@ -51,30 +52,34 @@ const RECORDS = [
 
 /** The committed records that the group would pass in one partition. @param {{ moved: T.Moved }} props */
 function Skipped({ moved }) {
-  const { answer, problem } = useAsk(`/v1/topics/${encodeURIComponent(moved.topic)}/records`, { partition: moved.partition, from: `offset:${moved.before}`, until: moved.offset, view: 'committed', limit: PREVIEWED.records, cut: 256 });
+  const { answer, problem } = useAsk(`/v1/topics/${encodeURIComponent(moved.topic)}/records`, { partition: moved.partition, from: `offset:${moved.from}`, until: moved.offset, view: 'committed', limit: PREVIEWED.records, cut: 256 });
   const passesNone = answer?.items.length === 0 && !answer.next;
   const next = useAsk(passesNone ? `/v1/topics/${encodeURIComponent(moved.topic)}/records` : null, { partition: moved.partition, from: `offset:${moved.offset}`, view: 'committed', limit: 1, cut: 1 }).answer?.items[0];
   if (!answer) return problem && html`<p class="dim">The skipped records of ${place(moved)} cannot be shown. ${problem.message}</p>`;
-  const unseen = moved.offset - Math.max(moved.before ?? 0, answer.partitions[0]?.log_start ?? 0) - answer.scan.offsets + answer.scan.too_large;
+  const unseen = moved.offset - Math.max(moved.from, answer.partitions[0]?.log_start ?? 0) - answer.scan.offsets + answer.scan.too_large;
   return html`<div class="written skipped"><h3>Skipped in ${place(moved)}</h3>${answer.items.length > 0 && html`<${Table} caption="Skipped records of ${place(moved)}" columns=${RECORDS} items=${answer.items} keyOf="offset" />`}
-    ${unseen > 0 ? html`<p class="dim">Up to ${counted(unseen, 'further record')}.</p>` : answer.items.length === 0 && html`<p class="dim">No committed record, but only markers or aborted ones.${next && html` <strong>To skip the next record, at offset ${next.offset}, shift by ${next.offset + 1 - (moved.before ?? 0)}.</strong>`}</p>`}</div>`;
+    ${unseen > 0 ? html`<p class="dim">Up to ${counted(unseen, 'further record')}.</p>` : answer.items.length === 0 && html`<p class="dim">No committed record, but only markers or aborted ones.${next && html` <strong>To skip the next record, at offset ${next.offset}, shift by ${next.offset + 1 - (moved.before ?? moved.from)}.</strong>`}</p>`}</div>`;
 }
 
 /** @param {{ group: T.GroupDetail, onClose: () => void }} props */
 export function Reset({ group, onClose }) {
-  const topics = [...new Set(group.offsets.map((each) => each.topic))];
-  const [topic, setTopic] = useState(topics.length === 1 ? topics[0] : '');
+  const own = [...new Set(group.offsets.map((each) => each.topic))];
+  // Nothing tells which topic a group without offsets and members reads.
+  const offered = useAsk(own.length === 0 ? '/v1/topics' : null, { limit: MOST_ITEMS }).answer?.items.filter((each) => !each.internal && may(each, 'Read')) ?? [];
+  const topics = [...own, ...offered.map((each) => each.name)];
+  const [topic, setTopic] = useState(own.length === 1 ? own[0] : '');
   const [partition, setPartition] = useState('');
   const [to, setTo] = useState('earliest');
   const [value, setValue] = useState('');
   const [done, setDone] = useState(/** @type {number | null} */ (null));
   const [failures, fail] = useState(0);
   const path = `/v1/groups/${encodeURIComponent(group.group_id)}/reset`;
-  const ofTopic = group.offsets.filter((each) => !topic || each.topic === topic);
+  const ofTopic = own.length > 0 ? group.offsets.filter((each) => !topic || each.topic === topic).map((each) => ({ topic: each.topic, partition: each.partition, isKnown: each.high_watermark !== null }))
+    : Array.from({ length: offered.find((each) => each.name === topic)?.partitions ?? 0 }, (_, index) => ({ topic, partition: index, isKnown: true }));
   const chosen = ofTopic.filter((each) => partition === '' || each.partition === Number(partition));
-  const unknown = chosen.filter((each) => each.high_watermark === null).length;
+  const unknown = chosen.filter((each) => !each.isKnown).length;
   const complete = value !== '' || to === 'earliest' || to === 'latest';
-  const { plan, refused } = useDryRun(path, complete ? chosen.flatMap((each) => target(each, to, value)) : [], [topic, partition, to, value, failures]);
+  const { plan, refused } = useDryRun(path, complete ? chosen.filter((each) => each.isKnown).map((each) => ({ topic: each.topic, partition: each.partition, ...target(to, value) })) : [], [topic, partition, to, value, failures]);
   const forward = plan.filter((each) => step(each) > 0);
   const again = plan.reduce((sum, each) => sum + Math.max(0, -step(each)), 0);
   const skipped = plan.reduce((sum, each) => sum + Math.max(0, step(each)), 0);
@@ -86,7 +91,7 @@ export function Reset({ group, onClose }) {
     if (await attempt(() => change('POST', path, { dry_run: false, items }))) setDone(items.length); else fail(failures + 1);
   };
   return html`<${Dialog} title="Reset offsets of ${group.group_id}" className="wide" onClose=${onClose}>${done !== null ? html`<p role="status">${counted(done, 'offset')} reset. The group resumes from the new offsets when its members start.</p>` : html`<form onSubmit=${reset}>
-    <div class="bar"><label class="pair"><span>Topic</span><select value=${topic} onChange=${(/** @type {T.Typed} */ event) => { setTopic(event.target.value); setPartition(''); }}><option value="">all</option>${topics.map((each) => html`<option>${each}</option>`)}</select></label>
+    <div class="bar"><label class="pair"><span>Topic</span><select value=${topic} onChange=${(/** @type {T.Typed} */ event) => { setTopic(event.target.value); setPartition(''); }}><option value="">${own.length > 0 ? 'all' : 'choose one'}</option>${topics.map((each) => html`<option>${each}</option>`)}</select></label>
       ${topic && html`<label class="pair"><span>Partition</span><select value=${partition} onChange=${(/** @type {T.Typed} */ event) => setPartition(event.target.value)}><option value="">all</option>${ofTopic.map((each) => html`<option>${each.partition}</option>`)}</select></label>`}
       <${Choice} label="To" name="to" value=${to} options=${TO} onChange=${choose} />
       ${to === 'time' ? html`<input type="datetime-local" step="1" aria-label="Time" value=${value} onInput=${(/** @type {T.Typed} */ event) => setValue(event.target.value)} />` : ['offset', 'shift'].includes(to) && html`<input class="short" type="number" aria-label=${to === 'shift' ? 'Shift by' : 'Offset'} value=${value} onInput=${(/** @type {T.Typed} */ event) => setValue(event.target.value)} />`}</div>

@@ -31,6 +31,7 @@ mod liveness;
 mod messages;
 mod offsets;
 mod rebalance;
+pub mod reset;
 mod roster;
 mod row;
 mod settings;

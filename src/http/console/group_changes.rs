@@ -12,6 +12,7 @@ use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::ResourceKind;
 use oncelog_engine::coordinator::offsets::OffsetReset;
 use oncelog_engine::group::LeavingMember;
+use oncelog_engine::group::reset::{PlannedMove, ResetTo};
 use oncelog_engine::{Offset, Refusal, SortedMap};
 use oncelog_runtime::audit::Author;
 use oncelog_runtime::owners::partition::readable::whole_bounds;
@@ -92,10 +93,19 @@ struct ResetItem {
     partition: i32,
     offset: Option<Offset>,
     time_unix_ms: Option<i64>,
+    shift_by: Option<i64>,
+    to: Option<LogEnd>,
     /// The offset that the group must currently have. If absent, any offset is replaced. If `null`, the group must have
     /// none.
     #[serde(default, deserialize_with = "present")]
     expected: Option<Option<Offset>>,
+}
+
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum LogEnd {
+    Earliest,
+    Latest,
 }
 
 fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Option<Offset>>, D::Error> {
@@ -104,10 +114,13 @@ fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Option<Offset>>,
 
 impl ResetItem {
     fn target(&self) -> String {
-        match self.offset {
-            Some(offset) => format!("{}-{} to {offset}", self.topic, self.partition),
-            None => format!("{}-{} to time {}", self.topic, self.partition, self.time_unix_ms.unwrap_or_default()),
-        }
+        let target = match (self.offset, self.shift_by, self.to) {
+            (Some(offset), ..) => format!("to {offset}"),
+            (None, Some(by), _) => format!("by {by}"),
+            (None, None, Some(end)) => format!("to {end:?}"),
+            (None, None, None) => format!("to time {}", self.time_unix_ms.unwrap_or_default()),
+        };
+        format!("{}-{} {target}", self.topic, self.partition)
     }
 }
 
@@ -153,7 +166,7 @@ impl Console {
         }
         let mut resets = SortedMap::new();
         let mut moved = Vec::new();
-        for ResetItem { topic, partition, offset, time_unix_ms, expected } in items {
+        for ResetItem { topic, partition, offset, time_unix_ms, shift_by, to, expected } in items {
             let part = self.part(&topic, partition)?;
             let before = group.offsets.get(&part).map(|commit| commit.offset);
             if expected.is_some_and(|expected| expected != before) {
@@ -161,15 +174,21 @@ impl Console {
             }
             let log = self.broker.reader().readable_with_acknowledged(part).await?;
             let bounds = whole_bounds(&log.published)?;
-            let offset = match (offset, time_unix_ms) {
-                (Some(offset), None) => offset.min(bounds.high_watermark).max(bounds.log_start),
-                (None, Some(unix_ms)) => self.offset_at(&log, unix_ms).await?,
-                _ => return Err(ApiError::invalid("Each item needs either offset or time_unix_ms.")),
+            let target = match (offset, time_unix_ms, shift_by, to) {
+                (Some(offset), None, None, None) => ResetTo::Offset(offset),
+                (None, Some(unix_ms), None, None) => ResetTo::Offset(self.offset_at(&log, unix_ms).await?),
+                (None, None, Some(by), None) => ResetTo::Shift(by),
+                (None, None, None, Some(LogEnd::Earliest)) => ResetTo::Earliest,
+                (None, None, None, Some(LogEnd::Latest)) => ResetTo::Latest,
+                _ => return Err(ApiError::invalid("Each item needs one of offset, time_unix_ms, shift_by and to.")),
             };
+            let PlannedMove { from, to: offset } = target.plan(before, bounds.log_start..bounds.high_watermark);
             if resets.insert(part, OffsetReset { part, before, offset }).is_some() {
                 return Err(ApiError::invalid(format!("{topic}-{partition} is named twice.")));
             }
-            moved.push(json!({ "topic": topic, "partition": partition, "offset": offset, "before": before }));
+            moved.push(
+                json!({ "topic": topic, "partition": partition, "offset": offset, "before": before, "from": from }),
+            );
         }
         if !dry_run {
             // The coordinator checks members and offsets once more, in the step that stores the new ones.

@@ -53,7 +53,7 @@ scene('a group names the transaction that carries its offsets, and a commit that
 scene('one partition is shifted, and the preview has the record that is skipped', async (tab) => {
   await clients.create('poisoned', 2);
   await clients.send('poisoned', [0, 1].flatMap((partition) => ['poison', 'good'].map((value) => ({ partition, value: `${value} ${partition}` }))));
-  execFileSync(given('ONCELOG'), ['group', 'reset', 'stuck', '--topic', 'poisoned', '--to-earliest', '-b', broker.bootstrap]);
+  execFileSync(given('ONCELOG'), ['group', 'reset', 'stuck', '--topic', 'poisoned', '--to-earliest', '--execute', '-b', broker.bootstrap]);
   await tab.open('groups/stuck');
   await tab.click('Reset offsets…');
   await tab.page.getByLabel('Partition').selectOption('1');
@@ -64,6 +64,38 @@ scene('one partition is shifted, and the preview has the record that is skipped'
   await tab.click('Reset 1 offset');
   await tab.says('dialog', '1 offset reset');
   assert.deepEqual((await broker.get('groups/stuck')).offsets.map((/** @type {{ committed_offset: number }} */ each) => each.committed_offset), [0, 1]);
+});
+
+scene('a partition without an offset is shifted from its first record', async (tab) => {
+  await clients.create('half-read', 2);
+  await clients.send('half-read', times(40, (n) => ({ partition: n % 2, value: `record ${n}` })));
+  await clients.call('leave', 'halves', 'half-read');
+  await clients.commit('halves', 'half-read', 20);
+  await tab.open('groups/halves');
+  await tab.says('tbody tr', /^half-read-1 none yet 20/);
+  await tab.click('Reset offsets…');
+  await tab.page.getByLabel('Partition').selectOption('1');
+  await tab.choose('Shift by');
+  await tab.page.getByRole('spinbutton').fill('1');
+  await tab.says('dialog', '1 offset will never be read.');
+  await tab.lists('.skipped tbody td', ['0', 'no key', 'record 1']);
+  await tab.click('Reset 1 offset');
+  await tab.says('tbody tr', /^half-read-1 1 19/);
+});
+
+scene('a group that has never committed says so, and can be given an offset', async (tab) => {
+  await clients.send('unread', times(5, String));
+  await clients.call('leave', 'newcomers', 'unread');
+  await tab.open('groups/newcomers');
+  await tab.says('.notice', 'The group has committed no offsets.');
+  await tab.click('Reset offsets…');
+  await tab.page.getByLabel('Topic').selectOption('unread');
+  await tab.choose('Shift by');
+  await tab.page.getByRole('spinbutton').fill('2');
+  await tab.says('dialog', '2 offsets will never be read.');
+  await tab.click('Reset 1 offset');
+  await tab.says('dialog', '1 offset reset.');
+  assert.equal(await clients.committed('newcomers', 'unread'), 2);
 });
 
 scene('a static member that is away is named, and can be removed', async (tab) => {

@@ -157,7 +157,11 @@ class Clients:
         threading.Thread(target=consume, daemon=True).start()
 
     def come_and_go(self, group, topic, instance_id):
-        consumer = self.consumer(group, {"group.protocol": "consumer", "group.instance.id": instance_id})
+        self.leave(group, topic, {"group.protocol": "consumer", "group.instance.id": instance_id})
+
+    def leave(self, group, topic, settings=None):
+        """A member joins, and closes without a commit."""
+        consumer = self.consumer(group, settings or {"enable.auto.commit": False})
         consumer.subscribe([topic])
         while not consumer.assignment():
             consumer.poll(0.1)
