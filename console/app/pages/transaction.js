@@ -64,17 +64,17 @@ const historyColumns = (longest) => [
 export function Transaction({ id }) {
   const path = /** @type {const} */ (`/v1/transactions/${encodeURIComponent(id)}`);
   const { answer: txn, problem, since_ms, again } = useAsk(path, {}, { every_ms: 1000 });
-  const [asked, setAsked] = useState(/** @type {'abort' | 'fence' | 'commit' | null} */ (null));
+  const [asked, setAsked] = useState(/** @type {{ action: string, txn: T.ProducerDetail } | null} */ (null));
   useTick(1000);
   if (problem?.status === 404) return html`<${Missing} what="transaction" name=${id} />`;
-  const act = (/** @type {string} */ action) => () => change('POST', `${path}/${action}`, action === 'commit' ? { producer_epoch: txn?.producer_epoch } : {});
+  const ask = (/** @type {string} */ action) => () => setAsked(txn && { action, txn });
   const open = txn?.state === 'Ongoing';
   const allowed = (/** @type {string} */ action) => unless(txn && !txn.actions.includes(action) && 'You do not have permission to do this');
   const holds = txn?.holds.filter((each) => isLong(each.held_ms)) ?? [];
   const wrote = txn?.moments.find((each) => each.kind === 'records');
   return html`<header class="head"><nav class="crumbs" aria-label="Where you are"><${Link} to=${['transactions']}>Transactions</${Link}></nav><h1 class="long"><${Raw} text=${id} cut=${200} /></h1>${txn && html`<${State} state=${txn.state} />`}<span class="push"></span>
-      ${open && txn.actions.includes('commit') && html`<button type="button" ...${allowed('commit')} onClick=${() => setAsked('commit')}>Commit transaction…</button>`}
-      <button type="button" disabled=${!txn} ...${allowed('fence')} onClick=${() => setAsked('fence')}>Fence producer…</button><button type="button" class="danger" disabled=${!open} title=${open ? '' : 'No transaction is open'} ...${allowed('abort')} onClick=${() => setAsked('abort')}>Abort transaction…</button></header>
+      ${open && txn.actions.includes('commit') && html`<button type="button" ...${allowed('commit')} onClick=${ask('commit')}>Commit transaction…</button>`}
+      <button type="button" disabled=${!txn} ...${allowed('fence')} onClick=${ask('fence')}>Fence producer…</button><button type="button" class="danger" disabled=${!open} title=${open ? '' : 'No transaction is open'} ...${allowed('abort')} onClick=${ask('abort')}>Abort transaction…</button></header>
     <${Failed} ...${{ problem, since_ms, again }} />${!txn && !problem && html`<${Waiting} />`}
     ${txn && html`${holds.length > 0 && html`<${Notice} kind="open"><p><strong>This transaction holds readers back</strong> in ${holds.map((each, at) => html`${at ? ' and ' : ''}<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition }}>${place(each)}</${Link}> (${counted(each.held_records, 'offset waits', 'offsets wait')})`)}.</p></${Notice}>`}
       <${LostCommits} id=${id} />
@@ -87,9 +87,18 @@ export function Transaction({ id }) {
       <h2 class="section">Fenced producers of this id</h2><${Fencings} own items=${txn.fencings} since_unix_ms=${txn.history_since_unix_ms} />
       <div class="section-head"><h2 class="section">Earlier transactions</h2><${Link} to=${['transactions']} query=${{ view: 'past', id }}>All in the history</${Link}></div>${txn.history.length ? html`<${Table} caption="Earlier transactions" columns=${historyColumns(Math.max(1, ...txn.history.map((each) => total(each.phases_ms))))} items=${txn.history} keyOf=${(/** @type {T.Earlier} */ _, /** @type {number} */ at) => at} />
         <p class="scan legend">${PHASES.map(([name, words]) => html`<span><i class=${name}></i>${words}</span>`)}</p>` : html`<p class="dim">There were no earlier transactions in the last ${lasting(now() - txn.history_since_unix_ms)}, which is as far back as the broker remembers.</p>`}`}
-    ${txn && asked === 'abort' && html`<${Confirm} title="Abort the transaction of ${id}?" action="Abort transaction" onClose=${() => setAsked(null)} onDo=${act('abort')}>
-      <p>Its records in ${counted(txn.partitions.length, 'partition')} will never reach read_committed consumers${txn.groups.length ? `, and ${visible(txn.groups.join(', '))} will read the same input again` : ''}. Consumers that wait for this transaction continue immediately.</p>
-      <p><strong>Its producer is fenced:</strong> the next call of ${visible(txn.client?.client_id ?? 'the client')} fails with a fatal error, and the application has to start a new producer.</p></${Confirm}>`}
-    ${asked === 'commit' && html`<${Confirm} title="Commit the transaction of ${id}?" action="Commit transaction" danger=${false} onClose=${() => setAsked(null)} onDo=${act('commit')}><p>This transaction was left open in the console. After the commit, every consumer can read its record.</p></${Confirm}>`}
-    ${asked === 'fence' && html`<${Confirm} title="Fence the producer of ${id}?" action="Fence producer" onClose=${() => setAsked(null)} onDo=${act('fence')}><p>The current producer can no longer use this transactional id, and its next call fails with a fatal error.${open ? ' The open transaction is aborted.' : ''} Use fencing to stop an instance that you cannot reach.</p></${Confirm}>`}`;
+    ${asked && html`<${Act} ...${asked} path=${path} onClose=${() => setAsked(null)} />`}`;
+}
+
+/** The broker acts only if the id still has the transaction that was shown when the dialog opened. @param {{ action: string, txn: T.ProducerDetail, path: string, onClose: () => void }} props */
+function Act({ action, txn, path, onClose }) {
+  const [isAny, setAny] = useState(false);
+  const id = txn.transactional_id;
+  const shown = { onClose, onDo: () => change('POST', `${path}/${action}`, isAny ? {} : { producer_epoch: txn.producer_epoch, started_unix_ms: txn.started_unix_ms ?? -1 }) };
+  if (action === 'commit') return html`<${Confirm} title="Commit the transaction of ${id}?" action="Commit transaction" danger=${false} ...${shown}><p>This transaction was left open in the console. After the commit, every consumer can read its record.</p></${Confirm}>`;
+  if (action === 'fence') return html`<${Confirm} title="Fence the producer of ${id}?" action="Fence producer" ...${shown}><p>The current producer can no longer use this transactional id, and its next call fails with a fatal error.${txn.state === 'Ongoing' ? ' The open transaction is aborted.' : ''} Use fencing to stop an instance that you cannot reach.</p>
+    <label class="switch"><input type="checkbox" checked=${isAny} onChange=${() => setAny(!isAny)} /><span>Also if the id has another transaction or producer by then</span></label></${Confirm}>`;
+  return html`<${Confirm} title="Abort the transaction of ${id}?" action="Abort transaction" ...${shown}>
+    <p>Its records in ${counted(txn.partitions.length, 'partition')} will never reach read_committed consumers${txn.groups.length ? `, and ${visible(txn.groups.join(', '))} will read the same input again` : ''}. Consumers that wait for this transaction continue immediately.</p>
+    <p><strong>Its producer is fenced:</strong> the next call of ${visible(txn.client?.client_id ?? 'the client')} fails with a fatal error, and the application has to start a new producer.</p></${Confirm}>`;
 }

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use oncelog_engine::access::Operation;
+use oncelog_engine::coordinator::describe::SeenTxn;
 use oncelog_engine::{Now, TransactionalId};
 use oncelog_metrics::FaultKind;
 use oncelog_runtime::broker::declared::planned;
@@ -167,7 +168,8 @@ impl Ops {
             }
             FaultRequest::Fence(id) => {
                 let max_timeout_ms = self.config.transactions.max_timeout_ms_of(&id);
-                let fencing = self.broker.fence_producer(TransactionalId::from(id.as_str()), max_timeout_ms);
+                let fencing =
+                    self.broker.fence_producer(TransactionalId::from(id.as_str()), SeenTxn::default(), max_timeout_ms);
                 let acted = self.run_action(&id, "fence", fencing).await?;
                 metrics.fault(FaultKind::Fence);
                 Ok(FaultResponse::Acted(Box::new(acted)))

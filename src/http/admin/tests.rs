@@ -162,6 +162,8 @@ async fn an_action_for_another_epoch_leaves_the_producer_alone() {
     for (action, body, status, epoch_after) in [
         ("abort", r#"{"producer_epoch": 7}"#, 409, 0),
         ("fence", r#"{"producer_epoch": 7}"#, 409, 0),
+        ("abort", r#"{"producer_epoch": 0, "started_unix_ms": 7}"#, 409, 0),
+        ("fence", r#"{"started_unix_ms": -1}"#, 409, 0),
         ("abort", "producer_epoch=7", 400, 0),
         ("abort", r#"{"producer_epoch": 0}"#, 200, 1),
         ("fence", r#"{"producer_epoch": 0}"#, 409, 1),
@@ -173,7 +175,7 @@ async fn an_action_for_another_epoch_leaves_the_producer_alone() {
         let request = format!("POST /v1/transactions/b/{action} HTTP/1.1\r\n{headers}{body}");
         let response = running.raw(request.as_bytes()).await;
         assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{action} {body}: {response}");
-        assert_eq!(response.contains(&format!("epoch is {epoch_after}, not")), status == 409, "{response}");
+        assert_eq!(response.contains(&format!("with the epoch {epoch_after}.")), status == 409, "{response}");
         let transaction = broker.ops.describe_transaction("b".to_owned()).await.unwrap();
         assert_eq!(transaction.producer_epoch, epoch_after, "{action} {body}");
     }

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::clients::{LastAbort, LastClient};
-use oncelog_engine::coordinator::describe::{TxnDescription, TxnFilter};
+use oncelog_engine::coordinator::describe::{SeenTxn, TxnDescription, TxnFilter};
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Now, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId};
 use oncelog_metrics::{FencingReason, OperatorAction};
@@ -36,18 +36,11 @@ pub(super) const ROUTES: &[Route] = &[
     get("/v1/partitions/blocked", Right::ByHandler, |call| Box::pin(blocked(call))),
 ];
 
-#[derive(Clone, Copy, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct SeenEpoch {
-    /// If it is given, the action is refused once the id has another epoch. The check comes just before the action, so
-    /// it does not protect a producer that takes over in between.
-    pub(crate) producer_epoch: Option<i16>,
-}
-
 /// Unlike the console's port, the admin port ignores other fields.
 #[derive(Deserialize)]
 struct ActionBody {
     producer_epoch: Option<i16>,
+    started_unix_ms: Option<i64>,
 }
 
 async fn list(call: Call) -> RouteResult {
@@ -66,12 +59,13 @@ async fn act(call: Call, action: Action) -> RouteResult {
     let id = call.id()?;
     let ops = Arc::clone(call.ops()?);
     let body = request_body::read(call.body, MAX_BODY_BYTES, "The body is larger than 16 KiB.").await?;
-    // Released versions accept any body here, so only a body that names the field must be valid.
-    let seen = if String::from_utf8_lossy(&body).contains("producer_epoch") {
-        let ActionBody { producer_epoch } = request_body::parse_json(&body)?;
-        SeenEpoch { producer_epoch }
+    // Released versions accept any body here, so only a body that names a field must be valid.
+    let text = String::from_utf8_lossy(&body);
+    let seen = if text.contains("producer_epoch") || text.contains("started_unix_ms") {
+        let ActionBody { producer_epoch, started_unix_ms } = request_body::parse_json(&body)?;
+        SeenTxn { producer_epoch, started_unix_ms }
     } else {
-        SeenEpoch { producer_epoch: None }
+        SeenTxn::default()
     };
     // Permissions may have been revoked while a slow client sent the body.
     let caller = call.caller.renewed(&ops.broker)?;
@@ -199,7 +193,7 @@ impl Ops {
         &self,
         action: Action,
         id: String,
-        seen: SeenEpoch,
+        seen: SeenTxn,
         requester: Requester,
         caller: &Caller,
     ) -> Result<ActionReport, OpsError> {
@@ -231,26 +225,20 @@ impl Ops {
         &self,
         action: Action,
         id: &str,
-        seen: SeenEpoch,
+        seen: SeenTxn,
         operator: &str,
         caller: &Caller,
     ) -> Result<ActionReport, OpsError> {
         rights::to_act(caller, action, id).map_err(|why| OpsError::Forbidden(why.sentence))?;
         let before = self.describe_transaction(id.to_owned()).await?;
-        if let Some(named) = seen.producer_epoch
-            && named != before.producer_epoch
-        {
-            let current = before.producer_epoch;
-            return Err(OpsError::Conflict(format!("Nothing was done: the producer epoch is {current}, not {named}.")));
-        }
         rights::to_end(caller, &before).map_err(|why| OpsError::Forbidden(why.sentence))?;
         let key = TransactionalId::from(id);
         let (mut acted, counted) = match action {
             Action::Abort => {
-                (self.run_action(id, action.name(), self.broker.abort_txn(key)).await?, OperatorAction::Abort)
+                (self.run_action(id, action.name(), self.broker.abort_txn(key, seen)).await?, OperatorAction::Abort)
             }
             Action::Fence => {
-                let fencing = self.broker.fence_producer(key, self.config.transactions.max_timeout_ms_of(id));
+                let fencing = self.broker.fence_producer(key, seen, self.config.transactions.max_timeout_ms_of(id));
                 (self.run_action(id, action.name(), fencing).await?, OperatorAction::Fence)
             }
         };
@@ -284,6 +272,10 @@ impl Ops {
         let fenced = (after.producer_id, after.producer_epoch) != (before.producer_id, before.producer_epoch);
         match result {
             Ok(()) => {}
+            Err(Refusal::ProducerFenced) => {
+                let now = format!("another transaction or another producer, with the epoch {}", after.producer_epoch);
+                return Err(OpsError::Conflict(format!("Nothing was done, because the id now has {now}.")));
+            }
             // The decision is stored, so its markers will be written eventually even though the request stopped
             // waiting.
             Err(Refusal::ConcurrentTransactions | Refusal::KafkaStorageError) if fenced => {}

@@ -15,14 +15,13 @@ use tokio::io::DuplexStream;
 
 use oncelog_client::{ClientError, Cluster, PartitionName, Producer, Record, partition_for};
 use oncelog_engine::access::{Operation, ResourceType};
-use oncelog_engine::coordinator::describe::{KafkaTxnState, TxnDescription};
+use oncelog_engine::coordinator::describe::{KafkaTxnState, SeenTxn, TxnDescription};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{Outcome, TransactionalId};
 
 use super::routes::{Audit, ChangeRoute, change, on};
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
-use crate::admin::transactions::SeenEpoch;
 use crate::rights::{self, CLIENT_ID, id_prefix, ids_of};
 use crate::router::Pending;
 
@@ -212,7 +211,7 @@ impl Console {
 
     /// Commits a transaction that the form left open. An application's transaction may be incomplete, so only the
     /// application can commit it.
-    async fn commit(&self, id: &str, SeenEpoch { producer_epoch }: SeenEpoch, caller: &Caller) -> ApiResult {
+    async fn commit(&self, id: &str, seen: SeenTxn, caller: &Caller) -> ApiResult {
         let mut txns = self.broker.describe_txns(ids_of(caller)).await?.into_iter().flatten();
         let Some(txn) = txns.find(|txn| txn.id.as_str() == id && was_used_by_console(txn)) else {
             if let Ok(other) = self.ops.describe_transaction(id.to_owned()).await {
@@ -220,7 +219,7 @@ impl Console {
             }
             return Err(ApiError::conflict("Only a transaction that the console left open can be committed here."));
         };
-        if txn.state != KafkaTxnState::Ongoing || producer_epoch.is_some_and(|epoch| epoch != txn.producer.epoch) {
+        if txn.state != KafkaTxnState::Ongoing || !seen.is(&txn) {
             return Err(ApiError::conflict("The transaction is not open any more: it was ended, or it timed out."));
         }
         let ending = self.broker.end_txn(txn.id, txn.producer, Outcome::Commit, TxnProtocol::Classic, None).await;

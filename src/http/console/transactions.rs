@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::Catalog;
+use oncelog_engine::coordinator::describe::SeenTxn;
 use oncelog_engine::partition::{AdminMarker, TxnProtocol};
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Offset, Outcome, Producer, Refusal};
@@ -17,7 +18,7 @@ use super::items::outcome_name;
 use super::parameters::NUMBER;
 use super::routes::{Audit, Change, ChangeRoute, FILTERED, ReadRoute, Sent, change, get, on, read, search};
 use super::{ApiError, ApiReply, ApiResult, Console};
-use crate::admin::transactions::{SeenEpoch, is_visible, named};
+use crate::admin::transactions::{is_visible, named};
 use crate::query::parse;
 use crate::v1::{Action, BlockedPartition, DEFAULT_LIMIT, MAX_LIMIT, Requester, TopicPartition, Transaction};
 use crate::{Caller, rights};
@@ -181,14 +182,7 @@ impl Console {
         })
     }
 
-    async fn act(
-        &self,
-        action: Action,
-        id: &str,
-        seen: SeenEpoch,
-        requester: &Requester,
-        caller: &Caller,
-    ) -> ApiResult {
+    async fn act(&self, action: Action, id: &str, seen: SeenTxn, requester: &Requester, caller: &Caller) -> ApiResult {
         let acted = self.ops.execute_action(action, id.to_owned(), seen, requester.clone(), caller).await?;
         Ok(ApiReply::Json(acted.status(), self.json(acted)?))
     }

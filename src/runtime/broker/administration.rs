@@ -7,7 +7,7 @@ use std::sync::Arc;
 use oncelog_engine::catalog::{
     CatalogError, ChangeConfigs, Cleanup, CreateTopic, GrowTopic, Reassignment, Replication, Topic,
 };
-use oncelog_engine::coordinator::describe::{TxnDescription, TxnFilter};
+use oncelog_engine::coordinator::describe::{SeenTxn, TxnDescription, TxnFilter};
 use oncelog_engine::coordinator::groups::GroupTopics;
 use oncelog_engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetReset, VisibleOffset};
 use oncelog_engine::coordinator::unfinished::Numbered;
@@ -306,15 +306,16 @@ impl Broker {
     /// - `TransactionalIdNotFound`, or `InvalidTxnState` if no transaction is open.
     /// - `ConcurrentTransactions` if the markers take too long. The abort still completes later.
     /// - `KafkaStorageError` if a marker is waiting for a damaged partition.
-    pub async fn abort_txn(&self, id: TransactionalId) -> Result<(), Refusal> {
-        self.request(Command::AbortTxn { id }).await.map(drop)
+    /// - `ProducerFenced` if the id has another producer or transaction than `seen`.
+    pub async fn abort_txn(&self, id: TransactionalId, seen: SeenTxn) -> Result<(), Refusal> {
+        self.request(Command::AbortTxn { id, seen }).await.map(drop)
     }
 
     /// Raises the id's epoch for an operator, and aborts its open transaction if there is one. Otherwise fails like
     /// [`abort_txn`](Self::abort_txn).
-    pub async fn fence_producer(&self, id: TransactionalId, max_timeout_ms: i32) -> Result<(), Refusal> {
+    pub async fn fence_producer(&self, id: TransactionalId, seen: SeenTxn, max_timeout_ms: i32) -> Result<(), Refusal> {
         let before = self.describe_txn(&id).await?;
-        match self.abort_txn(id.clone()).await {
+        match self.abort_txn(id.clone(), seen).await {
             Ok(()) | Err(Refusal::InvalidTxnState) => {}
             refused @ Err(_) => return refused,
         }

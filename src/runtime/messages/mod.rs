@@ -21,7 +21,7 @@ use oncelog_engine::catalog::{
     Catalog, CatalogError, ChangeConfigs, ConfigEntry, CreateTopic, GrowTopic, Reassignment,
 };
 use oncelog_engine::coordinator::clients::TxnClient;
-use oncelog_engine::coordinator::describe::{TxnDescription, TxnFilter};
+use oncelog_engine::coordinator::describe::{SeenTxn, TxnDescription, TxnFilter};
 use oncelog_engine::coordinator::groups::GroupTopics;
 use oncelog_engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetLookup, OffsetReset, VisibleOffset};
 use oncelog_engine::coordinator::rows::{PartitionRow, RecoveryPoint};
@@ -217,9 +217,10 @@ pub enum Command {
         mark: AdminMarker,
         parts: Vec<(PartitionId, ReplyTo)>,
     },
-    /// An operator aborts the id's open transaction.
+    /// An operator aborts the id's open transaction. It is refused with `ProducerFenced` unless that is the one `seen`.
     AbortTxn {
         id: TransactionalId,
+        seen: SeenTxn,
     },
     /// An operator gives up the lost commit with this number.
     DismissLostCommit(u64),

@@ -52,6 +52,28 @@ scene('the oldest that holds readers back is at the top; Fence takes an id from 
   await assert.rejects(async () => { await oldest.send('middle', ['late']); await oldest.commit(); });
 });
 
+scene('Abort and Fence spare the next transaction of the same epoch, unless Fence is told not to', async (tab) => {
+  tab.expectsRefusals = true;
+  const producer = await clients.begin('restless', 'spared', ['first']);
+  await tab.open('transactions/restless');
+  for (const action of ['Abort transaction', 'Fence producer']) {
+    await tab.click(`${action}…`);
+    await producer.commit();
+    await producer.send('spared', [action]);
+    await tab.refreshed('/v1/transactions/restless');
+    await tab.click(action);
+    await tab.says('dialog [role=alert]', 'Nothing was done');
+    await tab.click('Cancel');
+  }
+  await tab.click('Fence producer…');
+  await producer.commit();
+  assert.deepEqual((await clients.read('spared')).map((each) => textOf(each.value)), ['first', 'Abort transaction', 'Fence producer']);
+  await producer.send('spared', ['last']);
+  await tab.page.getByRole('checkbox').check();
+  await tab.click('Fence producer');
+  await tab.says('.head .state', 'aborted');
+});
+
 scene('kill -9 between decision and marker still ends in "complete"', async (tab) => {
   tab.expectsRefusals = true;
   const own = await new Broker().start();

@@ -555,7 +555,7 @@ fn command(request: &Request, protocol: TxnProtocol, client: Option<TxnSender>) 
             Command::CreateTopics(vec![(spec, *id)])
         }
         Request::Delete { topic } => Command::DeleteTopics(vec![TopicKey::Name(TopicName::from(topic.as_str()))]),
-        Request::AbortTxn { id } => Command::AbortTxn { id: txn(id) },
+        Request::AbortTxn { id } => Command::AbortTxn { id: txn(id), seen: Default::default() },
         Request::Produce { .. } | Request::Mark { .. } => unreachable!("goes to a partition"),
     }
 }

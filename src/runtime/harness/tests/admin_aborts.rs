@@ -37,7 +37,7 @@ impl Harness {
     }
 
     fn operator_abort(&mut self, id: &str) -> Result<(), Refusal> {
-        let requested = self.send(Command::AbortTxn { id: id.into() });
+        let requested = self.send(Command::AbortTxn { id: id.into(), seen: Default::default() });
         self.run_until_idle();
         self.status(requested)
     }
@@ -301,7 +301,7 @@ fn an_operators_abort_is_answered_when_the_markers_are_on_disk() {
         let (mut harness, p, _, a) = ready(with(journal_bytes));
         harness.add("a", a, &[p]);
         harness.produce("a", (a, 0), p);
-        let requested = harness.send(Command::AbortTxn { id: "a".into() });
+        let requested = harness.send(Command::AbortTxn { id: "a".into(), seen: Default::default() });
         while !harness.happened("mark at") {
             assert!(!harness.has_reply(requested), "nothing is decided");
             harness.step_anything();

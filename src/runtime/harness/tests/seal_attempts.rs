@@ -250,7 +250,8 @@ fn a_producer_continues_after_a_timeout_unless_an_operator_joins_the_abort() {
         harness.add("a", a, &[p]);
         harness.advance(900_000);
         harness.turn_coordinator();
-        let aborted = has_operator.then(|| harness.send(Command::AbortTxn { id: "a".into() }));
+        let aborted =
+            has_operator.then(|| harness.send(Command::AbortTxn { id: "a".into(), seen: Default::default() }));
         harness.turn_coordinator();
         harness.run_until_idle();
         assert!(aborted.is_none_or(|to| harness.status(to).is_ok()));

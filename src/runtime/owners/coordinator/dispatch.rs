@@ -68,7 +68,10 @@ impl Coordinator {
                 effects.at_once.push(crate::messages::Outgoing::Reply(to, Reply::Done));
             }
             Command::ResetOffsets(id, resets) => effects.reply_result(to, self.state.reset_offsets(id, resets, now)),
-            Command::AbortTxn { id } => self.abort_on_request(to, command, id, EndCause::Admin, now, effects),
+            Command::AbortTxn { id, seen } if self.state.describe_txn(id).is_ok_and(|txn| !seen.is(&txn)) => {
+                effects.reply(to, Reply::Refused(Refusal::ProducerFenced));
+            }
+            Command::AbortTxn { id, .. } => self.abort_on_request(to, command, id, EndCause::Admin, now, effects),
             Command::DismissLostCommit(number) => effects.reply_result(to, self.state.dismiss_lost_commit(*number)),
             Command::Fault(fault) => self.inject_fault(to, command, fault, now, effects),
             Command::Query(query) => effects.reply(to, self.query(query, now)),

@@ -673,7 +673,7 @@ impl Coordinator {
 
     /// Whether an operator's request covers a marker that was deferred because its partition is damaged.
     fn has_deferred_marker(&self, command: &Command) -> bool {
-        if let Command::AbortTxn { id } | Command::Fault(CoordinatorFault::TimeOut(id)) = command {
+        if let Command::AbortTxn { id, .. } | Command::Fault(CoordinatorFault::TimeOut(id)) = command {
             let is_deferred = |pending: &PendingMarkers| {
                 pending.id == *id && pending.parts.values().any(|part| part.state == MarkerState::Deferred)
             };
