@@ -164,6 +164,22 @@ export function listen(path, query, events, onBroken) {
   return () => { document.removeEventListener('visibilitychange', connect); close(); };
 }
 
+/**
+ * Previews a change. It is repeated only when `needs` change, so its figures stay while the log grows.
+ * @param {string} path @param {object | null} body null: nothing is asked @param {unknown[]} needs
+ */
+export function useDryRun(path, body, needs) {
+  /** @typedef {{ answer: any, refused: T.Problem | null }} Preview */
+  // A new object for other needs, so that no render shows the answer to an earlier question.
+  const state = useMemo(() => /** @type {Preview} */ ({ answer: null, refused: null }), needs);
+  const [, redraw] = useState(0);
+  useEffect(() => {
+    if (!body) return;
+    change('POST', path, { ...body, dry_run: true }).then((answer) => { state.answer = answer; }, (refused) => { state.refused = refused; }).finally(() => redraw((n) => n + 1));
+  }, needs);
+  return state;
+}
+
 /** Runs a user's action. `attempt(act)` returns whether it worked, and `problem` holds the error. While it is `busy`, a second press does nothing. */
 export function useAttempt() {
   const [problem, set] = useState(/** @type {T.Problem | null} */ (null));

@@ -28,7 +28,7 @@ export type Listener = { name: string, bind: string, advertised: string, connect
 export type Setting = { name: string, value: string, source: string, description?: string };
 export type Compaction = { state: 'unchecked' | 'waiting' | 'due' | 'running' | 'failed', partitions_left: number, dirty_bytes: number, read_bytes: number, last_pass_unix_ms: number | null, freed_bytes: number };
 export type Topic = Guarded & {
-  name: string, internal: boolean, partitions: number, offsets: number | null, records: number | null, aborted_records: number | null, size_bytes: number | null, newest_unix_ms: number | null, groups: number,
+  name: string, id: string, internal: boolean, partitions: number, offsets: number | null, records: number | null, aborted_records: number | null, size_bytes: number | null, newest_unix_ms: number | null, groups: number,
   held: { partitions: number, records: number, held_ms: number } | null, may_purge: boolean, compaction: Compaction | null, settings: Setting[],
   aborted_readers?: AbortedReader[],
 };

@@ -1,6 +1,6 @@
 // Resets a group's offsets after showing a preview.
-import { change, MOST_ITEMS, now, useAsk, useAttempt } from '../api.js';
-import { html, useEffect, useState } from '../html.js';
+import { change, MOST_ITEMS, now, useAsk, useAttempt, useDryRun } from '../api.js';
+import { html, useState } from '../html.js';
 import { may } from '../rights.js';
 import { Choice, Refused } from '../ui/bits.js';
 import { Short } from '../ui/bytes.js';
@@ -31,18 +31,6 @@ const COLUMNS = [
   { head: 'New', number: true, cell: (each) => html`<strong>${each.offset}</strong>` },
   { head: 'Change', number: true, cell: (each) => (step(each) === 0 ? html`<span class="dim">0</span>` : `${step(each) > 0 ? '+' : '−'}${count(Math.abs(step(each)))}`) },
 ];
-
-/** Previews the reset. It is refreshed only when `needs` change, so the figures stay stable while the log grows. @param {string} path @param {object[]} items @param {unknown[]} needs */
-function useDryRun(path, items, needs) {
-  const [state, set] = useState(/** @type {{ plan: T.Moved[], refused: T.Problem | null }} */ ({ plan: [], refused: null }));
-  useEffect(() => {
-    let wanted = true;
-    set({ plan: [], refused: null });
-    if (items.length > 0) change('POST', path, { dry_run: true, items }).then(({ moved }) => wanted && set({ plan: moved, refused: null }), (refused) => wanted && set({ plan: [], refused }));
-    return () => { wanted = false; };
-  }, needs);
-  return state;
-}
 
 /** @type {T.Column<T.Entry>[]} */
 const RECORDS = [
@@ -79,7 +67,10 @@ export function Reset({ group, onClose }) {
   const chosen = ofTopic.filter((each) => partition === '' || each.partition === Number(partition));
   const unknown = chosen.filter((each) => !each.isKnown).length;
   const complete = value !== '' || to === 'earliest' || to === 'latest';
-  const { plan, refused } = useDryRun(path, complete ? chosen.filter((each) => each.isKnown).map((each) => ({ topic: each.topic, partition: each.partition, ...target(to, value) })) : [], [topic, partition, to, value, failures]);
+  const asked = chosen.filter((each) => complete && each.isKnown).map((each) => ({ topic: each.topic, partition: each.partition, ...target(to, value) }));
+  const { answer, refused } = useDryRun(path, asked.length > 0 ? { items: asked } : null, [topic, partition, to, value, failures]);
+  /** @type {T.Moved[]} */
+  const plan = answer?.moved ?? [];
   const forward = plan.filter((each) => step(each) > 0);
   const again = plan.reduce((sum, each) => sum + Math.max(0, -step(each)), 0);
   const skipped = plan.reduce((sum, each) => sum + Math.max(0, step(each)), 0);

@@ -1,6 +1,6 @@
 // A topic's settings in words, with Kafka's name beside them.
-import { change, now, useAsk } from '../api.js';
-import { html, useState } from '../html.js';
+import { change, now, useAsk, useDryRun } from '../api.js';
+import { html, useMemo, useState } from '../html.js';
 import { may, needs } from '../rights.js';
 import { go } from '../router.js';
 import { Facts } from '../ui/bits.js';
@@ -44,6 +44,8 @@ const Compaction = ({ of }) => html`<section class="block"><h2>Compaction</h2><$
 /** @param {{ topic: T.Topic }} props */
 export function Settings({ topic }) {
   const [asked, setAsked] = useState(/** @type {T.Setting | 'purge' | 'delete' | null} */ (null));
+  // A dialog stays with the topic for which it was opened, even if another gets its name.
+  const seen = useMemo(() => ({ topic_id: topic.id }), [asked]);
   const path = `/v1/topics/${encodeURIComponent(topic.name)}`;
   /** @returns {Word} */
   const word = (/** @type {T.Setting} */ each) => WORDS[each.name] ?? [each.name, (value) => value, ''];
@@ -62,17 +64,36 @@ export function Settings({ topic }) {
     <section class="block"><h2>Remove</h2>
       ${topic.may_purge && html`<div class="deed"><div><strong>Purge records</strong><p class="dim">Deletes all records, but keeps the topic and its settings. Offsets continue where they were, so consumer groups need no reset.</p></div><button type="button" ...${needs(topic, 'Delete')} onClick=${() => setAsked('purge')}>Purge records…</button></div>`}
       <div class="deed"><div><strong>Delete topic</strong><p class="dim">Deletes the topic with its records, its settings and the offsets that groups have committed for it.</p></div><button type="button" class="danger" ...${needs(topic, 'Delete', broker?.may_delete_topics === false && 'topics.allow_delete is false')} onClick=${() => setAsked('delete')}>Delete topic…</button></div></section>
-    ${asked === 'purge' && html`<${Confirm} title="Purge ${topic.name}?" action="Purge records" type=${topic.name.length > 40 ? 'purge' : topic.name} onClose=${() => setAsked(null)} onDo=${() => change('POST', `${path}/purge`)}><p>In ${counted(topic.partitions, 'partition')}, ${recordsOf(topic)} will be deleted. This cannot be undone.</p></${Confirm}>`}
-    ${asked === 'delete' && html`<${Confirm} title="Delete this topic?" action="Delete topic" type=${topic.name.length > 40 ? 'delete' : topic.name} onClose=${() => setAsked(null)} onDo=${async () => { await change('DELETE', path); go(['topics']); }}><p class="wrap">${topic.name}, ${recordsOf(topic)} and the committed offsets of ${counted(topic.groups, 'group')} will be deleted. This cannot be undone.</p></${Confirm}>`}
-    ${asked && typeof asked === 'object' && html`<${Change} setting=${asked} title=${word(asked)[0]} hint=${word(asked)[2] && `such as ${word(asked)[2]}`} path=${path} onClose=${() => setAsked(null)} />`}`;
+    ${asked === 'purge' && html`<${Confirm} title="Purge ${topic.name}?" action="Purge records" type=${topic.name.length > 40 ? 'purge' : topic.name} onClose=${() => setAsked(null)} onDo=${() => change('POST', `${path}/purge`, seen)}><p>In ${counted(topic.partitions, 'partition')}, ${recordsOf(topic)} will be deleted. This cannot be undone.</p></${Confirm}>`}
+    ${asked === 'delete' && html`<${Confirm} title="Delete this topic?" action="Delete topic" type=${topic.name.length > 40 ? 'delete' : topic.name} onClose=${() => setAsked(null)} onDo=${async () => { await change('DELETE', path, seen); go(['topics']); }}><p class="wrap">${topic.name}, ${recordsOf(topic)} and the committed offsets of ${counted(topic.groups, 'group')} will be deleted. This cannot be undone.</p></${Confirm}>`}
+    ${asked && typeof asked === 'object' && html`<${Change} setting=${asked} title=${word(asked)[0]} hint=${word(asked)[2] && `such as ${word(asked)[2]}`} path=${path} seen=${seen} onClose=${() => setAsked(null)} />`}`;
 }
 
-/** Changes one setting of a topic or group. If the setting has no name, it asks for that too. @param {{ setting: T.Setting, title: string, hint?: string, path: string, onClose: () => void }} props */
-export function Change({ setting, title, hint, path, onClose }) {
+/** A time as it can be typed, such as 7d. @param {T.Setting} setting */
+function typed({ name, value }) {
+  if (name !== 'retention.ms') return value;
+  return period(Number(value)).replace(/ (ms|[dhms]).*/, '$1').replaceAll(',', '');
+}
+
+/**
+ * Changes one setting of a topic or group. If the setting has no name, it asks for that too.
+ * @param {{ setting: T.Setting, title: string, hint?: string, path: string, seen?: object, onClose: () => void }} props `seen`: names a topic, whose change the broker previews
+ */
+export function Change({ setting, title, hint, path, seen, onClose }) {
   const [name, setName] = useState(setting.name);
-  const [value, set] = useState(setting.value);
-  return html`<${Confirm} title=${title || 'Another setting'} action="Save" danger=${false} onClose=${onClose} onDo=${() => change('PATCH', `${path}/settings`, { [name.trim()]: value })}>
+  const [value, set] = useState(typed(setting));
+  const [failures, fail] = useState(0);
+  const key = name.trim();
+  const settings = { [key]: value };
+  const { answer: preview } = useDryRun(`${path}/settings`, seen && key && value !== typed(setting) ? { ...seen, settings } : null, [key, value, failures]);
+  const stored = preview?.settings[key];
+  const deletes = !!preview?.deletes_records;
+  const save = () => (seen ? change('POST', `${path}/settings`, { ...seen, settings, dry_run: false, may_delete: deletes }) : change('PATCH', `${path}/settings`, settings))
+    .catch((refused) => { fail(failures + 1); throw refused; });
+  return html`<${Confirm} title=${title || 'Another setting'} action="Save" danger=${deletes} type=${deletes ? 'delete' : undefined} onClose=${onClose} onDo=${save}>
     ${setting.description && html`<p>${setting.description}</p>`}
     ${!setting.name && html`<label class="field"><span>Kafka's name <small>such as min.compaction.lag.ms</small></span><input required value=${name} onInput=${(/** @type {T.Typed} */ event) => setName(event.target.value)} autocomplete="off" spellcheck="false" /></label>`}
-    <label class="field"><span>${setting.name && setting.name !== title ? setting.name : 'Value'} <small>${hint && `${hint}; `}empty: the broker's default</small></span><input value=${value} onInput=${(/** @type {T.Typed} */ event) => set(event.target.value)} /></label></${Confirm}>`;
+    <label class="field"><span>${setting.name && setting.name !== title ? setting.name : 'Value'} <small>${hint && `${hint}; `}empty: the broker's default</small></span><input value=${value} onInput=${(/** @type {T.Typed} */ event) => set(event.target.value)} /></label>
+    ${stored && WORDS[key] && html`<p role="status">${WORDS[key][0]} <strong>${WORDS[key][1](stored)}</strong>.</p>`}
+    ${deletes && html`<p class="bad-text"><strong>This change deletes records that the topic has now.</strong> That cannot be undone.</p>`}</${Confirm}>`;
 }

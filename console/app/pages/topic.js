@@ -67,7 +67,8 @@ const AbortedReaders = ({ name, readers }) => html`<div class="notice open"><div
 
 /** @param {{ topic: T.Topic }} props */
 function Partitions({ topic }) {
-  const [adding, add] = useState(false);
+  // The id of the topic for which the dialog was opened.
+  const [adding, add] = useState('');
   const [more, setMore] = useState('');
   const { answer, problem, again } = useAsk(`/v1/topics/${encodeURIComponent(topic.name)}/records`, { limit: 0 }, { every_ms: 2000 });
   if (!answer) return problem ? html`<${Failed} problem=${problem} again=${again} />` : html`<${Waiting} />`;
@@ -80,8 +81,8 @@ function Partitions({ topic }) {
     { head: 'Held back', wide: true, cell: (each) => (each.high_watermark > each.last_stable_offset ? html`<span class=${isLong(topic.held?.held_ms) ? 'open-text' : 'dim'}>${counted(each.high_watermark - each.last_stable_offset, 'offset')}</span>` : html`<span class="dim">nothing</span>`) },
   ];
   return html`<${Table} stack caption="Partitions of ${topic.name}" columns=${columns} items=${answer.partitions} keyOf="partition" />
-    <section class="block"><div class="deed"><div><strong>Add partitions</strong><p class="dim">Partitions can be added but never removed. The partition of a key depends on the partition count, so new records of a key may go to another partition than its old records, and be read out of order.</p></div><button type="button" ...${needs(topic, 'Alter')} onClick=${() => { setMore(String(topic.partitions + 1)); add(true); }}>Add partitions…</button></div></section>
-    ${adding && html`<${Confirm} title="Add partitions" action="Add partitions" danger=${false} onClose=${() => add(false)} onDo=${() => change('POST', `/v1/topics/${encodeURIComponent(topic.name)}/partitions`, { count: Number(more) })}>
+    <section class="block"><div class="deed"><div><strong>Add partitions</strong><p class="dim">Partitions can be added but never removed. The partition of a key depends on the partition count, so new records of a key may go to another partition than its old records, and be read out of order.</p></div><button type="button" ...${needs(topic, 'Alter')} onClick=${() => { setMore(String(topic.partitions + 1)); add(topic.id); }}>Add partitions…</button></div></section>
+    ${adding && html`<${Confirm} title="Add partitions" action="Add partitions" danger=${false} onClose=${() => add('')} onDo=${() => change('POST', `/v1/topics/${encodeURIComponent(topic.name)}/partitions`, { count: Number(more), topic_id: adding })}>
       <label class="field"><span>Partitions <small>${topic.partitions} now</small></span><input type="number" required min=${topic.partitions + 1} max="10000" value=${more} onInput=${(/** @type {T.Typed} */ event) => setMore(event.target.value)} /></label></${Confirm}>`}`;
 }
 

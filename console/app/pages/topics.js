@@ -78,7 +78,7 @@ function NewTopic({ onClose }) {
     <label class="field"><span>Name</span><input value=${draft.name} onInput=${edit('name')} aria-invalid=${!!wrong} autocomplete="off" spellcheck="false" autofocus />${wrong && html`<small class="bad-text" role="alert">${wrong}</small>`}</label>
     <label class="field"><span>Partitions <small>can be increased later, but not reduced</small></span><input type="number" required min="1" max="10000" value=${draft.partitions} onInput=${edit('partitions')} /></label>
     <div class="field"><span>Old records are <small>none chosen: the broker's default</small></span><${Choice} label="Old records are" name="policy" value=${draft.policy} options=${POLICIES} onChange=${(/** @type {string} */ policy) => set({ ...draft, policy })} /></div>
-    ${draft.policy !== 'compact' && html`<label class="field"><span>Keep records for <small>7d, 12h, forever; empty: the broker's default</small></span><input value=${draft.retention} onInput=${edit('retention')} /></label>`}
+    ${draft.policy !== 'compact' && html`<label class="field"><span>Keep records for <small>7d, 12h, forever; empty: the broker's default</small></span><input pattern=".*[^\\d\\s].*" title="Add a unit, as in 30d" value=${draft.retention} onInput=${edit('retention')} /></label>`}
     ${forLetters && html`<label class="switch"><input type="checkbox" checked=${draft.letters} onChange=${() => set({ ...draft, letters: !draft.letters })} /><span>Use as a dead-letter topic for share groups</span></label>`}
     <${Refused} problem=${problem} />
     <footer><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${!draft.name || !!wrong}>Create topic</button></footer></form></${Dialog}>`;

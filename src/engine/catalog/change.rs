@@ -117,7 +117,8 @@ impl Change {
         Ok(requested)
     }
 
-    fn entries(&self) -> Vec<(&str, i8, Option<&str>)> {
+    /// Returns the key, the operation code and the value of each entry.
+    pub fn entries(&self) -> Vec<(&str, i8, Option<&str>)> {
         match self {
             Self::Keys(keys) => keys.iter().map(|(key, op, value)| (key.as_str(), *op, value.as_deref())).collect(),
             Self::All(given) => {

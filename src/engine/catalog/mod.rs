@@ -36,7 +36,7 @@ pub use grow::GrowTopic;
 pub use names::{BadName, CLUSTER_METADATA, Case, MAX_NAME_LENGTH, OFFSETS, check_name, is_internal};
 pub use replicas::{Brokers, Reassignment, Replicas};
 pub use row::DamagedRow;
-pub use settings::{Cleanup, ISOLATION_CONFIG, LogSettings, TopicSettings};
+pub use settings::{Cleanup, ISOLATION_CONFIG, LogSettings, StricterCleanup, TopicSettings};
 pub use topic::{Topic, is_valid_topic_id};
 
 /// The error code and message for a rejected topic or config request.

@@ -80,6 +80,29 @@ pub struct LogSettings {
     pub file_delete_delay_ms: i64,
 }
 
+/// By which rules new configs may remove records that the present ones keep.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct StricterCleanup {
+    pub older_than_ms: Option<i64>,
+    pub beyond_bytes: Option<i64>,
+    pub compacts: bool,
+}
+
+impl LogSettings {
+    pub fn stricter_than(&self, present: &Self) -> StricterCleanup {
+        let lowered = |limit: fn(&Self) -> Option<i64>| {
+            let [new, old] = [self, present].map(|settings| limit(settings).filter(|_| settings.cleanup.deletes()));
+            new.filter(|new| old.is_none_or(|old| *new < old))
+        };
+        let compacts_sooner = !present.cleanup.compacts() || self.min_compaction_lag_ms < present.min_compaction_lag_ms;
+        StricterCleanup {
+            older_than_ms: lowered(|settings| settings.retention_ms),
+            beyond_bytes: lowered(|settings| settings.retention_bytes),
+            compacts: self.cleanup.compacts() && compacts_sooner,
+        }
+    }
+}
+
 /// One level at which a setting has a value.
 pub(super) struct Level<'a> {
     pub(super) source: ConfigSource,

@@ -1,11 +1,17 @@
 //! Creates, configures, grows, purges and deletes topics.
 
+use std::sync::Arc;
+
 use hyper::StatusCode;
 use serde::Deserialize;
+use serde_json::json;
 
 use oncelog_config::units::config_value;
 use oncelog_engine::access::Operation::{Alter, AlterConfigs, Create, Delete};
-use oncelog_engine::catalog::{self, CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind};
+use oncelog_engine::catalog::{
+    self, CatalogError, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind, StricterCleanup, Topic,
+};
+use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::{Refusal, SortedMap};
 use oncelog_runtime::audit::Author;
 use oncelog_runtime::messages::TopicKey;
@@ -23,11 +29,11 @@ pub(super) const CHANGES: &[ChangeRoute] = &[
         change(Audit::of_refusal("create topic", &new.name), allowed, console.create_topic(sent.author, new))
     }),
     on("DELETE", "/v1/topics/{topic}", |console, caller, [topic, ..], sent| {
-        sent.no_fields()?;
+        let SeenTopic { topic_id } = sent.json()?;
         change(
             Audit::of_refusal("delete topic", topic),
             caller.needs_on_topic(Delete, topic),
-            console.delete_topic(sent.author, topic),
+            console.delete_topic(sent.author, topic, topic_id),
         )
     }),
     on("PATCH", "/v1/topics/{topic}/settings", |console, caller, [topic, ..], sent| {
@@ -39,17 +45,26 @@ pub(super) const CHANGES: &[ChangeRoute] = &[
             console.configure(sent.author, ResourceKind::TOPIC, topic, settings),
         )
     }),
+    on("POST", "/v1/topics/{topic}/settings", |console, caller, [topic, ..], sent| {
+        let asked: CheckedChange = sent.json()?;
+        let audit = Audit::of_refusal("change settings", topic).details(&written(&asked.settings));
+        change(
+            if asked.dry_run { audit.only_if_denied() } else { audit },
+            caller.needs_on_topic(AlterConfigs, topic),
+            console.configure_checked(sent.author, topic, asked),
+        )
+    }),
     on("POST", "/v1/topics/{topic}/partitions", |console, caller, [topic, ..], sent| {
-        let PartitionCount { count } = sent.json()?;
+        let PartitionCount { count, topic_id } = sent.json()?;
         let audit = Audit::of_refusal("add partitions", topic).details(&format!("{count} partitions"));
-        change(audit, caller.needs_on_topic(Alter, topic), console.grow(sent.author, topic, count))
+        change(audit, caller.needs_on_topic(Alter, topic), console.grow(sent.author, topic, count, topic_id))
     }),
     on("POST", "/v1/topics/{topic}/purge", |console, caller, [topic, ..], sent| {
-        sent.no_fields()?;
+        let SeenTopic { topic_id } = sent.json()?;
         change(
             Audit::of_refusal("purge", topic),
             caller.needs_on_topic(Delete, topic),
-            console.purge(sent.author, topic),
+            console.purge(sent.author, topic, topic_id),
         )
     }),
 ];
@@ -75,9 +90,36 @@ struct NewTopic {
 #[serde(deny_unknown_fields)]
 struct PartitionCount {
     count: i32,
+    topic_id: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct SeenTopic {
+    topic_id: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent fields of the JSON request")]
+struct CheckedChange {
+    dry_run: bool,
+    settings: Settings,
+    topic_id: Option<String>,
+    #[serde(default)]
+    may_delete: bool,
 }
 
 impl Console {
+    /// Refuses a topic that was created again since the caller saw it with this id.
+    fn seen_topic(&self, name: &str, id: Option<String>) -> Result<Arc<Topic>, ApiError> {
+        let topic = self.topic(name)?;
+        if id.is_some_and(|id| id != topic_id_text(topic.id)) {
+            return Err(ApiError::conflict(format!("Nothing was done, because {name} was deleted and created again.")));
+        }
+        Ok(topic)
+    }
+
     async fn create_topic(&self, by: &Author, new: NewTopic) -> ApiResult {
         let mut configs = Vec::new();
         for (key, written) in
@@ -92,33 +134,75 @@ impl Console {
         self.done()
     }
 
-    async fn delete_topic(&self, by: &Author, name: &str) -> ApiResult {
+    async fn delete_topic(&self, by: &Author, name: &str, id: Option<String>) -> ApiResult {
         if !self.ops.config.topics.allow_delete {
             return Err(ApiError::conflict("Topics cannot be deleted: topics.allow_delete is false."));
         }
-        self.broker.delete_topics(by, vec![TopicKey::Id(self.topic(name)?.id)]).await?.pop().transpose()?;
+        self.broker.delete_topics(by, vec![TopicKey::Id(self.seen_topic(name, id)?.id)]).await?.pop().transpose()?;
         self.done()
     }
 
     pub(super) async fn configure(&self, by: &Author, kind: i8, name: &str, settings: Settings) -> ApiResult {
-        let mut keys = Vec::new();
-        for (key, written) in settings {
-            let value = setting_value(&key, &written)?;
-            keys.push((key, if value.is_some() { ChangeConfigs::SET } else { ChangeConfigs::DELETE }, value));
-        }
-        let change = ChangeConfigs { kind, name: name.into(), change: catalog::Change::Keys(keys) };
+        let change = config_change(kind, name, settings)?;
         self.broker.change_configs(Some(by), vec![change], false).await?.pop().transpose()?;
         self.done()
     }
 
-    async fn grow(&self, by: &Author, name: &str, count: i32) -> ApiResult {
+    /// Changes a topic's configs only with `may_delete` if it would lose records that it has now.
+    async fn configure_checked(&self, by: &Author, name: &str, asked: CheckedChange) -> ApiResult {
+        let topic = self.seen_topic(name, asked.topic_id)?;
+        let change = vec![config_change(ResourceKind::TOPIC, name, asked.settings)?];
+        let defaults = self.broker.defaults();
+        let planned = self.broker.catalog().plan_change(&change, defaults).pop().transpose()?.flatten();
+        let (_, settings) = planned.ok_or(Refusal::UnknownTopicOrPartition)?;
+        let stricter = settings.in_effect(&defaults.levels).stricter_than(&self.broker.settings_of(&topic));
+        let deletes_records = self.would_delete(&topic, stricter).await?;
+        if !asked.dry_run {
+            if deletes_records && !asked.may_delete {
+                return Err(ApiError::conflict("Nothing was changed, because the change would delete records."));
+            }
+            self.broker.change_configs(Some(by), change.clone(), false).await?.pop().transpose()?;
+        }
+        let values: SortedMap<_, _> = change.iter().flat_map(|it| it.change.entries()).map(|it| (it.0, it.2)).collect();
+        self.reply(json!({ "dry_run": asked.dry_run, "settings": values, "deletes_records": deletes_records }))
+    }
+
+    /// A partition that cannot be read may have such records.
+    async fn would_delete(&self, topic: &Topic, stricter: StricterCleanup) -> Result<bool, ApiError> {
+        if stricter == StricterCleanup::default() {
+            return Ok(false);
+        }
+        if let Some(bytes) = stricter.beyond_bytes {
+            let used = self.broker.disk_use(topic.parts.clone()).await?;
+            if used.parts.into_iter().any(|(_, size)| size > bytes.unsigned_abs()) {
+                return Ok(true);
+            }
+        }
+        let ends = self.ops.ends_of(topic.parts.clone()).await;
+        for part in topic.parts.iter().filter(|part| ends.get(*part).is_none_or(|ends| ends.offsets() > 0)) {
+            let Ok(log) = self.broker.reader().readable_with_acknowledged(*part).await else { return Ok(true) };
+            if let Some(age_ms) = stricter.older_than_ms {
+                let first_kept = self.offset_at(&log, self.now_ms().saturating_sub(age_ms).max(0)).await;
+                if !first_kept.is_ok_and(|offset| offset <= log.published.log_start) {
+                    return Ok(true);
+                }
+            }
+            if stricter.compacts {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    async fn grow(&self, by: &Author, name: &str, count: i32, id: Option<String>) -> ApiResult {
+        self.seen_topic(name, id)?;
         let spec = GrowTopic::to(name, count);
         self.broker.grow_topics(Some(by), vec![spec], false).await?.into_iter().try_for_each(|(_, grown)| grown)?;
         self.done()
     }
 
-    async fn purge(&self, by: &Author, name: &str) -> ApiResult {
-        let topic = self.topic(name)?;
+    async fn purge(&self, by: &Author, name: &str, id: Option<String>) -> ApiResult {
+        let topic = self.seen_topic(name, id)?;
         let compacted =
             |_| ApiError::conflict("A compacted topic cannot be purged: add delete to its cleanup.policy first.");
         self.broker.may_delete_records(&topic).map_err(compacted)?;
@@ -141,6 +225,15 @@ impl From<CatalogError> for ApiError {
         let status = statuses.into_iter().find(|(known, _)| *known == refusal);
         Self::new(status.map_or(StatusCode::BAD_REQUEST, |(_, status)| status), message)
     }
+}
+
+fn config_change(kind: i8, name: &str, settings: Settings) -> Result<ChangeConfigs, ApiError> {
+    let mut keys = Vec::new();
+    for (key, written) in settings {
+        let value = setting_value(&key, &written)?;
+        keys.push((key, if value.is_some() { ChangeConfigs::SET } else { ChangeConfigs::DELETE }, value));
+    }
+    Ok(ChangeConfigs { kind, name: name.into(), change: catalog::Change::Keys(keys) })
 }
 
 /// Returns `None` for the broker's default.

@@ -1,7 +1,7 @@
 // The list of topics, and what can be done to one.
 import assert from 'node:assert/strict';
 import { inspect } from '../stage/looks.mjs';
-import { Broker, clients, scene, times } from '../stage/stage.mjs';
+import { Broker, broker, clients, scene, times } from '../stage/stage.mjs';
 
 scene('an empty broker shows commands with its own address; a new topic and its first record appear by themselves', async (tab) => {
   const own = await new Broker().start();
@@ -47,7 +47,7 @@ scene('a topic with a name of 249 characters is created, changed, purged and del
   await tab.counts('tbody tr', 3);
 
   await tab.open(`topics/${name}/settings`);
-  const confirm = async (/** @type {string} */ typed, /** @type {string} */ action) => { await page.locator('dialog input').fill(typed); await tab.click(action); };
+  const confirm = async (/** @type {string} */ typed, /** @type {string} */ action) => { await page.locator('dialog input').last().fill(typed); await tab.click(action); };
   await page.locator('tr', { hasText: 'Keeps records for' }).getByRole('button').click();
   await confirm('soon', 'Save');
   await tab.counts('dialog [role=alert]', 1);
@@ -62,4 +62,54 @@ scene('a topic with a name of 249 characters is created, changed, purged and del
   await confirm('delete', 'Delete topic');
   await tab.says('tbody', 'demo-orders');
   await tab.counts(`a[title="${name}"]`, 0);
+});
+
+scene('a retention is shown in words, and one that would delete records asks first', async (tab) => {
+  await clients.send('precious', [{ value: 'kept', timestamp: Date.now() - 60_000 }]);
+  await tab.open('topics/precious/settings');
+  await tab.page.locator('tr', { hasText: 'Keeps records for' }).getByRole('button').click();
+  const value = tab.page.locator('dialog input').first();
+  assert.equal(await value.inputValue(), '7d');
+  await value.fill('30');
+  await tab.says('dialog', /Keeps records for 30 ms\. This change deletes records/);
+  assert.ok(await tab.button('Save').isDisabled());
+  await inspect(tab, 'a change that deletes records', { picture: true });
+  assert.equal((await broker.change('POST', 'topics/precious/settings', { dry_run: false, settings: { 'retention.ms': '30' } })).status, 409);
+  await value.fill('30d');
+  await tab.says('dialog', 'Keeps records for 30 days.');
+  await tab.click('Save');
+  await tab.says('tr', '30 days this topic');
+  await tab.page.locator('tr', { hasText: 'Keeps records for' }).getByRole('button').click();
+  await value.fill('1s');
+  await tab.page.getByLabel('to confirm').fill('delete');
+  await tab.click('Save');
+  await tab.says('tr', '1 second this topic');
+});
+
+scene('a new topic takes no retention without a unit', async (tab) => {
+  await tab.open('topics');
+  await tab.click('New topic');
+  await tab.page.locator('dialog').getByLabel('Keep records for').fill('30');
+  await tab.counts('dialog input:invalid', 1);
+});
+
+scene('a purge or a deletion spares a topic that has got the same name since', async (tab) => {
+  tab.expectsRefusals = true;
+  await broker.change('POST', 'topics', { name: 'reborn' });
+  for (const action of ['Purge records', 'Delete topic']) {
+    // The page would close its dialog if it saw the topic missing.
+    await tab.open('topics');
+    await tab.open('topics/reborn/settings');
+    await tab.click(`${action}…`);
+    await tab.page.route('**/v1/topics/reborn', (route) => route.abort());
+    await broker.change('DELETE', 'topics/reborn');
+    await broker.change('POST', 'topics', { name: 'reborn' });
+    await broker.change('POST', 'topics/reborn/records', { value: { text: 'new' } });
+    await tab.page.unrouteAll();
+    await tab.refreshed('/v1/topics/reborn');
+    await tab.page.locator('dialog input').fill('reborn');
+    await tab.click(action);
+    await tab.says('dialog [role=alert]', 'was deleted and created again');
+    assert.equal((await clients.read('reborn')).length, 1);
+  }
 });
