@@ -58,6 +58,6 @@ export function recordOf(draft, copy) {
     key: key === '' && copy?.key?.size !== 0 ? null : keyFormat === 'schema' || keySubject ? encoded(key, keySubject, copy?.key) : bytesOf('key', key, keyFormat),
     value: format === 'schema' ? encoded(value, subject, copy?.value) : bytesOf('value', value, format),
     headers: headers.split('\n').filter((each) => each.trim()).map(header),
-    partition: partition === '' ? keptPartition(draft, copy) : Number(partition), transaction: transaction || null,
+    ...(partition === 'librdkafka' ? { partition: null, partitioner: partition } : { partition: partition === '' ? keptPartition(draft, copy) : Number(partition) }), transaction: transaction || null,
   };
 }

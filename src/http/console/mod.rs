@@ -84,6 +84,7 @@ pub struct Console {
     /// Locked from choosing a transactional id until its transaction is open, so that no two requests choose the same
     /// id.
     sending: Mutex<()>,
+    sent: Mutex<send::Responses>,
     /// Locked during a redrive, so that only one holds records in memory.
     redriving: Mutex<()>,
 }
@@ -122,6 +123,7 @@ impl Console {
             counts: counts::Counts::default(),
             sizes: Mutex::default(),
             sending: Mutex::default(),
+            sent: Mutex::default(),
             redriving: Mutex::default(),
             ops,
             network,

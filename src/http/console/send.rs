@@ -1,23 +1,24 @@
 //! Sends a record with Kafka's own requests, so that the form gets the same results as any client, refusals included.
 //! The connection is within the process and has the caller's principal, whatever TLS or SASL the listeners need.
 //!
-//! Nothing is kept between requests. The coordinator knows which of the console's transactions are open, also after a
-//! restart.
+//! Only the latest responses are kept between requests. The coordinator knows which of the console's transactions are
+//! open, also after a restart.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::io::DuplexStream;
 
 use oncelog_client::{ClientError, Cluster, PartitionName, Producer, Record, partition_for};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::coordinator::describe::{KafkaTxnState, SeenTxn, TxnDescription};
 use oncelog_engine::partition::TxnProtocol;
-use oncelog_engine::{Outcome, TransactionalId};
+use oncelog_engine::{Outcome, TopicId, TransactionalId};
 
 use super::routes::{Audit, ChangeRoute, change, on};
 use super::{ApiError, ApiResult, Console};
@@ -26,13 +27,17 @@ use crate::rights::{self, CLIENT_ID, id_prefix, ids_of};
 use crate::router::Pending;
 
 const TIMEOUT_MS: i32 = 60_000;
+/// Each takes less than 2 KiB, beside the name of its sender.
+const KEPT_RESPONSES: usize = 64;
 const PIPE_BYTES: usize = 64 << 10;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 
 pub(super) const CHANGES: &[ChangeRoute] = &[
     on("POST", "/v1/topics/{topic}/records", |console, caller, [topic, ..], sent| {
         let allowed = caller.needs_on_topic(Operation::Write, topic);
-        change(Audit::new("send", topic), allowed, console.send(topic, sent.json()?, caller))
+        let new: NewRecord = sent.json()?;
+        let audit = Audit::new("send", topic);
+        change(if new.dry_run { audit.only_if_denied() } else { audit }, allowed, console.send(topic, new, caller))
     }),
     on("POST", "/v1/transactions/{id}/commit", |console, caller, [id, ..], sent| {
         let allowed = caller.needs(Operation::Write, ResourceType::TransactionalId, id);
@@ -48,7 +53,39 @@ struct NewRecord {
     #[serde(default)]
     headers: Vec<NewHeader>,
     partition: Option<i32>,
+    #[serde(default)]
+    partitioner: Partitioner,
     transaction: Option<AfterSend>,
+    /// Only returns the partition.
+    #[serde(default)]
+    dry_run: bool,
+    /// A request that repeats this number gets the first one's response, and writes nothing.
+    send_id: Option<u64>,
+}
+
+/// The responses to the latest requests with a `send_id`, the oldest first.
+pub(super) type Responses = VecDeque<((TopicId, u64), Value)>;
+
+/// The client whose default partitioner chooses the partition of a key.
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Partitioner {
+    #[default]
+    Java,
+    Librdkafka,
+}
+
+impl Partitioner {
+    fn choose(self, key: &[u8], partitions: i32) -> i32 {
+        match self {
+            Self::Java => partition_for(key, partitions),
+            Self::Librdkafka => {
+                let mut crc = flate2::Crc::new();
+                crc.update(key);
+                (crc.sum() % partitions.unsigned_abs().max(1)).cast_signed()
+            }
+        }
+    }
 }
 
 #[derive(Deserialize)]
@@ -135,8 +172,24 @@ impl TryFrom<WrittenPayload> for Payload {
 
 impl Console {
     async fn send(self: &Arc<Self>, topic: &str, new: NewRecord, caller: &Caller) -> ApiResult {
-        let (stream, serving) = self.connect_as(caller)?;
-        tokio::join!(Box::pin(self.produce(stream, topic, new, caller)), serving).0
+        let topic_id = self.topic(topic)?.id;
+        let id = new.send_id.filter(|_| !new.dry_run).map(|id| (topic_id, id));
+        let produce = async {
+            let (stream, serving) = self.connect_as(caller)?;
+            tokio::join!(Box::pin(self.produce(stream, topic, new, caller)), serving).0
+        };
+        let Some(id) = id else { return self.reply(produce.await?) };
+        // A repeat that arrives during the first request waits here.
+        let mut responses = self.sent.lock().await;
+        if let Some((_, response)) = responses.iter().find(|(known, _)| *known == id) {
+            return self.reply(response);
+        }
+        let response = produce.await?;
+        if responses.len() >= KEPT_RESPONSES {
+            responses.pop_front();
+        }
+        responses.push_back((id, response.clone()));
+        self.reply(response)
     }
 
     /// `name` says which part of the record this is.
@@ -173,7 +226,7 @@ impl Console {
         topic: &str,
         new: NewRecord,
         caller: &Caller,
-    ) -> ApiResult {
+    ) -> Result<Value, ApiError> {
         let mut headers = Vec::new();
         for NewHeader { name, value } in new.headers {
             headers.push((name.into(), self.encode("header", value).await?));
@@ -182,13 +235,19 @@ impl Console {
         let record = Record { key, value, headers, timestamp_ms: None };
         let partitions = self.topic(topic)?.partition_count();
         let any = self.now_ms().to_be_bytes();
-        let index = new.partition.unwrap_or_else(|| partition_for(record.key.as_deref().unwrap_or(&any), partitions));
+        let index =
+            new.partition.unwrap_or_else(|| new.partitioner.choose(record.key.as_deref().unwrap_or(&any), partitions));
         self.part(topic, index)?;
+        if new.dry_run {
+            return Ok(json!({ "dry_run": true, "partition": index }));
+        }
         let part = PartitionName::new(topic, index);
         let cluster = client(stream).await?;
         let Some(ending) = new.transaction else {
             let offset = Producer::plain(cluster).send(&part, vec![record]).await?;
-            return self.reply(json!({ "topic": topic, "partition": index, "offset": offset, "transactional_id": null, "state": null }));
+            return Ok(
+                json!({ "topic": topic, "partition": index, "offset": offset, "transactional_id": null, "state": null }),
+            );
         };
         let _sending = self.sending.lock().await;
         let id = self.free_id(caller).await?;
@@ -202,7 +261,7 @@ impl Console {
         };
         let offset = sent?;
         let state = state?;
-        self.reply(json!({
+        Ok(json!({
             "topic": topic, "partition": index, "offset": offset, "state": state,
             "transactional_id": id.as_str(), "producer_epoch": producer.epoch(),
             "time_left_ms": (ending == AfterSend::Open).then_some(timeout_ms),

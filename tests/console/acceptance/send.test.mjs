@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { textOf } from '../stage/clients.mjs';
 import { inspect } from '../stage/looks.mjs';
-import { broker, clients, scene } from '../stage/stage.mjs';
+import { broker, clients, scene, times } from '../stage/stage.mjs';
 
 await broker.endDemo();
 
@@ -95,4 +95,74 @@ scene('a value that is not what it says is not sent', async (tab) => {
     await tab.says('.dock [role=alert]', new RegExp(`The value is not ${format}`, 'i'));
   }
   assert.deepEqual(await values('checked'), []);
+});
+
+scene('a double click sends one record, and a slow send shows its progress', async (tab) => {
+  await clients.create('once');
+  await tab.open('topics/once');
+  await tab.press('m');
+  for (const [value, how] of [['plain', 'None'], ['committed', 'Commit']]) {
+    await tab.page.locator('#value').fill(value);
+    await tab.choose(how);
+    // The second click comes as soon as the first is answered.
+    await tab.page.evaluate(() => new Promise((resolve) => {
+      const button = /** @type {HTMLElement} */ (document.querySelector('.dock button.main'));
+      let answers = 0;
+      new MutationObserver((_, observer) => {
+        if (button.textContent !== 'Send') return;
+        answers += 1;
+        if (answers === 1) { button.click(); } else { observer.disconnect(); resolve(null); }
+      }).observe(button, { attributeFilter: ['aria-busy'] });
+      button.click();
+    }));
+  }
+  assert.deepEqual(await values('once'), ['plain', 'committed']);
+  const held = tab.page.waitForRequest((request) => request.method() === 'POST');
+  await tab.page.route('**/v1/topics/once/records', () => {});
+  await tab.click('Send');
+  await held;
+  await tab.says('.dock button.main', 'Sending…');
+});
+
+scene('the form shows the partition of a key, and a tombstone can follow the records of librdkafka', async (tab) => {
+  const keys = times(6, (n) => `customer-${n}`);
+  await clients.create('customers', 6);
+  await clients.send('customers', keys.map((key) => ({ key, value: 'here' })));
+  const written = await clients.read('customers');
+  await tab.open('topics/customers');
+  await tab.press('m');
+  await tab.page.locator('.key-field input').fill(keys[0]);
+  await tab.says('.destination', /goes to partition \d, as with the Java client/);
+  await tab.page.locator('.part-field select').selectOption('librdkafka');
+  await tab.choose('Tombstone');
+  for (const [n, { key, partition }] of written.entries()) {
+    await tab.page.locator('.key-field input').fill(textOf(key));
+    await tab.says('.destination', `goes to partition ${partition}, as with librdkafka`);
+    await tab.click('Send');
+    await tab.counts('tr.record', keys.length + n + 1);
+    await tab.says('.dock .notice', `Stored in partition ${partition} `);
+  }
+  await inspect(tab, 'the partition of a key', { picture: true });
+});
+
+scene('two open transactions and a draft stay reachable, also after Escape', async (tab) => {
+  await clients.create('twice');
+  await tab.open('topics/twice');
+  await tab.press('m');
+  await tab.choose('Leave open');
+  for (const [n, value] of ['first', 'second'].entries()) {
+    await tab.page.locator('#value').fill(value);
+    await tab.click('Send');
+    await tab.counts('.dock .notice.open', n + 1);
+  }
+  await tab.page.locator('#value').fill('a long draft');
+  await tab.press('Escape');
+  await tab.counts('.dock', 0);
+  await tab.click('Send a record');
+  assert.equal(await tab.page.locator('#value').inputValue(), 'a long draft');
+  await tab.click('Abort');
+  await tab.counts('.dock .notice.open', 1);
+  await tab.click('Commit');
+  await tab.counts('.dock .notice.open', 0);
+  assert.deepEqual(await values('twice'), ['second']);
 });
