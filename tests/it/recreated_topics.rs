@@ -5,6 +5,7 @@ use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderP
 use oncelog_clock::Clock;
 use oncelog_test_support::error_codes::FENCED_LEADER_EPOCH;
 
+use crate::broker::TestBroker;
 use crate::raw::batch::Batch;
 use crate::raw::data::{Fetched, Isolation, fetch_request};
 use crate::raw::{Client, text};
@@ -103,4 +104,18 @@ fn a_restart_keeps_the_records_of_a_raised_epoch_and_does_not_go_below_it() {
         assert_eq!(client.read_all("t", 0, Isolation::ReadCommitted).len(), 3, "{case}");
         assert_eq!(end_of(&mut client, "t", raised), 4, "{case}");
     }
+}
+
+#[test]
+fn a_topic_that_is_deleted_at_once_still_makes_way_for_a_higher_epoch() {
+    let broker = TestBroker::start();
+    let mut client = broker.connect();
+    let mut epochs = Vec::new();
+    for _ in 0..4 {
+        assert_eq!(client.create_topic("t", 1), 0);
+        assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, 0);
+        epochs.push(epoch(&mut client, "t"));
+        assert_eq!(client.delete_topic("t"), 0);
+    }
+    assert!(epochs.is_sorted_by(|before, after| before < after), "{epochs:?}");
 }

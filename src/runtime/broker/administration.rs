@@ -3,6 +3,7 @@
 //! `by` names the author of a change in the audit log. What the broker does by itself has none.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use oncelog_engine::catalog::{
     CatalogError, ChangeConfigs, Cleanup, CreateTopic, GrowTopic, Reassignment, Replication, Topic,
@@ -12,6 +13,7 @@ use oncelog_engine::coordinator::groups::GroupTopics;
 use oncelog_engine::coordinator::offsets::{GroupProgress, OffsetKey, OffsetReset, VisibleOffset};
 use oncelog_engine::coordinator::unfinished::Numbered;
 use oncelog_engine::group::{GroupDescription, GroupListing};
+use oncelog_engine::log::incarnations::wall_ms_of;
 use oncelog_engine::partition::{AdminMarker, ProducerState};
 use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, TopicId, TopicName, TransactionalId};
 
@@ -72,7 +74,25 @@ impl Broker {
         by: &Author,
         keys: Vec<TopicKey>,
     ) -> Result<Vec<Result<(TopicId, TopicName), Refusal>>, Refusal> {
+        self.outlast_epochs(&keys).await;
         self.in_turns(by, &keys, Command::DeleteTopics, |reply| expect_reply!(Reply::Deleted, reply)).await
+    }
+
+    /// Consumers notice a recreated topic by its higher leader epoch, which is the second of the deletion (M-239). So a
+    /// topic with records is not deleted in the second that is its own epoch.
+    async fn outlast_epochs(&self, keys: &[TopicKey]) {
+        let catalog = self.catalog();
+        let topics = keys.iter().filter_map(|key| match key {
+            TopicKey::Name(name) => catalog.topic(name.as_str()),
+            TopicKey::Id(id) => catalog.topic_by_id(*id),
+        });
+        let has_records = |part: &PartitionId| self.served_ends(*part).is_some_and(|ends| ends.high_watermark > 0);
+        let read = topics.filter(|topic| topic.parts.iter().any(has_records));
+        let Some(epoch) = read.map(|topic| topic.leader_epoch(self.identity().incarnation)).max() else { return };
+        // A longer wait means that the clock was set back, and would not help.
+        if let wait_ms @ 1..=2_000 = wall_ms_of(epoch.saturating_add(1)).saturating_sub(self.clock().wall_ms()) {
+            tokio::time::sleep(Duration::from_millis(wait_ms.unsigned_abs() + 1)).await;
+        }
     }
 
     /// Repeats a command that handles only the first of its items, so that transactions can commit in between.
