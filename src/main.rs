@@ -178,8 +178,8 @@ fn data_dir(named: Option<&Path>, flags: &Flags) -> Result<PathBuf, ConfigError>
 
 fn run_fault(args: &fault::Fault, flags: &Flags) -> Result<ExitCode, Failure> {
     let (admin, operator) = admin(args.admin.as_ref(), &args.credentials, flags)?;
-    if args.subcommand == Some(fault::FaultCommand::Verdicts) {
-        let (output, code) = fault::verdicts(args, &admin).map_err(Failure::System)?;
+    if let Some(fault::FaultCommand::Verdicts { allow_untested }) = args.subcommand {
+        let (output, code) = fault::verdicts(args, allow_untested, &admin).map_err(Failure::System)?;
         return match print(Ok(output)) {
             Err(failure) if !failure.is_reader_gone() => Err(failure),
             Ok(()) | Err(_) => Ok(code),

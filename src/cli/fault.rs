@@ -12,7 +12,7 @@ use oncelog_http::admin::verdicts::ProbeReport;
 use oncelog_http::admin_client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_http::v1::Page;
 
-use super::table::{escape, table, time};
+use super::table::{escape, table, time, warn};
 use super::{Credentials, values};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -90,8 +90,12 @@ pub(crate) enum FaultCommand {
         #[arg(long = "exempt-group", value_name = "GROUP")]
         exempt_groups: Vec<String>,
     },
-    /// Print what the probe has found, and fail if an application can lose input
-    Verdicts,
+    /// Print what the probe has found, and fail if an application can lose input or no group was probed
+    Verdicts {
+        /// Pass although no group was probed, for tests that send no offsets in a transaction
+        #[arg(long)]
+        allow_untested: bool,
+    },
     /// Delete all topics, records, groups, offsets and transactions
     Reset,
     /// End one fault, or all faults
@@ -133,12 +137,16 @@ pub(crate) fn run(fault: &Fault, admin: &AdminPort, operator: &str) -> Result<St
 }
 
 /// Returns the output of `fault verdicts`, and its exit code.
-pub(crate) fn verdicts(fault: &Fault, admin: &AdminPort) -> Result<(String, ExitCode), String> {
+pub(crate) fn verdicts(fault: &Fault, allow_untested: bool, admin: &AdminPort) -> Result<(String, ExitCode), String> {
     let request = AdminRequest { method: "GET", path: "/v1/faults/probe", operator: None };
     let body = call_admin(admin, &request, ACTION_TIMEOUT).map_err(|why| why.to_string())?.success()?;
     let report: ProbeReport = parse_body(&body)?;
     let output = if fault.json { body } else { report.lines().into_iter().map(|line| escape(line) + "\n").collect() };
-    Ok((output, if report.failed { ExitCode::FAILURE } else { ExitCode::SUCCESS }))
+    let has_shown_nothing = !allow_untested && !report.has_probed();
+    if has_shown_nothing {
+        warn(super::run::NOTHING_PROBED);
+    }
+    Ok((output, if report.failed || has_shown_nothing { ExitCode::FAILURE } else { ExitCode::SUCCESS }))
 }
 
 impl FaultCommand {
@@ -150,7 +158,7 @@ impl FaultCommand {
             [("transactional_id", transactional_id), ("client_id", client_id), ("count", number(&count))]
         };
         let (name, parameters) = match self {
-            Self::List | Self::Verdicts => return None,
+            Self::List | Self::Verdicts { .. } => return None,
             Self::Probe { exempt_groups } => {
                 ("probe", exempt_groups.iter().map(|group| ("exempt_group", Some(group.clone()))).collect())
             }

@@ -29,7 +29,7 @@ const VARIABLES: [&str; 5] =
 const NO_CLIENT: &str = "no client connected to the temporary broker, except perhaps oncelog's own commands. Have the \
     tests read its address from ONCELOG_CLIENT_BOOTSTRAP, name their own variable with --env, or give --port 9092 if \
     that port is in their source.";
-const NOTHING_PROBED: &str = "the run fails, because no group was probed, so it has shown nothing. Give \
+pub(super) const NOTHING_PROBED: &str = "the run fails, because no group was probed, so it has shown nothing. Give \
     --allow-untested if the tests send no offsets in a transaction.";
 const PASSED_ON: [c_int; 6] = [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
 // These exit codes are those of a shell.

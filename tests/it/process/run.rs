@@ -41,7 +41,7 @@ fn exit_code(child: &mut Child) -> Option<i32> {
 
 #[test]
 fn the_exit_code_is_that_of_the_command() {
-    let rows: [(&[&str], i32, &str); 21] = [
+    let rows: [(&[&str], i32, &str); 22] = [
         (&["--chaos", "--", "true"], 1, "no group was probed"),
         (
             &["--chaos", "sh", "-c", r#"echo a | "$PROGRAM" produce t >&2; "$PROGRAM" consume t --group g >&2"#],
@@ -51,6 +51,7 @@ fn the_exit_code_is_that_of_the_command() {
         (&["--chaos", "sh", "-c", "exit 7"], 7, "no group was probed"),
         (&["--chaos", "--allow-untested", "--", "true"], 0, "untested: no group"),
         (&["--allow-untested", "--", "true"], 2, "--chaos"),
+        (&["sh", "-c", r#""$PROGRAM" fault probe >&2; "$PROGRAM" fault verdicts >&2"#], 1, "no group was probed"),
         (&["--chaos", "--set", "faults.enabled=false", "--", "true"], 1, "--chaos needs faults.enabled"),
         (&["--", PROGRAM, "cluster", "status"], 2, "could only reach a real cluster"),
         (&["--", "true"], 0, "no client connected"),
