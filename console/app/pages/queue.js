@@ -68,14 +68,15 @@ function Redrive({ id, onClose }) {
   const { problem, busy, attempt } = useAttempt();
   const run = (/** @type {object} */ how) => change('POST', `/v1/groups/${encodeURIComponent(id)}/redrive`, how);
   useEffect(() => { attempt(async () => setPlan(await run({ dry_run: true }))); }, []);
+  const counts = plan ? plan.records + plan.lost + plan.aborted : 0;
   const send = (/** @type {Event} */ event) => {
     event.preventDefault();
-    attempt(async () => setSent(await run({ dry_run: false, skip_lost: !!plan?.lost })));
+    attempt(async () => setSent(await run({ dry_run: false, skip_lost: !!plan?.lost, max_records: counts || null })));
   };
   return html`<${Dialog} title="Send dead letters back" onClose=${onClose}><form onSubmit=${send}>
     ${sent ? html`<p role="status"><strong>${counted(sent.records, 'record')} sent back</strong> in one transaction.</p><${Remarks} of=${sent} />` : html`
       ${!plan && !problem && html`<${Waiting} />`}
       ${plan && html`<p>${plan.records > 0 ? html`<strong>${counted(plan.records, 'record')} will be written again</strong> to the same partitions, in one transaction. Every group that reads those topics gets them again, and in a compacted topic they replace newer values. The dead-letter records stay in their topic, and are not sent twice.` : 'There is nothing to send back.'}</p><${Remarks} of=${plan} />`}
       <${Refused} problem=${problem} />
-      <footer><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${busy || !plan || (plan.records + plan.lost + plan.aborted === 0 && !plan.has_more)}>Send back</button></footer>`}</form></${Dialog}>`;
+      <footer><button type="button" onClick=${onClose}>Cancel</button><button class="main" disabled=${busy || !plan || (counts === 0 && !plan.has_more)}>Send back</button></footer>`}</form></${Dialog}>`;
 }

@@ -71,6 +71,7 @@ struct SendBack {
     dry_run: bool,
     #[serde(default)]
     skip_lost: bool,
+    max_records: Option<u64>,
 }
 
 #[derive(Deserialize)]
@@ -142,14 +143,15 @@ impl Console {
         }
     }
 
-    async fn redrive(&self, group: &str, SendBack { dry_run, skip_lost }: SendBack, caller: &Caller) -> ApiResult {
+    async fn redrive(&self, group: &str, asked: SendBack, caller: &Caller) -> ApiResult {
+        let SendBack { dry_run, skip_lost, max_records } = asked;
         let _alone = self.redriving.try_lock().map_err(|_| ApiError::conflict("A redrive is running. Try again."))?;
         let plan = Redrive {
             group,
             topic: None,
             mode: if dry_run { redrive::Mode::Count } else { redrive::Mode::Send },
             skips_lost: skip_lost,
-            max_records: u64::MAX,
+            max_records: max_records.unwrap_or(u64::MAX),
             until: Instant::now() + REDRIVE_TIME,
             timeout_ms: self.transaction_timeout_ms(),
             max_batch_bytes: self.scans.max_decompressed_bytes,

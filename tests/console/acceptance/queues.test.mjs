@@ -22,11 +22,18 @@ scene('a share group shows what is available, in flight and given up, and its de
   await tab.click('Send dead letters back…');
   await tab.says('dialog', '2 records will be written again');
   await inspect(tab, 'redrive', { picture: true });
+  // A copy of a letter arrives while the dialog is open.
+  const [{ headers }] = await clients.read('dlq.jobs');
+  await clients.send('dlq.jobs', [{ value: 'late', headers: headers.map(([name, value]) => [name, textOf(value)]) }]);
   await tab.click('Send back');
   await tab.says('dialog', '2 records sent back in one transaction.');
   await tab.click('Close', 'Send dead letters back…');
-  await tab.says('dialog', 'There is nothing to send back.');
+  await tab.says('dialog', '1 record will be written again');
   assert.deepEqual((await clients.read('jobs')).slice(7).map((record) => textOf(record.value)), ['mail 2', 'mail 4']);
+  await tab.click('Send back');
+  await tab.says('dialog', '1 record sent back');
+  await tab.click('Close', 'Send dead letters back…');
+  await tab.says('dialog', 'There is nothing to send back.');
 
   await tab.open('groups/workers.redrive');
   await tab.says('.notice:not(.bad)', 'This group needs no members.');
