@@ -11,12 +11,12 @@ use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName,
 use oncelog_clock::Clock;
 use oncelog_config::units::duration_ms;
 use oncelog_engine::group::GroupType;
-use oncelog_engine::group::reset::{PlannedMove, ResetTo};
+use oncelog_engine::group::reset::{PlannedMove, ResetTo, only_markers};
 use oncelog_engine::{SortedMap, SortedSet};
 
 use super::broker::{BrokerArgs, explain, offset_in_each, select_partitions};
 use super::group::explain_with_absences;
-use super::table::{escape, json, or_dash, with_header};
+use super::table::{escape, json, or_dash, warn, with_header};
 use super::{skipped, values};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -184,10 +184,15 @@ impl Reset {
         applied.map_err(|failure| self.explain(&failure))?;
         // With groups.offsets_skip_markers, the broker steps over a marker on which a reset has landed.
         let after = self.committed(cluster, *kind).await?;
-        let mut back = targets.iter().filter(|(part, to)| committed.get(*part) > Some(*to)).peekable();
-        if back.peek().is_some() && back.all(|(part, _)| after.get(part) >= committed.get(part)) {
-            let cause = "only transaction markers follow the new offsets, and the broker steps over them";
-            return Err(format!("the group reads nothing again, because {cause}: go further back"));
+        let back: Vec<_> = targets.iter().filter(|(part, to)| committed.get(*part) > Some(*to)).collect();
+        let stuck = back.iter().filter(|(part, _)| after.get(*part) >= committed.get(*part));
+        let stuck: Vec<_> = stuck.map(|(part, _)| format!("{}-{}", escape(&part.topic), part.index)).collect();
+        if !stuck.is_empty() {
+            let text = only_markers(&stuck);
+            if stuck.len() == back.len() {
+                return Err(text);
+            }
+            warn(&text);
         }
         Ok(())
     }

@@ -103,6 +103,15 @@ fn a_shift_that_only_reaches_a_skipped_marker_fails() {
     refused(&broker, "group reset g --shift-by -1 --execute", &["reads nothing again", "go further back"]);
     told(&broker, "group reset g --shift-by -2 --execute");
     assert_eq!(broker.connect().offset_fetch("g", "t", 0, true), (0, 1));
+
+    told(&broker, "group reset g --to-latest --execute");
+    for (by, status) in [(-1, 409), (-2, 200)] {
+        let reset = json!({ "dry_run": true, "items": [{ "topic": "t", "partition": 0, "shift_by": by }] });
+        broker.call("POST /v1/groups/g/reset", &reset.to_string(), status);
+    }
+    assert_eq!(notes(&broker, "produce plain", "a\n"), "");
+    assert_eq!(broker.connect().offset_commit("g", &Member::default(), "plain", 0, 1), 0);
+    assert!(notes(&broker, "group reset g --shift-by -1 --execute", "").contains("reads nothing again in t-0,"));
 }
 
 /// `script` gives the command a terminal.

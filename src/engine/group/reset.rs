@@ -34,6 +34,12 @@ impl ResetTo {
     }
 }
 
+/// Explains why a reset backward has no effect in these partitions, with `groups.offsets_skip_markers`.
+pub fn only_markers(partitions: &[String]) -> String {
+    let cause = "only transaction markers follow the new offset, and the broker steps over them";
+    format!("the group reads nothing again in {}, because {cause}: go further back", partitions.join(", "))
+}
+
 #[cfg(test)]
 mod tests {
     use super::ResetTo::{Earliest, Latest, Offset, Shift};

@@ -1,5 +1,6 @@
 //! Resets, configures and deletes groups, removes their members, and sends dead letters back.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use serde::{Deserialize, Deserializer};
@@ -10,10 +11,11 @@ use oncelog_client::ClientError;
 use oncelog_client::redrive::{self, Redrive, RedriveError};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::ResourceKind;
-use oncelog_engine::coordinator::offsets::OffsetReset;
-use oncelog_engine::group::LeavingMember;
-use oncelog_engine::group::reset::{PlannedMove, ResetTo};
-use oncelog_engine::{Offset, Refusal, SortedMap};
+use oncelog_engine::coordinator::offsets::{OffsetLookup, OffsetReset};
+use oncelog_engine::group::reset::{PlannedMove, ResetTo, only_markers};
+use oncelog_engine::group::{GroupType, LeavingMember};
+use oncelog_engine::txn::ConsumerOffset;
+use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap};
 use oncelog_runtime::audit::Author;
 use oncelog_runtime::owners::partition::readable::whole_bounds;
 
@@ -161,6 +163,22 @@ impl Console {
         self.reply(tokio::join!(Box::pin(sending), serving).0?)
     }
 
+    /// Refuses a reset backward if OffsetFetch would step from each new offset to the old one again.
+    async fn refuse_only_markers(
+        &self,
+        group: &GroupId,
+        back: Vec<(String, PartitionId, Range<Offset>)>,
+    ) -> Result<(), ApiError> {
+        let at = |offset| OffsetLookup::At(ConsumerOffset { offset, leader_epoch: -1, metadata: String::new() });
+        let mut found: Vec<_> = back.iter().map(|(_, part, offsets)| (*part, at(offsets.start))).collect();
+        self.broker.skip_markers(group, &mut found).await;
+        let is_stuck = |((.., offsets), (_, found)): (&(_, _, Range<Offset>), &(_, OffsetLookup))| matches!(found, OffsetLookup::At(reached) if reached.offset >= offsets.end);
+        if back.is_empty() || !back.iter().zip(&found).all(is_stuck) {
+            return Ok(());
+        }
+        Err(ApiError::conflict(only_markers(&back.into_iter().map(|(name, ..)| name).collect::<Vec<_>>())))
+    }
+
     async fn reset(&self, by: &Author, id: &str, Reset { dry_run, items }: Reset) -> ApiResult {
         let group = self.group(id).await?;
         if group.reads.has_members {
@@ -168,6 +186,7 @@ impl Console {
         }
         let mut resets = SortedMap::new();
         let mut moved = Vec::new();
+        let mut back = Vec::new();
         for ResetItem { topic, partition, offset, time_unix_ms, shift_by, to, expected } in items {
             let part = self.part(&topic, partition)?;
             let before = group.offsets.get(&part).map(|commit| commit.offset);
@@ -185,12 +204,18 @@ impl Console {
                 _ => return Err(ApiError::invalid("Each item needs one of offset, time_unix_ms, shift_by and to.")),
             };
             let PlannedMove { from, to: offset } = target.plan(before, bounds.log_start..bounds.high_watermark);
+            if let Some(before) = before.filter(|before| offset < *before) {
+                back.push((format!("{topic}-{partition}"), part, offset..before));
+            }
             if resets.insert(part, OffsetReset { part, before, offset }).is_some() {
                 return Err(ApiError::invalid(format!("{topic}-{partition} is named twice.")));
             }
             moved.push(
                 json!({ "topic": topic, "partition": partition, "offset": offset, "before": before, "from": from }),
             );
+        }
+        if self.ops.config.groups.offsets_skip_markers && group.group_type != GroupType::Share {
+            self.refuse_only_markers(&group.id, back).await?;
         }
         if !dry_run {
             // The coordinator checks members and offsets once more, in the step that stores the new ones.
