@@ -13,7 +13,7 @@ use super::settings::defaults;
 use super::{StartError, declared_access};
 
 /// Finds the mistakes that no catalog can make right. A cluster's broker would otherwise meet them only when it takes over,
-/// which in a rolling upgrade is after all brokers have got them.
+/// which in a rolling upgrade is after all brokers have got them. A single node would have migrated its data.
 pub(super) fn check(config: &Config) -> Result<(), StartError> {
     let defaults = defaults(config, Case::Distinguished);
     defaults.levels.check().map_err(StartError)?;
@@ -57,7 +57,11 @@ async fn declare_topics(broker: &Broker, topics: &[DeclaredTopic]) -> Result<(),
     if topics.is_empty() {
         return Ok(());
     }
-    let declared = broker.catalog().declare(&topics.iter().map(topic_spec).collect::<Vec<_>>(), broker.declarations());
+    let declared = broker.catalog().declare(
+        &topics.iter().map(topic_spec).collect::<Vec<_>>(),
+        broker.declarations(),
+        &broker.defaults().levels,
+    );
     apply(broker, &declared, true).await?;
     for difference in &declared.differences {
         log_difference(difference);

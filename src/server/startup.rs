@@ -130,8 +130,8 @@ pub(super) async fn open(
         traces: traces.clone(),
         history: history.clone(),
     };
+    declared::check(&config)?;
     let (waiting, recovered, mut leader) = if config.cluster.is_enabled {
-        declared::check(&config)?;
         let is_leaving = Arc::clone(&progress.is_leaving);
         let mut ports = Box::new(ClusterPorts::new(&config, &clock, &shared, sockets, keys, http_tls, is_leaving)?);
         let lead = take_over(ports.member.clone(), inputs, back_ends, wrap_disk, &on_broken);

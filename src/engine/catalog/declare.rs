@@ -1,7 +1,9 @@
 //! Plans the changes that make topics match `create_topics`.
 
 use crate::TopicName;
-use crate::catalog::{Catalog, Change, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind, Topic, TopicSettings};
+use crate::catalog::{
+    BrokerLevels, Catalog, Change, ChangeConfigs, CreateTopic, GrowTopic, ResourceKind, Topic, TopicSettings,
+};
 
 #[cfg(test)]
 mod tests;
@@ -47,12 +49,12 @@ pub enum Difference {
 
 impl Catalog {
     /// Compares the declarations with the existing topics.
-    pub fn declare(&self, specs: &[CreateTopic], declarations: Declarations) -> DeclarationPlan {
+    pub fn declare(&self, specs: &[CreateTopic], declarations: Declarations, levels: &BrokerLevels) -> DeclarationPlan {
         let mut declared = DeclarationPlan::default();
         for spec in specs {
             match self.topic(&spec.name) {
                 None => declared.create.push(spec.clone()),
-                Some(topic) => declared.compare(topic, spec, declarations),
+                Some(topic) => declared.compare(topic, spec, declarations, levels),
             }
         }
         declared
@@ -69,7 +71,7 @@ impl CreateTopic {
 }
 
 impl DeclarationPlan {
-    fn compare(&mut self, topic: &Topic, spec: &CreateTopic, declarations: Declarations) {
+    fn compare(&mut self, topic: &Topic, spec: &CreateTopic, declarations: Declarations, levels: &BrokerLevels) {
         let current = topic.partition_count();
         match spec.partitions {
             Some(count) if count > current => {
@@ -80,6 +82,12 @@ impl DeclarationPlan {
             }
             Some(_) | None => {}
         }
+        let stricter = spec.declaration().in_effect(levels).stricter_than(&topic.settings.in_effect(levels));
+        let keeps_less = |key: &str| match key {
+            "retention.ms" => stricter.older_than_ms.is_some(),
+            "retention.bytes" => stricter.beyond_bytes.is_some(),
+            _ => false,
+        };
         let mut keys = Vec::new();
         for (key, value) in &spec.configs {
             let was = topic.settings.get(key);
@@ -90,8 +98,9 @@ impl DeclarationPlan {
             let applies = match (declarations, &topic.declared) {
                 (Declarations::NotStored, _) => true,
                 (Declarations::Stored, Some(earlier)) => earlier.get(key) != Some(&*declared),
-                // Nothing tells whether the value or the declaration is the newer one.
-                (Declarations::Stored, None) => was.is_none(),
+                // Nothing tells whether the value or the declaration is the newer one. An operator may also have
+                // raised a retention by going back to the default.
+                (Declarations::Stored, None) => was.is_none() && !keeps_less(key),
             };
             let topic = topic.name.clone();
             let key = key.clone();

@@ -27,7 +27,8 @@ fn a_topic_becomes_what_is_declared() {
         (Some(1), &[("retention.ms", "6"), ("segment.ms", "9")], None, &["retention.ms", "segment.ms"], 3),
     ];
     for (partitions, configs, grown, set, differences) in table {
-        let declared = catalog.declare(&[spec("t", *partitions, configs)], Declarations::NotStored);
+        let declared =
+            catalog.declare(&[spec("t", *partitions, configs)], Declarations::NotStored, &BrokerLevels::default());
         assert_eq!(declared.create, [], "{configs:?}");
         assert_eq!(declared.grow.first().map(|grow| grow.count), *grown, "{partitions:?}");
         let keys = declared.change.iter().flat_map(|change| match &change.change {
@@ -40,7 +41,7 @@ fn a_topic_becomes_what_is_declared() {
     }
     let new = spec("new", Some(3), &[("retention.ms", "5")]);
     assert_eq!(
-        catalog.declare(std::slice::from_ref(&new), Declarations::Stored),
+        catalog.declare(std::slice::from_ref(&new), Declarations::Stored, &BrokerLevels::default()),
         DeclarationPlan { create: vec![new], ..DeclarationPlan::default() }
     );
 }
@@ -54,12 +55,17 @@ fn a_config_is_applied_only_when_its_declaration_changes() {
         (Some("30"), Some(Some("1")), "2", true, "the declaration is newer"),
         (Some("30"), Some(None), "1", true, "the key is new in the declaration"),
         (Some("30"), None, "1", false, "no earlier declaration is stored"),
-        (None, None, "1", true, "nothing was set"),
+        (None, None, "-1", true, "nothing was set"),
+        (None, None, "1", false, "but the default keeps more"),
     ] {
         let settings = spec("t", None, &retention(current)).declaration();
         let earlier = earlier.map(|value| spec("t", None, &retention(value)).declaration());
         let catalog = Catalog::default().with(Topic { settings, declared: earlier, ..topic("t", 1, &[1]) });
-        let plan = catalog.declare(&[spec("t", None, &retention(Some(declared)))], Declarations::Stored);
+        let plan = catalog.declare(
+            &[spec("t", None, &retention(Some(declared)))],
+            Declarations::Stored,
+            &BrokerLevels::default(),
+        );
         assert_eq!(plan.change.len(), usize::from(is_applied), "{rule}");
         assert_eq!(matches!(plan.differences[..], [Difference::KeptSetting { .. }]), !is_applied, "{rule}");
     }
