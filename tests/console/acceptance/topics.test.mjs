@@ -86,6 +86,16 @@ scene('a retention is shown in words, and one that would delete records asks fir
   await tab.says('tr', '1 second this topic');
 });
 
+scene('the broker foresees a deletion by size or by compaction too', async () => {
+  await clients.create('growing');
+  const deletes = async (/** @type {object} */ settings) => (await broker.change('POST', 'topics/growing/settings', { dry_run: true, settings })).answer.deletes_records;
+  const changes = [{ 'retention.bytes': '1KiB' }, { 'cleanup.policy': 'compact' }, { 'retention.bytes': '1GiB' }, { 'retention.ms': '1h' }];
+  await broker.get('topics/growing');
+  assert.deepEqual(await Promise.all(changes.map(deletes)), [false, false, false, false]);
+  await clients.send('growing', ['x'.repeat(5000)]);
+  assert.deepEqual(await Promise.all(changes.map(deletes)), [true, true, false, false]);
+});
+
 scene('a new topic takes no retention without a unit', async (tab) => {
   await tab.open('topics');
   await tab.click('New topic');
