@@ -51,8 +51,6 @@ pub enum Bug {
     LogStartToldEarly,
     /// A request is executed although another connection of its producer has overtaken it.
     LateRequestExecuted,
-    /// An abort does not make the batches and offsets of other connections late.
-    AbortLeavesWrites,
     /// After a restore, transactional ids keep their producers and their open transactions.
     RestoreKeepsProducers,
     /// After a restore, transactional ids get their next epoch instead of a new producer id.

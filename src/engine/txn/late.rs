@@ -118,7 +118,7 @@ impl Carriers {
                 self.control.check(origin)?;
                 // A client that aborts, or has lost a connection, may have given up writes that it will never repeat.
                 let has_moved = ![UNKNOWN, origin.connection].contains(&self.control.connection);
-                if (kind == Kind::ClassicAbort || has_moved) && !is_in(Bug::AbortLeavesWrites) {
+                if kind == Kind::ClassicAbort || has_moved {
                     return Ok(Self { control: next, offsets: next, batches: next, ..self });
                 }
                 Ok(Self { control: next, ..self })

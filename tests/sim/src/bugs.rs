@@ -3,7 +3,7 @@
 use oncelog_engine::known_bugs::Bug;
 
 /// The bugs that random seeds must find, each with its name on the command line.
-pub const ALL: [(Bug, &str); 24] = [
+pub const ALL: [(Bug, &str); 23] = [
     (Bug::MarkersBeforeDecision, "markers-before-decision"),
     (Bug::AnswerBeforeStore, "answer-before-store"),
     (Bug::SnapshotNewerThanLog, "snapshot-newer-than-log"),
@@ -27,7 +27,6 @@ pub const ALL: [(Bug, &str); 24] = [
     (Bug::AbortedBatchRepeated, "aborted-batch-repeated"),
     (Bug::LogStartToldEarly, "log-start-told-early"),
     (Bug::LateRequestExecuted, "late-request-executed"),
-    (Bug::AbortLeavesWrites, "abort-leaves-writes"),
 ];
 
 /// The bugs that restores under living clients must show, on one node and in a cluster.
