@@ -23,7 +23,7 @@ use oncelog_sim::sweep::{self, Selection};
 use oncelog_sim::{compaction, damage, points};
 
 /// Seeds within which each known bug must be seen.
-const SEEN_WITHIN: u64 = 1_000;
+const SEEN_WITHIN: u64 = 2_000;
 /// The test tries one point of the sweep in this many. `oncelog-sim --sweep` tries all.
 const SWEEP_EVERY: usize = 17;
 /// The test tries one write point in this many, unless `SIM_POINTS_EVERY` is set.

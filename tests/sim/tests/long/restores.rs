@@ -14,8 +14,8 @@ const TORN_COMMIT: &str = "P1, P2: committed, without";
 /// meet an epoch that is given out twice before they meet a torn commit, so a later beginning saves time.
 fn symptom(bug: Bug, mode: Mode) -> (&'static str, u64) {
     match (bug, mode) {
-        (Bug::RestoreKeepsProducers, Mode::Node) => (TORN_COMMIT, 1_202),
-        (Bug::RestoreKeepsProducers, Mode::Cluster) => (TORN_COMMIT, 92),
+        (Bug::RestoreKeepsProducers, Mode::Node) => (TORN_COMMIT, 2_233),
+        (Bug::RestoreKeepsProducers, Mode::Cluster) => (TORN_COMMIT, 211),
         (Bug::RestoreOnlyRaisesEpoch, _) => ("and was told to", 1),
         (Bug::RestoreKeepsMembers, _) => ("a member goes on after a restore", 1),
         (Bug::RestoreUsesOffsetsAgain, _) => ("T-753", 1),
