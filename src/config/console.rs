@@ -11,7 +11,7 @@ pub(super) const OFF: &str = "off";
 /// The console's address, and what happens if its port is in use.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConsoleBind {
-    /// The console is disabled, and no transaction history is recorded for it.
+    /// The console is disabled, and no timelines of transactions are kept for it.
     Off,
     /// A default. If the port is taken the broker runs without a console, so that a second broker on a machine needs no
     /// setting for it.

@@ -64,7 +64,7 @@ pub struct WholeTransaction {
     /// `committed` or `aborted` once all its markers are written, and until then `open`.
     pub state: String,
     pub began_unix_ms: i64,
-    /// False if it began before the broker started, had more partitions or offsets than the history keeps, or has
+    /// False if it began before the broker started, had more partitions or offsets than a timeline or an entry keeps, or has
     /// some that are deleted or that the caller may not read.
     pub is_complete: bool,
     pub partitions: Vec<WrittenPartition>,

@@ -194,7 +194,7 @@ impl ClusterPorts {
         self.broker.get_or_init(|| Arc::clone(&ops.broker));
         self.following.lead_with(handlers);
         let gate = Gate::new(&ops.config, self.http_tls.admin.clone(), Some(Arc::clone(&ops.broker)));
-        let console = ops.history.is_some().then(|| Console::new(Arc::clone(ops), Arc::clone(&self.network)));
+        let console = ops.timelines.is_some().then(|| Console::new(Arc::clone(ops), Arc::clone(&self.network)));
         self.open()?;
         self.http.lead_with(admin::Port { state: State::Running(Arc::clone(ops)), gate }, console);
         self.member.membership.set_lead(Lead::Own);

@@ -9,7 +9,7 @@ use oncelog_clock::Clock;
 use oncelog_config::Config;
 use oncelog_engine::TopicId;
 use oncelog_engine::log::epochs::topic_id_text;
-use oncelog_runtime::events::history::History;
+use oncelog_runtime::events::timelines::Timelines;
 use oncelog_runtime::events::{Events, TxnTracer};
 use oncelog_runtime::owners::partition::{RECOVERY_POINT_BYTES, UnverifiedTotal};
 use oncelog_runtime::recovery::startup::{self, DataDir, Recovery, RowStore};
@@ -30,7 +30,7 @@ pub(super) struct Inputs {
     pub(super) shared: Shared,
     pub(super) wrap_store: Wrap<Box<dyn CoordinatorStore>>,
     pub(super) traces: Option<Arc<Traces>>,
-    pub(super) history: Option<Arc<History>>,
+    pub(super) timelines: Option<Arc<Timelines>>,
 }
 
 /// Step 3: opens or creates `meta.db`. That writes a little, so it may free `reserve.bin` on a full disk.
@@ -97,7 +97,7 @@ pub(super) struct Recovered {
 
 /// Steps 4 to 6: brings `meta.db` and the logs into agreement.
 pub(super) fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, StartError> {
-    let Inputs { config, clock, shared, wrap_store, traces, history } = inputs;
+    let Inputs { config, clock, shared, wrap_store, traces, timelines } = inputs;
     let _span = stage(traces.as_ref(), "recover").entered();
     let tracer = traces.map(|traces| traces as Arc<dyn TxnTracer>);
     let defaults = defaults(&config, case_of(&*data_dir.disk)?);
@@ -107,7 +107,10 @@ pub(super) fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, St
         limits: coordinator_limits(&config),
         config,
         clock,
-        events: Events::new(shared.metrics).with_connected(shared.connected).with_tracer(tracer).with_history(history),
+        events: Events::new(shared.metrics)
+            .with_connected(shared.connected)
+            .with_tracer(tracer)
+            .with_timelines(timelines),
         defaults: sources.defaults.clone(),
         wrap_store: Box::new(|store, _| wrap_store(store)),
         source: &|catalog, row| sources.of(catalog, row),

@@ -101,7 +101,7 @@ pub(super) async fn open(
     // 1. Bind.
     let sockets = BoundSockets::bind(&config)?;
     let listening = sockets.clients.addresses()?;
-    let history = sockets.clients.has_console().then(|| console::history(&config, &clock));
+    let timelines = sockets.clients.has_console().then(|| console::timelines(&config, &clock));
 
     // 2. Lock the data directory and read the keys.
     check::data_dir(&config)?;
@@ -128,7 +128,7 @@ pub(super) async fn open(
         shared: shared.clone(),
         wrap_store,
         traces: traces.clone(),
-        history: history.clone(),
+        timelines: timelines.clone(),
     };
     declared::check(&config)?;
     let (waiting, recovered, mut leader) = if config.cluster.is_enabled {
@@ -166,7 +166,7 @@ pub(super) async fn open(
 
     // 9. Listen.
     progress.is_listening.store(true, Ordering::SeqCst);
-    let mut ops = Ops::new(Arc::clone(&broker), config, sockets::ports(&listening), traces.clone(), history);
+    let mut ops = Ops::new(Arc::clone(&broker), config, sockets::ports(&listening), traces.clone(), timelines);
     ops.token_keys = token_keys;
     let Serving { listening, admin, console, stop, tasks } = accept(waiting, listening, ops, shared, traces)?;
     let waited = leader.as_ref().map(|leader| leader.waited).unwrap_or_default();

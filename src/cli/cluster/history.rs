@@ -9,7 +9,7 @@ use oncelog_server::BackEnds;
 use crate::cli::table::{json, with_header};
 
 #[derive(Serialize)]
-struct History {
+struct Listing {
     cluster_id: String,
     /// Oldest first.
     states: Vec<State>,
@@ -57,12 +57,12 @@ pub(super) fn show(config: &Config, as_json: bool) -> Result<String, String> {
     let journal = database_problem.is_none().then_some(journal);
     let found = reachable_states(&back_ends.objects, journal).map_err(|error| error.to_string())?;
     let states = found.states.iter().map(|state| State::of(*state, found.whole_wall_ms)).collect();
-    let history =
-        History { cluster_id: found.cluster_id, states, whole_unix_ms: found.whole_wall_ms, database_problem };
+    let listing =
+        Listing { cluster_id: found.cluster_id, states, whole_unix_ms: found.whole_wall_ms, database_problem };
     if as_json {
-        return json(&history);
+        return json(&listing);
     }
-    let rows = history.states.into_iter().map(|state| vec![timestamp(state.last_unix_ms), state.meaning]);
-    let unlisted = history.database_problem.map(|why| format!("The journal's states are not listed: {why}\n"));
+    let rows = listing.states.into_iter().map(|state| vec![timestamp(state.last_unix_ms), state.meaning]);
+    let unlisted = listing.database_problem.map(|why| format!("The journal's states are not listed: {why}\n"));
     Ok(with_header(&["TIME", "STATE"], rows) + &unlisted.unwrap_or_default())
 }

@@ -15,7 +15,7 @@ use crate::services::bucket::Bucket;
 
 pub(super) const TOO_EARLY: &str = "no checkpoint is that old: `oncelog cluster history` lists the available states";
 
-pub(super) struct History {
+pub(super) struct Manifests {
     /// The retained checkpoints whose manifests are there. The last is `newest`.
     pub(super) checkpoints: Vec<Retained>,
     /// Those of all manifests, oldest first.
@@ -57,7 +57,7 @@ fn without_absent(listed: Vec<Retained>, positions: &[Position]) -> Vec<Retained
     present
 }
 
-impl History {
+impl Manifests {
     pub(super) fn read(bucket: &Bucket) -> Result<Self, StoreError> {
         if bucket.is_draft()? {
             return refused(Halt::Draft.advice());
@@ -145,7 +145,7 @@ fn names_object(bucket: &Bucket, manifest: &Manifest, name: ObjectName) -> Resul
 
 /// Chooses the last saved state that is not newer than `at_wall_ms`, and returns it with the manifest of its base.
 pub(super) fn choose(bucket: &Bucket, at_wall_ms: i64) -> Result<(Moment, Manifest), StoreError> {
-    let Some(moment) = History::read(bucket)?.moment(bucket, at_wall_ms)? else { return refused(TOO_EARLY) };
+    let Some(moment) = Manifests::read(bucket)?.moment(bucket, at_wall_ms)? else { return refused(TOO_EARLY) };
     match bucket.manifest(moment.base.at).and_then(|manifest| with_whole_meta(bucket, manifest)) {
         Err(error @ StoreError::Damaged(_)) => refused(format!("{error}: choose another time")),
         manifest => Ok((moment, manifest?)),

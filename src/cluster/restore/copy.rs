@@ -77,7 +77,7 @@ pub fn restore_into(
     let mut manifest = plan.states.manifest(&plan.chosen.state.source)?;
     copy.begin_copy_of(original)?;
     let mut missing_objects = copy_objects(setup, original, &copy, &manifest, progress)?;
-    let highest = copy.highest_claim(plan.states.survey.history.highest.number)?;
+    let highest = copy.highest_claim(plan.states.survey.manifests.highest.number)?;
     let number = highest.saturating_add(LEAP);
     if let Source::Saved(moment) = &plan.chosen.state.source
         && moment.has_tail()

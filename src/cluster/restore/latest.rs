@@ -85,7 +85,7 @@ impl Latest {
     /// If the latest state is only the root of an earlier restore, this takes over what that restore has found.
     fn look_before_root(&mut self, states: &mut States<'_>) -> Result<(), StoreError> {
         let survey = &states.survey;
-        let root = survey.history.newest;
+        let root = survey.manifests.newest;
         let found = &self.provenance;
         let has_run = survey.sign_names.last().is_some_and(|sign| sign.claim > root.at.number)
             || !survey.bucket.times_before_deletions(&[root])?.is_empty();
@@ -95,7 +95,7 @@ impl Latest {
         }
         let Some(bytes) = survey.bucket.receipt(root.at)? else { return Ok(()) };
         let Some(receipt) = unless_damaged(Receipt::decode(&bytes, root.at))? else { return Ok(()) };
-        let Some(checkpoint) = survey.history.listed(receipt.latest) else { return Ok(()) };
+        let Some(checkpoint) = survey.manifests.listed(receipt.latest) else { return Ok(()) };
         // Without that restore's database, brokers may have run whose signs have not reached the bucket.
         let has_database = found.has_journal || survey.database.as_ref().is_some_and(|it| it.halted.is_some());
         if checkpoint != root {
@@ -112,7 +112,7 @@ impl Latest {
 impl Search<'_, '_> {
     /// Returns the state with the position of its last frame.
     fn run(&mut self) -> Result<(State, Position), StoreError> {
-        let newest = self.states.survey.history.newest;
+        let newest = self.states.survey.manifests.newest;
         let rescues = find_rescues(&self.states.survey.bucket, newest)?;
         let mut rescued = rescues.newest_whole;
         if rescued.take_if(|it| !it.goes_beyond(newest.at) && !is_in(Bug::StaleRescueRestored)).is_some() {
@@ -147,7 +147,7 @@ impl Search<'_, '_> {
 
     /// Returns `None` if the journal is damaged.
     fn end_of_journal(&mut self, last: Position) -> Result<Option<State>, StoreError> {
-        let newest = self.states.survey.history.newest;
+        let newest = self.states.survey.manifests.newest;
         match self.states.follow_journal(i64::MAX) {
             // The frames after an earlier checkpoint can lead to the newest one, and have what its objects lack.
             Ok(Some(found)) if last != newest.at || self.lacks_objects(newest)? => {
@@ -170,7 +170,7 @@ impl Search<'_, '_> {
     /// A damaged checkpoint or rescue does not matter if the state at `latest` goes as far.
     fn note_damage(&mut self, latest: Position, of_rescue: Option<String>) -> Result<(), StoreError> {
         let survey = &mut self.states.survey;
-        let highest = survey.history.highest;
+        let highest = survey.manifests.highest;
         let mut is_passed = highest.number <= latest.number;
         if let Some(database) = &mut survey.database {
             if database.has_trimmed(highest) && database.last() != latest {

@@ -58,7 +58,7 @@ pub fn reachable_states(
     let mut survey = Survey::take(bucket, database)?;
     let mut states = Vec::from_iter(of_journal(&mut survey)?);
     let tails = reaches(&survey.bucket.tails()?);
-    for checkpoint in &survey.history.checkpoints {
+    for checkpoint in &survey.manifests.checkpoints {
         let kind = if checkpoint.is_root { ReachableKind::Root } else { ReachableKind::Checkpoint };
         states.push(Reachable::at(checkpoint.wall_ms, kind));
         if let Some(&last_wall_ms) = tails.get(&checkpoint.at.number).filter(|reach| **reach > checkpoint.wall_ms) {
@@ -80,7 +80,7 @@ pub fn reachable_states(
 fn of_journal(survey: &mut Survey) -> Result<Option<Reachable>, StoreError> {
     let last_wall_ms = survey.database.as_mut().map(|database| database.last_wall_ms()).transpose()?.flatten();
     for at in survey.bases_in_journal()? {
-        if let Some((base, last_wall_ms)) = survey.history.startable(&survey.bucket, at)?.zip(last_wall_ms) {
+        if let Some((base, last_wall_ms)) = survey.manifests.startable(&survey.bucket, at)?.zip(last_wall_ms) {
             let last_wall_ms = last_wall_ms.max(base.wall_ms);
             return Ok(Some(Reachable { first_wall_ms: base.wall_ms, last_wall_ms, kind: ReachableKind::Journal }));
         }
@@ -90,7 +90,7 @@ fn of_journal(survey: &mut Survey) -> Result<Option<Reachable>, StoreError> {
 
 /// Returns the rescue that a restore would take for the latest state.
 fn usable_rescue(survey: &Survey) -> Result<Option<Retained>, StoreError> {
-    let newest = survey.history.newest;
+    let newest = survey.manifests.newest;
     let of_database = survey.database.as_ref().filter(|_| survey.is_continued).map(|database| database.last());
     let rescued = find_rescues(&survey.bucket, newest)?.newest_whole;
     let rescued = rescued.filter(|it| it.goes_beyond(newest.at) && of_database.is_none_or(|last| it.goes_beyond(last)));
@@ -106,5 +106,5 @@ pub(super) fn newest_whole(survey: &Survey) -> Result<Option<Retained>, StoreErr
     {
         return Ok(Some(own));
     }
-    survey.history.newest_whole(bucket, i64::MAX)
+    survey.manifests.newest_whole(bucket, i64::MAX)
 }

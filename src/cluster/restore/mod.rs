@@ -225,7 +225,7 @@ pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(Progress<
     plan.halt(&Halt::Left)?;
     let survey = &plan.states.survey;
     // This counts only once that checkpoint is there.
-    survey.bucket.note_leaving(root.as_ref().map_or(survey.history.highest, |root| root.own.at))?;
+    survey.bucket.note_leaving(root.as_ref().map_or(survey.manifests.highest, |root| root.own.at))?;
     if let Some(root) = root {
         root.put(&survey.bucket)?;
     }

@@ -131,7 +131,7 @@ impl Planner<'_> {
             return self.choose_last().map(Some);
         }
         let survey = &self.states.survey;
-        let moment = survey.history.moment(&survey.bucket, at_wall_ms)?;
+        let moment = survey.manifests.moment(&survey.bucket, at_wall_ms)?;
         let mut saved_wall_ms = moment.as_ref().map(|moment| moment.wall_ms);
         let mut source = moment.map(Source::Saved);
         let latest = &self.latest.state;
@@ -150,7 +150,7 @@ impl Planner<'_> {
             Err(StoreError::Damaged(_)) => usize::MAX,
             Ok(None) | Err(_) => 0,
         };
-        let exact = self.states.survey.history.checkpoints.iter().rfind(|it| it.wall_ms == at_wall_ms).copied();
+        let exact = self.states.survey.manifests.checkpoints.iter().rfind(|it| it.wall_ms == at_wall_ms).copied();
         if let Some(exact) = exact.filter(|_| lacking > 0)
             && let Some(state) = unless_damaged(self.states.examine(Source::checkpoint(exact)))?
             && state.missing_objects < lacking
@@ -192,7 +192,7 @@ impl Planner<'_> {
             found.and_then(|it| if it.state.missing_objects == 0 { Some(it.state.wall_ms) } else { it.whole_wall_ms });
         loop {
             let survey = &self.states.survey;
-            let of_checkpoint = survey.history.newest_whole(&survey.bucket, until_wall_ms)?.map(|it| it.wall_ms);
+            let of_checkpoint = survey.manifests.newest_whole(&survey.bucket, until_wall_ms)?.map(|it| it.wall_ms);
             let Some(wall_ms) = of_journal.max(of_checkpoint) else { return Ok(None) };
             // Another state may have the same time, and be the one that `--at` chooses.
             if self.is_whole_at(wall_ms)? {
@@ -242,7 +242,7 @@ impl Planner<'_> {
             return Ok(None);
         }
         let survey = &self.states.survey;
-        let last = survey.bucket.times_before_deletions(&survey.history.checkpoints)?.into_iter().max();
+        let last = survey.bucket.times_before_deletions(&survey.manifests.checkpoints)?.into_iter().max();
         Ok(last.filter(|wall_ms| *wall_ms > self.latest.state.wall_ms))
     }
 
@@ -273,7 +273,7 @@ impl Planner<'_> {
     /// Says why the restore is no final move, if the command can tell.
     fn known_loss(&self, outcome: &Restored, chosen: &Chosen) -> Option<&'static str> {
         let survey = &self.states.survey;
-        let is_by_broker = survey.sign.is_some_and(|sign| sign.at.writer == survey.history.newest.at.writer);
+        let is_by_broker = survey.sign.is_some_and(|sign| sign.at.writer == survey.manifests.newest.at.writer);
         let halted = survey.database.as_ref().and_then(|database| database.halted.as_ref());
         if self.request.at_wall_ms.is_some() || chosen.earlier.is_some() {
             Some("--at leaves out all that came later")

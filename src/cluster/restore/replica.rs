@@ -34,5 +34,9 @@ pub fn inspect_replica(objects: &Arc<dyn Objects>) -> Result<ReplicaState, Store
         let current_wall_ms = unchanged.map_or(own.wall_ms, |sign| sign.wall_ms.max(own.wall_ms));
         WholeState { wall_ms: own.wall_ms, current_wall_ms }
     });
-    Ok(ReplicaState { cluster_id: survey.bucket.id().to_owned(), newest_wall_ms: survey.history.newest.wall_ms, whole })
+    Ok(ReplicaState {
+        cluster_id: survey.bucket.id().to_owned(),
+        newest_wall_ms: survey.manifests.newest.wall_ms,
+        whole,
+    })
 }

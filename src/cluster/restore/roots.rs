@@ -70,7 +70,7 @@ impl Plan<'_> {
             manifest.mark_restored(&self.notes.of_chosen);
         }
         let survey = &self.states.survey;
-        let checkpoints = of_latest.as_ref().map_or(&survey.history.checkpoints, |root| &root.manifest.checkpoints);
+        let checkpoints = of_latest.as_ref().map_or(&survey.manifests.checkpoints, |root| &root.manifest.checkpoints);
         let now_ms = self.states.setup.timing.now().wall_ms;
         let root = Root::new(self.states.setup, manifest, checkpoints, highest + LEAP + 1, now_ms);
         let latest = of_latest.as_ref().map(|root| root.own.at).or(self.latest_checkpoint()).unwrap_or(root.own.at);
@@ -89,7 +89,7 @@ impl Plan<'_> {
             database.halt(&Halt::Restoring)?;
         }
         survey.bucket.probe(self.states.setup.node)?;
-        survey.bucket.delete_receipts_except(&survey.history.positions)?;
+        survey.bucket.delete_receipts_except(&survey.manifests.positions)?;
         survey.highest_number()
     }
 
@@ -116,7 +116,8 @@ impl Plan<'_> {
         {
             database.save_tail(&survey.bucket, base.at, deletion)?;
         }
-        let root = Root::new(self.states.setup, manifest, &survey.history.checkpoints, highest + LEAP, latest.wall_ms);
+        let root =
+            Root::new(self.states.setup, manifest, &survey.manifests.checkpoints, highest + LEAP, latest.wall_ms);
         let receipt = Receipt { latest: root.own.at, provenance: self.latest.provenance.clone(), earlier: None };
         survey.bucket.put_receipt(root.own.at, receipt.encode(root.own.at))?;
         Ok(Some(root))

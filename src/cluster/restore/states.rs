@@ -209,7 +209,7 @@ impl<'a> States<'a> {
     /// Returns the checkpoint if a broker could start from it and it is old enough. With `compares`, it also says whether the
     /// bucket has all its objects.
     fn base(&self, at: Position, until_wall_ms: i64, compares: bool) -> Result<Option<(Retained, bool)>, StoreError> {
-        let base = self.survey.history.startable(&self.survey.bucket, at)?;
+        let base = self.survey.manifests.startable(&self.survey.bucket, at)?;
         let Some(base) = base.filter(|base| base.wall_ms <= until_wall_ms) else { return Ok(None) };
         Ok(Some((base, compares && self.is_whole(at)?)))
     }

@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 
 use oncelog_store::StoreError;
 
-use super::choice::{History, unless_damaged};
+use super::choice::{Manifests, unless_damaged};
 use super::database::Database;
 use crate::checkpoints::emergency_snapshots::{RescueFate, passed_rescues};
 use crate::journal::format::{ObjectName, Retained};
@@ -17,7 +17,7 @@ pub(super) struct Survey {
     pub(super) bucket: Bucket,
     /// `None` if it is empty, or plays no part.
     pub(super) database: Option<Database>,
-    pub(super) history: History,
+    pub(super) manifests: Manifests,
     /// Whether the database has the newest checkpoint, and so the frames that follow it.
     pub(super) is_continued: bool,
     /// Whether the database has another frame in the place of the newest checkpoint from which a broker can start.
@@ -35,19 +35,19 @@ impl Survey {
     pub(super) fn take(bucket: Bucket, mut database: Option<Database>) -> Result<Self, StoreError> {
         let sign_names = bucket.signs()?;
         let sign = bucket.clone().passing_unreadable().last_sign()?;
-        let history = History::read(&bucket)?;
+        let manifests = Manifests::read(&bucket)?;
         let mut is_continued = false;
         let mut is_forked = false;
         if let Some(database) = &mut database {
-            let newest = history.newest.at;
-            is_continued = database.contains(newest)? && database.contains(history.highest)?;
+            let newest = manifests.newest.at;
+            is_continued = database.contains(newest)? && database.contains(manifests.highest)?;
             is_forked = newest.number <= database.last().number && !database.has_passed(newest)?;
         }
-        let has_left = bucket.has_left_at(history.highest)?;
+        let has_left = bucket.has_left_at(manifests.highest)?;
         Ok(Self {
             bucket,
             database,
-            history,
+            manifests,
             is_continued,
             is_forked,
             has_left,
@@ -61,7 +61,7 @@ impl Survey {
     pub(super) fn bases_in_journal(&mut self) -> Result<Vec<Position>, StoreError> {
         let mut bases = Vec::new();
         let Some(database) = self.database.as_mut().filter(|_| !self.is_forked) else { return Ok(bases) };
-        for at in &self.history.positions {
+        for at in &self.manifests.positions {
             if !database.has_trimmed(*at) && at.number < database.last().number && database.contains(*at)? {
                 bases.push(*at);
             }
@@ -94,7 +94,7 @@ impl Survey {
             self.sign_names.last().map(|name| name.claim),
             self.database.as_ref().map(|database| database.last().number),
         ];
-        let highest = numbers.into_iter().flatten().fold(self.history.highest.number, i64::max);
+        let highest = numbers.into_iter().flatten().fold(self.manifests.highest.number, i64::max);
         Ok(self.bucket.highest_claim(highest)?)
     }
 }

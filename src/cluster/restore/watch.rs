@@ -83,7 +83,7 @@ fn beside_journal(survey: &mut Survey, pace: Pace) -> Result<Watch, StoreError> 
 /// A leader of an earlier release gives no sign, and while it is idle only one checkpoint in an hour. But it takes its first
 /// an interval after the one before. So if the newest checkpoint is not by such a leader, none can hide for longer.
 fn without_journal(survey: &Survey, pace: Pace) -> Watch {
-    let newest = survey.history.newest;
+    let newest = survey.manifests.newest;
     let sign = survey.sign.filter(|sign| sign.at.writer == newest.at.writer || sign.at.number > newest.at.number);
     let known_age_ms = match sign {
         Some(sign) => sign.wall_ms.saturating_sub(newest.wall_ms).max(0),
@@ -98,7 +98,7 @@ fn without_journal(survey: &Survey, pace: Pace) -> Watch {
 /// Whether a sign or a checkpoint has appeared since the survey.
 fn has_news(survey: &Survey) -> Result<bool, StoreError> {
     let has_new_sign = survey.bucket.signs()?.iter().any(|name| survey.sign_names.binary_search(name).is_err());
-    Ok(has_new_sign || survey.bucket.manifests()?.last() > Some(&survey.history.highest))
+    Ok(has_new_sign || survey.bucket.manifests()?.last() > Some(&survey.manifests.highest))
 }
 
 fn advice(bucket: &Bucket) -> Result<&'static str, StoreError> {

@@ -11,8 +11,8 @@ use oncelog_config::{Config, ListenerName};
 use oncelog_engine::access::Operation;
 use oncelog_engine::{Offset, PartitionId, SortedMap};
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::events::history::History;
 use oncelog_runtime::events::readiness::Readiness;
+use oncelog_runtime::events::timelines::Timelines;
 
 use super::State;
 use super::lags::EndsCache;
@@ -44,7 +44,7 @@ pub struct Ops {
     pub(super) ends_cache: EndsCache,
     pub(super) replays: RunningReplays,
     /// The transactions that the console displays, or `None` if it is off.
-    pub history: Option<Arc<History>>,
+    pub timelines: Option<Arc<Timelines>>,
     pub(super) history_scans: Arc<Semaphore>,
     pub token_keys: KeyStatus,
 }
@@ -55,7 +55,7 @@ impl Ops {
         config: Arc<Config>,
         bound: Vec<(ListenerName, u16)>,
         traces: Option<Arc<Traces>>,
-        history: Option<Arc<History>>,
+        timelines: Option<Arc<Timelines>>,
     ) -> Self {
         let started_wall_ms = broker.clock().now().wall_ms;
         let (last_high_watermarks, ends_cache, replays, token_keys) = Default::default();
@@ -68,7 +68,7 @@ impl Ops {
             last_high_watermarks,
             ends_cache,
             replays,
-            history,
+            timelines,
             history_scans: Arc::new(Semaphore::new(super::history::MAX_SCANS)),
             token_keys,
         }

@@ -41,8 +41,8 @@ impl TestBroker {
                 broker.add_to_txn(id, producer, Addition::Group(GroupId::from("g")), None).await.unwrap();
             }
         }
-        let (history, bound) = (console::history(&config, broker.clock()), vec![(ListenerName::External, 2)]);
-        Self { ops: Arc::new(Ops::new(broker, Arc::new(config), bound, None, Some(history))), running, _dir: dir }
+        let (timelines, bound) = (console::timelines(&config, broker.clock()), vec![(ListenerName::External, 2)]);
+        Self { ops: Arc::new(Ops::new(broker, Arc::new(config), bound, None, Some(timelines))), running, _dir: dir }
     }
 
     async fn port(&self) -> Running {
@@ -145,7 +145,7 @@ async fn actions_carry_the_operators_name() {
         let response = running.change(&format!("/v1/transactions/{path}")).await;
         assert!(response.starts_with(&format!("HTTP/1.1 {status}")) && response.contains(body), "{path}: {response}");
     }
-    let fencings = broker.ops.history.as_ref().unwrap().fencings(None);
+    let fencings = broker.ops.timelines.as_ref().unwrap().fencings(None);
     let mut acted: Vec<_> = fencings.iter().map(|past| (past.id.as_str(), past.operator.as_deref())).collect();
     acted.sort_unstable();
     assert_eq!(acted, [("a/b", Some("ada")), ("b", Some("ada"))]);

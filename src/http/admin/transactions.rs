@@ -11,7 +11,7 @@ use oncelog_engine::coordinator::describe::{SeenTxn, TxnDescription, TxnFilter};
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Now, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId};
 use oncelog_metrics::{FencingReason, OperatorAction};
-use oncelog_runtime::events::history::PastFencing;
+use oncelog_runtime::events::timelines::PastFencing;
 use oncelog_runtime::owners::partition::published::{OldestOpen, Published};
 
 use super::Ops;
@@ -243,13 +243,13 @@ impl Ops {
             }
         };
         self.broker.metrics().operator_acted(counted);
-        if let Some(history) = self.history.as_ref().filter(|_| acted.fenced) {
+        if let Some(timelines) = self.timelines.as_ref().filter(|_| acted.fenced) {
             let [old, new] =
                 [&before, &acted.transaction].map(|txn| Producer { id: txn.producer_id, epoch: txn.producer_epoch });
             let wall_ms = self.broker.clock().now().wall_ms;
             let reason = FencingReason::Admin;
             let operator = Some(operator.to_owned());
-            history.add_fencing(PastFencing { wall_ms, id: id.into(), reason, old, new, client: None, operator });
+            timelines.add_fencing(PastFencing { wall_ms, id: id.into(), reason, old, new, client: None, operator });
         }
         caller.redact(&mut acted.transaction);
         Ok(acted)

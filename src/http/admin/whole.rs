@@ -12,7 +12,7 @@ use oncelog_engine::batch::Header;
 use oncelog_engine::history::{Ended, Span};
 use oncelog_engine::txn::lost::BatchPicker;
 use oncelog_engine::{Offset, PartitionId, Producer, Refusal};
-use oncelog_runtime::events::history::{InPartition, Timeline};
+use oncelog_runtime::events::timelines::{InPartition, Timeline};
 use oncelog_runtime::waiting::futures::blocking;
 
 use super::Ops;
@@ -131,7 +131,7 @@ impl Ops {
             timeline.producer.id == producer_id
                 && timeline.parts.iter().any(|it| it.part == part && it.offsets.contains(&offset))
         };
-        self.history.as_ref().ok_or_else(off)?.timelines(1, wrote).pop().ok_or_else(|| {
+        self.timelines.as_ref().ok_or_else(off)?.newest(1, wrote).pop().ok_or_else(|| {
             ApiError::unknown(
                 "The history no longer holds this record's transaction: it is too old, lies in a gap that oncelog txn \
                  history reports, or has been open since before a restart. oncelog consume --by-transaction shows its records in this partition.",
@@ -279,7 +279,7 @@ impl Ops {
         });
         let offsets: Vec<_> = offsets.collect();
         let staged: usize = timeline.groups.iter().map(|entry| entry.offsets.len()).sum();
-        // The history learns of a decision before it is stored, but of the last marker only afterwards.
+        // A timeline learns of a decision before it is stored, but of the last marker only afterwards.
         let state = match timeline.decided.filter(|_| timeline.finished_us.is_some()).map(|end| end.outcome) {
             Some(outcome) => Ended::from(outcome).name(),
             None => "open",

@@ -48,14 +48,14 @@ use oncelog_engine::catalog::Topic;
 use oncelog_engine::{PartitionId, Refusal};
 use oncelog_payload::Registry;
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::events::history::History;
+use oncelog_runtime::events::timelines::Timelines;
 use oncelog_runtime::owners::partition::published::Published;
 
 use super::ApiError;
 use super::admin::Ops;
 pub use port::serve;
 
-const HISTORY_BYTES: usize = 5 << 20;
+const TIMELINES_BYTES: usize = 5 << 20;
 
 type ApiResult = Result<ApiReply, ApiError>;
 
@@ -89,9 +89,9 @@ pub struct Console {
     redriving: Mutex<()>,
 }
 
-/// An empty history that fits the broker's memory.
-pub fn history(config: &Config, clock: &Clock) -> Arc<History> {
-    Arc::new(History::new(clock.clone(), HISTORY_BYTES.min(memory_bytes(config) / 128)))
+/// Returns empty timelines whose limit fits the broker's memory.
+pub fn timelines(config: &Config, clock: &Clock) -> Arc<Timelines> {
+    Arc::new(Timelines::new(clock.clone(), TIMELINES_BYTES.min(memory_bytes(config) / 128)))
 }
 
 fn registry(settings: &oncelog_config::Console, memory_bytes: usize) -> Result<Option<Arc<Registry>>, String> {

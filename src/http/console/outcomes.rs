@@ -12,7 +12,7 @@ use oncelog_engine::log::outline::{TxnExtent, extents};
 use oncelog_engine::partition::Aborted;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet};
 use oncelog_runtime::broker::Broker;
-use oncelog_runtime::events::history::{InPartition, Timeline};
+use oncelog_runtime::events::timelines::{InPartition, Timeline};
 use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_runtime::owners::partition::readable::Readable;
 
@@ -211,9 +211,9 @@ impl TxnFinder<'_> {
 }
 
 impl Txn {
-    /// Prefers the history, whose times are more reliable than producer timestamps and whose count is not limited by a
+    /// Prefers the timeline, whose times are more reliable than producer timestamps and whose count is not limited by a
     /// scan.
-    fn apply_history(&mut self, timeline: &Timeline, here: &InPartition) {
+    fn apply_timeline(&mut self, timeline: &Timeline, here: &InPartition) {
         self.transactional_id = Some(timeline.id.to_string());
         self.began_unix_ms = timeline.began_wall_ms;
         if let Some(decided) = timeline.decided.filter(|_| self.state != State::Open) {
@@ -228,7 +228,7 @@ impl Txn {
 }
 
 impl Console {
-    /// Adds details from the coordinator and the history, and gives each item the `ref` of its transaction.
+    /// Adds details from the coordinator and the timelines, and gives each item the `ref` of its transaction.
     pub(super) async fn name_transactions(
         &self,
         txns: &mut [Txn],
@@ -252,7 +252,7 @@ impl Console {
         for timeline in timelines.into_iter().filter(|timeline| caller.sees_transaction(timeline.id.as_str())) {
             for here in &timeline.parts {
                 if let Some(txn) = position(&timeline, here).and_then(|at| txns.get_mut(at)) {
-                    txn.apply_history(&timeline, here);
+                    txn.apply_timeline(&timeline, here);
                 }
             }
         }

@@ -11,7 +11,7 @@ use oncelog_engine::coordinator::describe::SeenTxn;
 use oncelog_engine::partition::{AdminMarker, TxnProtocol};
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Offset, Outcome, Producer, Refusal};
-use oncelog_runtime::events::history::{PastFencing, Timeline};
+use oncelog_runtime::events::timelines::{PastFencing, Timeline};
 use oncelog_runtime::messages::MarkerStatus;
 
 use super::items::outcome_name;
@@ -135,11 +135,11 @@ enum Kind {
 
 impl Console {
     pub(super) fn timelines(&self, max: usize, wanted: impl Fn(&Timeline) -> bool) -> Vec<Timeline> {
-        self.ops.history.as_ref().map(|history| history.timelines(max, wanted)).unwrap_or_default()
+        self.ops.timelines.as_ref().map(|all| all.newest(max, wanted)).unwrap_or_default()
     }
 
     fn fencings(&self, id: Option<&str>) -> Vec<PastFencing> {
-        self.ops.history.as_ref().map(|history| history.fencings(id)).unwrap_or_default()
+        self.ops.timelines.as_ref().map(|all| all.fencings(id)).unwrap_or_default()
     }
 
     fn list_fencings(&self, limit: usize, caller: &Caller) -> ApiResult {
@@ -155,7 +155,7 @@ impl Console {
         caller.redact(&mut transaction);
         let started = transaction.started_unix_ms;
         let is_open = transaction.age_ms.is_some();
-        // The coordinator reports the durable state. The history may be ahead of it, so newer entries are dropped.
+        // The coordinator reports the durable state. The timelines may be ahead of it, so newer ones are dropped.
         let mut timelines = self.timelines(EARLIER + 1, |entry| {
             entry.id.as_str() == id
                 && started.is_none_or(|started| entry.began_wall_ms <= started)
@@ -170,7 +170,7 @@ impl Console {
         }
         let mut holds = self.ops.blocked(caller).await?.items;
         holds.retain(|entry| entry.holder.as_ref().is_some_and(|holder| holder.transactional_id.as_ref() == Some(&id)));
-        let forgotten = self.ops.history.as_ref().and_then(|history| history.forgotten_wall_ms());
+        let forgotten = self.ops.timelines.as_ref().and_then(|all| all.forgotten_wall_ms());
         self.reply(Detail {
             actions: actions(&transaction, caller),
             transaction,

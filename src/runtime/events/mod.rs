@@ -6,13 +6,13 @@
 //! - Metrics, including the phase timing: `events/metrics.rs`.
 //! - Log lines: `Events::log` in this file.
 //! - Traces, if enabled: [`TxnTracer`], implemented in `telemetry`.
-//! - The console's history, if enabled: [`History`].
+//! - The console's pages, if enabled: [`Timelines`].
 
 pub mod compaction;
 pub mod fencing;
-pub mod history;
 mod metrics;
 pub mod readiness;
+pub mod timelines;
 pub mod warnings;
 
 use std::sync::Arc;
@@ -38,7 +38,7 @@ use oncelog_engine::{
 use oncelog_metrics::{Metrics, PreviousClient, SequenceError};
 
 use crate::events::fencing::{ConnectedClients, Fencing, FencingLog};
-use crate::events::history::History;
+use crate::events::timelines::Timelines;
 use crate::events::warnings::WarningLog;
 use crate::messages::MarkerStatus;
 
@@ -55,7 +55,7 @@ pub(crate) const MAX_NAMED_PARTITIONS: usize = 256;
 pub enum Event<'a> {
     /// A transaction's first addition is stored. Emitted only if [`Events::is_recorded`].
     Begun { number: u64, id: TransactionalId, producer: Producer, now: Now },
-    /// Partitions, a group or offsets of a group were added. Emitted only if [`Events::has_history`].
+    /// Partitions, a group or offsets of a group were added. Emitted only if [`Events::has_timelines`].
     Added { producer: Producer, addition: Addition, offsets: Box<[(PartitionId, Offset)]> },
     /// These batches are in the partition's file, at the offsets in their headers. Not all are transactional.
     BatchesAppended { part: PartitionId, batches: &'a [Header] },
@@ -84,7 +84,7 @@ pub enum Event<'a> {
     FoundDecided { decision_id: u64, pending: &'a PendingMarkers },
     /// Startup has completed a decision of an earlier process.
     CompletedAtStartup { outcome: Outcome },
-    /// A reset has deleted an open transaction. Traces and the history show it as an operator's abort.
+    /// A reset has deleted an open transaction. Its timeline shows it as an operator's abort.
     Discarded { number: u64 },
     /// A producer lost its id or used an old epoch. `previous` comes from [`Events::previous_client`].
     Fenced { fencing: &'a Fencing, previous: Option<PreviousClient> },
@@ -162,7 +162,7 @@ pub struct Events {
     warnings: Arc<WarningLog>,
     fencings: Arc<FencingLog>,
     tracer: Option<Arc<dyn TxnTracer>>,
-    history: Option<Arc<History>>,
+    timelines: Option<Arc<Timelines>>,
     /// The groups whose unguarded offsets have been logged. Each is logged once.
     unguarded: Arc<Mutex<SortedSet<GroupId>>>,
 }
@@ -170,7 +170,7 @@ pub struct Events {
 impl Events {
     pub fn new(metrics: Arc<Metrics>) -> Self {
         let (timers, warnings, fencings, unguarded) = Default::default();
-        Self { metrics, timers, warnings, fencings, tracer: None, history: None, unguarded }
+        Self { metrics, timers, warnings, fencings, tracer: None, timelines: None, unguarded }
     }
 
     /// Uses a registry of connections that is older than the broker, because a follower has clients already.
@@ -185,8 +185,8 @@ impl Events {
     }
 
     #[must_use]
-    pub fn with_history(self, history: Option<Arc<History>>) -> Self {
-        Self { history, ..self }
+    pub fn with_timelines(self, timelines: Option<Arc<Timelines>>) -> Self {
+        Self { timelines, ..self }
     }
 
     pub(crate) fn paused(&self, Pause { cause, duration_ms }: Pause) {
@@ -212,8 +212,8 @@ impl Events {
         if let Some(tracer) = &self.tracer {
             tracer.record(event);
         }
-        if let Some(history) = &self.history {
-            history.record(event);
+        if let Some(timelines) = &self.timelines {
+            timelines.record(event);
         }
     }
 
@@ -221,14 +221,14 @@ impl Events {
         self.tracer.is_some()
     }
 
-    /// Whether the console's history is kept.
-    pub(crate) fn has_history(&self) -> bool {
-        self.history.is_some()
+    /// Whether the console's timelines are kept.
+    pub(crate) fn has_timelines(&self) -> bool {
+        self.timelines.is_some()
     }
 
-    /// Whether traces or the history are kept. If not, owners skip the work that only those need.
+    /// Whether traces or timelines are kept. If not, owners skip the work that only those need.
     pub(crate) fn is_recorded(&self) -> bool {
-        self.tracer.is_some() || self.history.is_some()
+        self.tracer.is_some() || self.timelines.is_some()
     }
 
     pub fn is_traced(&self, number: u64) -> bool {

@@ -10,7 +10,7 @@ use crate::owners::partition::published::{Availability, Published};
 
 /// Everything that readers have seen. It must not change within a run, and its durable part must survive restarts.
 #[derive(Debug, Default)]
-pub struct ReaderHistory {
+pub struct SeenByReaders {
     views: SortedMap<PartitionId, Published>,
     /// Every offset that readers were given, with what was there.
     given: SortedMap<(PartitionId, Offset), Vec<u8>>,
@@ -18,8 +18,8 @@ pub struct ReaderHistory {
     placed: SortedMap<(PartitionId, Producer, i32), Offset>,
 }
 
-impl ReaderHistory {
-    /// Checks every partition against the history, and extends the history.
+impl SeenByReaders {
+    /// Checks every partition against what readers have seen, and remembers what they see now.
     pub fn check(&mut self, harness: &Harness) {
         let parts: Vec<PartitionId> = harness.parts.keys().copied().collect();
         for part in parts {

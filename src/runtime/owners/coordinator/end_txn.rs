@@ -25,7 +25,7 @@
 //! 5. **Complete and reply.** `complete_decisions` frees the id and publishes the offsets. `reply_to_waiting` sends the
 //!    reply, which `Router::deliver` hands to `Broker::end_txn`. The next decision's commit removes the list of markers.
 //!
-//! Steps 2 to 5 emit [`Event`]s, which log lines, metrics, traces and the console's history read. For a commit
+//! Steps 2 to 5 emit [`Event`]s, which log lines, metrics, traces and the console's timelines read. For a commit
 //! the order is `EndRequested`, `Sealed`, `Decided`, `MarkerRequested`, `MarkerAppended`, `MarkerReported`,
 //! `Completed`, `Finished`.
 
@@ -625,7 +625,7 @@ impl Coordinator {
                 let outbox = if self.unconfirmed.contains(&decision_id) { &mut turn.held } else { &mut turn.at_once };
                 self.reply_to_waiting(&id, outcome, outbox, steps);
             }
-            // A deferred marker may never be written, so traces and the history do not wait for it.
+            // A deferred marker may never be written, so traces and timelines do not wait for it.
             if all_synced || completed && self.is_deferred(decision_id) {
                 self.events.emit(&Event::Finished { number, decision_id, all_synced, now });
             }

@@ -138,7 +138,7 @@ impl Coordinator {
         if added.begins && self.events.is_recorded() {
             effects.emit(Event::Begun { id: id.clone(), number: added.number, producer, now });
         }
-        if self.events.has_history() {
+        if self.events.has_timelines() {
             effects.emit(Event::Added { producer, addition: addition.clone(), offsets: Box::default() });
         }
         Ok(added)
@@ -224,7 +224,7 @@ impl Coordinator {
         {
             effects.after_commit.push(AfterCommit::Overtaken(Box::new(overtaking)));
         }
-        if staged.is_ok() && self.events.has_history() {
+        if staged.is_ok() && self.events.has_timelines() {
             let addition = Addition::Group(group.clone());
             let offsets = offsets.iter().map(|(part, position)| (*part, position.offset)).collect();
             effects.emit(Event::Added { producer: *producer, addition, offsets });

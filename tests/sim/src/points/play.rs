@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use oncelog_engine::{Refusal, ReplyTo};
 use oncelog_runtime::harness::build::HarnessOptions;
-use oncelog_runtime::harness::invariants::ReaderHistory;
+use oncelog_runtime::harness::invariants::SeenByReaders;
 use oncelog_runtime::harness::{Db, Harness};
 use oncelog_runtime::messages::Reply;
 use oncelog_runtime::owners::coordinator::Coordinator;
@@ -57,7 +57,7 @@ pub(super) struct Play {
     strike: Option<Strike>,
     /// The fault to inject into the first restart.
     second: Option<Strike>,
-    shown: ReaderHistory,
+    shown: SeenByReaders,
     /// Whether an unsynced write may have been lost. At worst it was an unused grant.
     pub(super) lossy: bool,
     full: bool,
@@ -124,7 +124,7 @@ impl Play {
             phase: Phase::Starting,
             strike,
             second,
-            shown: ReaderHistory::default(),
+            shown: SeenByReaders::default(),
             lossy: false,
             full,
             restarts: 0,

@@ -10,7 +10,7 @@ use oncelog_engine::{GroupId, Offset, Outcome, PartitionId, Producer, SortedMap,
 use super::{MAX_TRANSACTIONS, TimedEnd, Timeline};
 use crate::messages::MarkerStatus;
 
-/// The part of an event that the history needs, in a small owned form that can wait in the queue.
+/// The part of an event that a timeline needs, in a small owned form that can wait in the queue.
 pub(super) enum Report {
     Begun { number: u64, id: TransactionalId, producer: Producer, wall_ms: i64 },
     Partitions { producer_id: i64, parts: Arc<SortedSet<PartitionId>> },
@@ -24,7 +24,7 @@ pub(super) enum Report {
 }
 
 #[derive(Default)]
-pub(super) struct Timelines {
+pub(super) struct Builder {
     /// Unfinished transactions by number. They are boxed so that the map moves only pointers.
     pub(super) running: SortedMap<u64, Box<Timeline>>,
     /// The number of each producer's undecided transaction.
@@ -43,7 +43,7 @@ enum Key {
     Producer(i64),
 }
 
-impl Timelines {
+impl Builder {
     /// Applies a report that was queued at `now_us`.
     pub(super) fn apply(&mut self, report: Report, now_us: i64, max_bytes: usize) {
         match report {

@@ -1,4 +1,4 @@
-//! The history of one transaction. Times are in microseconds since it began.
+//! What one transaction did, and when. Times are in microseconds since it began.
 
 use std::ops::Range;
 

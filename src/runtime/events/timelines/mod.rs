@@ -3,8 +3,8 @@
 //! Owners emit events in the middle of their turns, so recording one only appends a report to a queue. Reports are
 //! applied when the console reads, or hundreds at a time, which keeps the maps in one core's cache.
 
+mod builder;
 mod timeline;
-mod timelines;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use oncelog_metrics::{FencingReason, PreviousClient};
 
 use crate::events::fencing::Fencing;
 use crate::events::{Decision, Event};
-use timelines::{Report, Timelines};
+use builder::{Builder, Report};
 
 const MAX_TRANSACTIONS: usize = 10_000;
 const MAX_QUEUED: usize = 1_024;
@@ -33,11 +33,11 @@ const MAX_FENCINGS: usize = 1_000;
 /// The limit on the total length of the transactional ids in all stored fencings.
 const FENCED_ID_BYTES: usize = 256 << 10;
 
-pub struct History {
+pub struct Timelines {
     clock: Clock,
     max_bytes: usize,
     queue: Mutex<Vec<(i64, Report)>>,
-    timelines: Mutex<Timelines>,
+    builder: Mutex<Builder>,
     fencings: Mutex<VecDeque<PastFencing>>,
 }
 
@@ -57,14 +57,14 @@ pub struct PastFencing {
     pub operator: Option<String>,
 }
 
-impl History {
-    /// Creates an empty history whose transactions use at most `max_bytes`.
+impl Timelines {
+    /// The timelines will use at most `max_bytes`.
     pub fn new(clock: Clock, max_bytes: usize) -> Self {
-        Self { clock, max_bytes, queue: Mutex::default(), timelines: Mutex::default(), fencings: Mutex::default() }
+        Self { clock, max_bytes, queue: Mutex::default(), builder: Mutex::default(), fencings: Mutex::default() }
     }
 
     /// Returns copies of up to `limit` transactions that pass `filter`, newest first.
-    pub fn timelines(&self, limit: usize, filter: impl Fn(&Timeline) -> bool) -> Vec<Timeline> {
+    pub fn newest(&self, limit: usize, filter: impl Fn(&Timeline) -> bool) -> Vec<Timeline> {
         let all = self.current();
         let newest = all.finished.iter().chain(all.running.values()).rev().map(Box::as_ref);
         newest.filter(|entry| filter(entry)).take(limit).cloned().collect()
@@ -187,8 +187,8 @@ impl History {
     }
 
     /// Applies all queued reports and returns the timelines. Their lock is taken first to keep the reports in order.
-    fn current(&self) -> MutexGuard<'_, Timelines> {
-        let mut all = self.timelines.lock();
+    fn current(&self) -> MutexGuard<'_, Builder> {
+        let mut all = self.builder.lock();
         let empty = Vec::with_capacity(MAX_QUEUED);
         let queued = std::mem::replace(&mut *self.queue.lock(), empty);
         for (at_us, report) in queued {
