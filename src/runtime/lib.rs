@@ -11,7 +11,7 @@
 //! | [`scheduler`] | Which thread runs which turn |
 //! | [`recovery`], [`background`] | Opening the partitions at startup; retention, compaction and the scrub |
 //! | [`cluster`] | When the steps of a follower and a leader are due |
-//! | [`reading`] | Fetch, on a leader and on a follower |
+//! | [`reading`] | Fetch, on a leader and on a follower, and the searches of logs |
 //! | [`broker`] | The entry point of all requests |
 //! | [`dead_letters`], [`history`], [`replay`] | Writing the dead letters of share groups, the history of transactions, and the records of a lost commit |
 

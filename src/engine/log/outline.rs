@@ -59,6 +59,26 @@ pub struct TxnExtent {
 }
 
 impl TxnExtent {
+    /// Returns an extent without batches.
+    pub fn starting_at(producer: Producer, offset: Offset, first_timestamp: i64) -> Self {
+        Self {
+            producer,
+            first_offset: offset,
+            last_offset: offset,
+            first_timestamp,
+            records: 0,
+            has_start: false,
+            marker: None,
+        }
+    }
+
+    /// Adds the producer's next transactional batch, which may be the marker.
+    pub fn extend(&mut self, head: &BatchHead) {
+        self.records = self.records.saturating_add(head.records_in(&(0..Offset::MAX)));
+        self.last_offset = head.header.last_offset();
+        self.marker = head.marker.map(|outcome| (outcome, head.header.max_timestamp));
+    }
+
     /// Whether this producer's transactional batch at `offset` belongs to the transaction.
     pub fn holds(&self, producer_id: i64, offset: Offset) -> bool {
         self.producer.id == producer_id && (self.first_offset..=self.last_offset).contains(&offset)
@@ -73,28 +93,15 @@ pub fn extents(heads: &[BatchHead]) -> Vec<TxnExtent> {
     for head in heads.iter().filter(|head| head.header.is_transactional()) {
         let header = &head.header;
         let Some(producer) = header.producer() else { continue };
-        let records = head.records_in(&(0..Offset::MAX));
-        let last_offset = header.last_offset();
-        let marker = head.marker.map(|outcome| (outcome, header.max_timestamp));
         match newest.get(&producer.id).and_then(|at| all.get_mut(*at)) {
-            Some(open) if open.marker.is_none() => {
-                *open = TxnExtent { records: open.records.saturating_add(records), last_offset, marker, ..*open };
-            }
+            Some(open) if open.marker.is_none() => open.extend(head),
             earlier => {
+                let mut extent = TxnExtent::starting_at(producer, header.base_offset, header.first_timestamp());
                 // Sequence 0 is the first batch of an epoch, and no transaction spans two epochs.
-                let has_start = from_zero || earlier.is_some() || header.base_sequence == 0;
-                let first_offset = header.base_offset;
-                let first_timestamp = header.first_timestamp();
+                extent.has_start = from_zero || earlier.is_some() || header.base_sequence == 0;
+                extent.extend(head);
                 newest.insert(producer.id, all.len());
-                all.push(TxnExtent {
-                    producer,
-                    first_offset,
-                    last_offset,
-                    first_timestamp,
-                    records,
-                    has_start,
-                    marker,
-                });
+                all.push(extent);
             }
         }
     }

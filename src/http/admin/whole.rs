@@ -10,9 +10,9 @@ use tokio::time::Instant;
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::batch::Header;
 use oncelog_engine::history::{Ended, Span};
-use oncelog_engine::txn::lost::BatchPicker;
-use oncelog_engine::{Offset, PartitionId, Producer, Refusal};
+use oncelog_engine::{Offset, PartitionId, Producer};
 use oncelog_runtime::events::timelines::{InPartition, Timeline};
+use oncelog_runtime::reading::transactions::MAX_HEADS;
 use oncelog_runtime::waiting::futures::blocking;
 
 use super::Ops;
@@ -23,10 +23,6 @@ use crate::query::{Query, parse};
 use crate::v1::{PastTransaction, SentOffset, TopicPartition, WholeTransaction, WrittenPartition};
 use crate::{ApiError, Caller};
 
-/// The most batch headers that one request reads for the ranges, and that it holds while it looks for a marker.
-const MAX_HEADS: usize = 8_192;
-/// The search for a marker begins with this many headers, and doubles them in each step.
-const FIRST_HEADS: usize = 16;
 const MARKER_SEARCH_TIME: Duration = Duration::from_secs(5);
 
 pub(super) const ROUTES: &[Route] = &[get("/v1/transaction-of-record", Right::ByHandler, |call| Box::pin(show(call)))];
@@ -102,10 +98,7 @@ impl Ops {
             return Ok(None);
         }
         let broker = Arc::clone(&self.broker);
-        let heads = blocking(move || broker.reader().batch_heads(&log, &(offset..offset + 1), 1))
-            .await
-            .map_err(ApiError::internal)?;
-        Ok(heads?.pop().map(|head| head.header))
+        Ok(blocking(move || broker.reader().header_at(&log, offset)).await.map_err(ApiError::internal)??)
     }
 
     async fn producer_of(&self, part: PartitionId, offset: Offset) -> Result<Producer, ApiError> {
@@ -147,7 +140,11 @@ impl Ops {
         caller: &Caller,
     ) -> Result<Option<PastTransaction>, ApiError> {
         caller.needs_history()?;
-        let Some(marker_ms) = self.marker_time(part, record.offset, producer.id).await? else { return Ok(None) };
+        let log = self.broker.reader().readable(part).await?;
+        let broker = Arc::clone(&self.broker);
+        let offset = record.offset;
+        let search = move || broker.reader().marker_time(&log, producer, offset, Instant::now() + MARKER_SEARCH_TIME);
+        let Some(marker_ms) = blocking(search).await.map_err(ApiError::internal)?? else { return Ok(None) };
         let mut page = self.past_transactions(HistoryQuery::for_output(record, producer, marker_ms), caller).await?;
         if page.items.is_empty() && page.scanned.next.is_some() {
             return Err(ApiError::unknown(format!(
@@ -156,34 +153,6 @@ impl Ops {
             )));
         }
         Ok(page.items.pop())
-    }
-
-    /// Returns the time of the producer's next marker, or the present time if that is too far away. Returns `None` if the
-    /// transaction is open.
-    async fn marker_time(
-        &self,
-        part: PartitionId,
-        mut from: Offset,
-        producer_id: i64,
-    ) -> Result<Option<i64>, ApiError> {
-        let log = self.broker.reader().readable(part).await?;
-        let broker = Arc::clone(&self.broker);
-        let search = move || {
-            let deadline = Instant::now() + MARKER_SEARCH_TIME;
-            let mut step = FIRST_HEADS;
-            while Instant::now() < deadline {
-                let heads = broker.reader().batch_heads(&log, &(from..log.published.high_watermark), step)?;
-                let is_marker = |header: &Header| header.is_control() && header.producer_id == producer_id;
-                if let Some(marker) = heads.iter().find(|head| is_marker(&head.header)) {
-                    return Ok(Some(marker.header.max_timestamp));
-                }
-                let Some(last) = heads.get(step - 1) else { return Ok(None) };
-                from = last.header.next_offset();
-                step = (2 * step).min(MAX_HEADS);
-            }
-            Ok::<_, Refusal>(Some(broker.clock().now().wall_ms))
-        };
-        Ok(blocking(search).await.map_err(ApiError::internal)??)
     }
 
     async fn describe_past(self: &Arc<Self>, past: PastTransaction) -> Result<WholeTransaction, ApiError> {
@@ -236,7 +205,7 @@ impl Ops {
         })
     }
 
-    /// Opens the partition if it is closed. One that is unreadable costs only its ranges, and the runtime has reported the error.
+    /// Like [`Self::ranges`], but opens the partition if it is closed.
     async fn logged_ranges(
         self: &Arc<Self>,
         part: PartitionId,
@@ -249,7 +218,7 @@ impl Ops {
         let mut left = *heads_left;
         let found = blocking(move || (ops.ranges(part, producer, &offsets, &mut left), left)).await.ok()?;
         *heads_left = found.1;
-        found.0.unwrap_or_default()
+        found.0
     }
 
     /// This function blocks.
@@ -265,7 +234,7 @@ impl Ops {
             let ranges = if here.records == here.offsets.end - here.offsets.start {
                 Some(vec![[first_offset, last_offset]])
             } else {
-                self.ranges(here.part, timeline.producer, &here.offsets, &mut heads_left).unwrap_or_default()
+                self.ranges(here.part, timeline.producer, &here.offsets, &mut heads_left)
             };
             Some(WrittenPartition { topic, partition, records: Some(here.records), first_offset, last_offset, ranges })
         };
@@ -297,28 +266,16 @@ impl Ops {
         }
     }
 
-    /// Returns the runs of the producer's records, unless some are gone or there are too many headers. This function blocks.
+    /// A partition that is unreadable costs only its ranges, and the runtime has reported the error. This function blocks.
     fn ranges(
         &self,
         part: PartitionId,
         producer: Producer,
         offsets: &Range<Offset>,
         heads_left: &mut usize,
-    ) -> Result<Option<Vec<[Offset; 2]>>, Refusal> {
-        let Some(log) = self.broker.reader().readable_now(part).filter(|_| *heads_left > 0) else {
-            return Ok(None);
-        };
-        let heads = self.broker.reader().batch_heads(&log?, offsets, *heads_left)?;
-        *heads_left = heads_left.saturating_sub(heads.len());
-        let mut picker = BatchPicker::new(producer, offsets.start, offsets.end - 1);
-        let mut ranges: Vec<[Offset; 2]> = Vec::new();
-        for header in heads.iter().map(|head| head.header).filter(|header| picker.picks(header)) {
-            match ranges.last_mut() {
-                Some([_, last]) if *last + 1 == header.base_offset => *last = header.last_offset(),
-                Some(_) | None => ranges.push([header.base_offset, header.last_offset()]),
-            }
-        }
-        Ok(picker.has_all().then_some(ranges))
+    ) -> Option<Vec<[Offset; 2]>> {
+        let log = self.broker.reader().readable_now(part).filter(|_| *heads_left > 0)?.ok()?;
+        self.broker.reader().record_ranges(&log, producer, offsets, heads_left).ok()?
     }
 }
 

@@ -19,8 +19,9 @@ use oncelog_payload::json_line::{State, Transaction};
 use oncelog_payload::{Decoder, Search, Verdict, csv, json_line};
 use oncelog_runtime::owners::partition::readable::Readable;
 use oncelog_runtime::owners::partition::readable::whole_bounds;
+use oncelog_runtime::reading::transactions::OpenTxns;
 
-use super::outcomes::{OpenTxns, open_in};
+use super::outcomes::open_in;
 use super::parameters::{Rows, Start};
 use super::routes::{ReadRoute, get, read};
 use super::stream::Piece;

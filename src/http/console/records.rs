@@ -344,8 +344,8 @@ impl Console {
         let _permit = self.scans.permit().await?;
         let reading = self.blocking(move |Self { broker, scans, .. }| {
             let RecordAt { topic, partition, offset } = at;
-            let head = broker.reader().batch_heads(&log, &(offset..offset + 1), 1)?.pop();
-            let header = head.filter(|head| !head.header.is_control()).ok_or_else(no_record)?.header;
+            let header =
+                broker.reader().header_at(&log, offset)?.filter(|it| !it.is_control()).ok_or_else(no_record)?;
             header.size().filter(|size| *size <= scans.max_decompressed_bytes).ok_or_else(too_large)?;
             let batch = broker.reader().read_batch(&log, &header)?;
             let unread =

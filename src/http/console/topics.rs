@@ -18,7 +18,6 @@ use oncelog_engine::{PartitionId, SortedMap, SortedSet, TopicName};
 use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::events::compaction::Phase;
 use oncelog_runtime::owners::partition::published::Availability;
-use oncelog_runtime::owners::partition::readable::Readable;
 use oncelog_runtime::reading::aborted_reads::AbortedReader;
 
 use super::counts::SLICE;
@@ -57,8 +56,6 @@ const SIZES_TTL: Duration = Duration::from_secs(5);
 const COUNTED_FOR_LIST: i64 = 100_000;
 /// Unloaded partitions are opened for counting only if a request covers at most this many partitions.
 const MAX_OPENED: usize = 256;
-/// How many offsets from the end are searched for the newest record, which markers may follow.
-const NEWEST_WITHIN: u8 = 8;
 /// How many of the consumers that have read aborted records are named, and for how long.
 const ABORTED_READERS: usize = 10;
 const ABORTED_READERS_MS: i64 = 86_400_000;
@@ -291,7 +288,7 @@ impl Console {
             // damage.
             counts.push(match self.broker.reader().readable_now(*part) {
                 Some(Ok(log)) if view.availability == Availability::Open => {
-                    newest_unix_ms = newest_unix_ms.max(self.newest(&log));
+                    newest_unix_ms = newest_unix_ms.max(self.broker.reader().newest_timestamp(&log).unwrap_or(None));
                     let deadline = Instant::now() + stats.counting;
                     let count = self.count(&log, stats.max_counted, deadline).unwrap_or_default();
                     stats.counting = deadline.saturating_duration_since(Instant::now());
@@ -364,15 +361,6 @@ impl Console {
             last_pass_unix_ms: all.iter().filter_map(|status| status.finished_wall_ms).max(),
             freed_bytes: all.iter().map(|status| status.freed_bytes).sum(),
         }
-    }
-
-    fn newest(&self, log: &Readable) -> Option<i64> {
-        let view = log.published;
-        let range =
-            view.log_start.max(log.unused().back_from(view.high_watermark, NEWEST_WITHIN.into()))..view.high_watermark;
-        let heads = self.broker.reader().batch_heads(log, &range, 2 * usize::from(NEWEST_WITHIN)).ok()?;
-        let newest = heads.iter().rfind(|head| !head.header.is_control()).or(heads.first())?;
-        Some(newest.header.max_timestamp).filter(|timestamp| *timestamp >= 0)
     }
 
     fn settings(&self, topic: &Topic) -> Vec<Setting> {

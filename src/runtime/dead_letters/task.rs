@@ -112,10 +112,10 @@ fn copy_records(broker: &Broker, log: &Readable, mut packing: Packing, max_bytes
     let mut passed = bounds.log_start;
     while let Some(offset) = packing.wanted() {
         let is_there = (passed..bounds.high_watermark).contains(&offset);
-        let head = if is_there { broker.reader().batch_heads(log, &(offset..offset + 1), 1)?.pop() } else { None };
-        passed = head.map_or(passed, |head| head.header.next_offset());
-        let fits = head.filter(|head| head.header.size().is_some_and(|size| size <= max_bytes));
-        let batch = fits.map(|head| broker.reader().read_batch(log, &head.header)).transpose()?;
+        let header = if is_there { broker.reader().header_at(log, offset)? } else { None };
+        passed = header.map_or(passed, |header| header.next_offset());
+        let fits = header.filter(|header| header.size().is_some_and(|size| size <= max_bytes));
+        let batch = fits.map(|header| broker.reader().read_batch(log, &header)).transpose()?;
         // The batch was validated when it was stored, so only the limit keeps it from being decompressed.
         packing.add_from(batch.as_ref().and_then(|batch| Contents::of(batch, max_bytes).ok()).as_ref());
     }

@@ -18,10 +18,27 @@ use oncelog_store::log::{LogRead, ReadMode, ReadOutcome};
 
 use crate::reading::FetchReader;
 
+/// How many offsets at the end of a log are searched for its newest record.
+const NEWEST_WITHIN: u8 = 8;
+
 impl FetchReader {
     /// Returns the first `limit` batches that overlap `range`, without their records.
     pub fn batch_heads(&self, log: &Readable, range: &Range<Offset>, limit: usize) -> Result<Vec<BatchHead>, Refusal> {
         self.check_retained(log, read_of(range), log.reader()?.heads(range, limit))
+    }
+
+    /// Returns the header of the batch that holds `offset`.
+    pub fn header_at(&self, log: &Readable, offset: Offset) -> Result<Option<Header>, Refusal> {
+        Ok(self.batch_heads(log, &(offset..offset + 1), 1)?.pop().map(|head| head.header))
+    }
+
+    /// Returns the timestamp of the newest batch of records, or of a marker if the last offsets have only markers.
+    pub fn newest_timestamp(&self, log: &Readable) -> Result<Option<i64>, Refusal> {
+        let end = log.published.high_watermark;
+        let start = log.published.log_start.max(log.unused().back_from(end, NEWEST_WITHIN.into()));
+        let heads = self.batch_heads(log, &(start..end), 2 * usize::from(NEWEST_WITHIN))?;
+        let newest = heads.iter().rfind(|head| !head.header.is_control()).or(heads.first());
+        Ok(newest.map(|head| head.header.max_timestamp).filter(|timestamp| *timestamp >= 0))
     }
 
     /// Returns the aborted transactions that overlap `range`.

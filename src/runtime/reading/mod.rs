@@ -10,6 +10,7 @@ pub mod log_reads;
 mod open;
 mod tail;
 pub mod throttling;
+pub mod transactions;
 pub mod walk;
 
 use std::net::IpAddr;
@@ -41,7 +42,8 @@ use throttling::Throttling;
 /// All that a Fetch needs. A leader or a single node has one in its `Broker`, and a follower has nothing else.
 ///
 /// In the order of a request: `fetch_sessions.rs`, then `denials.rs` and `throttling.rs` for its rights and its quota,
-/// `open.rs`, `log_reads.rs` and `aborted_reads.rs`. The console reads through `inspect.rs`, and the history through `walk.rs`.
+/// `open.rs`, `log_reads.rs` and `aborted_reads.rs`. The console reads through `inspect.rs` and `transactions.rs`, and the
+/// history through `walk.rs`.
 pub struct FetchReader {
     logs: Logs,
     node_id: i32,
