@@ -128,7 +128,7 @@ impl CoordinatorState {
 
     /// Remembers an abort that is stored.
     pub fn note_abort(&mut self, id: &TransactionalId, abort: LastAbort) {
-        self.last_aborts.put(id.clone(), abort, id.as_str().len());
+        self.observed.last_aborts.put(id.clone(), abort, id.as_str().len());
     }
 
     /// Writes the row only if this turn has other rows to write, so it never causes a commit.
@@ -141,7 +141,7 @@ impl CoordinatorState {
     }
 
     pub(super) fn remove_client(&mut self, id: &TransactionalId) {
-        self.last_aborts.remove(id);
+        self.observed.last_aborts.remove(id);
         self.carriers.remove(id.clone());
         if self.clients.get(id).is_some() {
             self.clients.remove(id.clone());

@@ -180,7 +180,7 @@ impl CoordinatorState {
             parts,
             groups,
             client: self.clients.get(id).cloned(),
-            last_abort: self.last_aborts.get(id).copied(),
+            last_abort: self.observed.last_aborts.get(id).copied(),
         }
     }
 

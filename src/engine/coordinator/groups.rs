@@ -212,7 +212,7 @@ impl CoordinatorState {
             self.remove_window(OffsetKey { group: id.clone(), part });
         }
         self.groups.remove(id.clone());
-        self.overtakings.of_groups.remove(id);
+        self.observed.overtakings.remove(id);
         self.rows.put(RowKey::Group(id.clone()), None);
     }
 

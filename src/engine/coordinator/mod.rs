@@ -104,8 +104,6 @@ pub struct CoordinatorState {
     owners: Layered<i64, TransactionalId>,
     clients: Layered<TransactionalId, LastClient>,
     carriers: Layered<TransactionalId, Carriers>,
-    last_aborts: notes::Notes<TransactionalId, clients::LastAbort>,
-    abort_runs: signs::AbortRuns,
     pub pending_markers: Layered<u64, PendingMarkers>,
     /// The decision id (the key of `pending_markers`) of each transactional id that waits for its markers.
     completing: Layered<TransactionalId, u64>,
@@ -117,7 +115,6 @@ pub struct CoordinatorState {
     /// The keys of the committed `offsets` and `windows`, by partition.
     by_part: SortedSet<(PartitionId, GroupId)>,
     masks: Layered<OffsetKey, OffsetMask>,
-    overtakings: overtaking::Overtakings,
     pub groups: Layered<GroupId, AnyGroup>,
     group_configs: Layered<GroupId, Arc<GroupOverrides>>,
     windows: Layered<OffsetKey, Window>,
@@ -149,6 +146,7 @@ pub struct CoordinatorState {
     first_order_of_run: u64,
     /// The first producer id of this run, if its startup has fenced all clients.
     first_id_after_restore: Option<i64>,
+    observed: notes::Observed,
     rows: Rows,
     timers: Timers,
 }
@@ -247,11 +245,11 @@ impl CoordinatorState {
         self.txns.commit_with(&mut |id, before, txn| {
             self.usage.change_txn(&id, before.as_ref(), txn);
             self.timers.change_txn(&id, before.as_ref(), txn);
-            if !self.overtakings.open.is_empty()
+            if !self.observed.overtaken.is_empty()
                 && let Some(was) = before.as_ref().and_then(Txn::ongoing)
                 && txn.and_then(Txn::ongoing).is_none_or(|open| open.number != was.number)
             {
-                self.overtakings.open.remove(&was.number);
+                self.observed.overtaken.remove(&was.number);
             }
         });
         self.pending_markers.commit_with(&mut |decision_id, _, pending| {

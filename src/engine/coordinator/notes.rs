@@ -1,12 +1,28 @@
 //! What the coordinator remembers only to explain an application's mistakes. It is not stored, and no Kafka request's
 //! outcome depends on it.
 
-use crate::SortedMap;
+use super::OffsetKey;
+use super::clients::LastAbort;
+use super::overtaking::Overtaking;
+use super::signs::AbortRun;
 use crate::counts::without;
+use crate::{GroupId, Offset, SortedMap, SortedSet, TransactionalId};
 
 const MAX_BYTES: usize = 1 << 20;
 /// An entry without its names.
 const ENTRY_BYTES: usize = 160;
+
+#[derive(Debug, Default)]
+pub(super) struct Observed {
+    pub(super) last_aborts: Notes<TransactionalId, LastAbort>,
+    /// The aborts of transactions without offsets.
+    pub(super) id_aborts: Notes<TransactionalId, AbortRun>,
+    /// The aborts that would have moved an offset, and the value at which that offset has stayed.
+    pub(super) offset_aborts: Notes<OffsetKey, (AbortRun, Offset)>,
+    pub(super) overtakings: Notes<GroupId, Overtaking>,
+    /// The numbers of the open transactions that were overtaken. An entry ends with its transaction.
+    pub(super) overtaken: SortedSet<u64>,
+}
 
 /// A table of at most [`MAX_BYTES`]. It starts again when it is full, so old entries never keep new ones out.
 #[derive(Debug)]

@@ -1,11 +1,10 @@
 //! Notices when a member's plain commit *overtakes* a transaction (T-625): the group's offset passes input whose results
 //! are not committed yet, so an abort or a crash loses that input.
 
-use super::notes::Notes;
 use super::offsets::Mover;
 use super::{CoordinatorState, OffsetKey};
 use crate::txn::{ConsumerOffset, Ongoing, Txn};
-use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, SortedMap, SortedSet, TransactionalId};
+use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, SortedMap, TransactionalId};
 
 /// A group counts as mended after this long without an overtaking.
 const REMEMBERED_MS: i64 = 86_400_000;
@@ -21,13 +20,6 @@ pub struct Overtaking {
     /// The offset of the plain commit.
     pub committed: Offset,
     pub now: Now,
-}
-
-#[derive(Debug, Default)]
-pub(super) struct Overtakings {
-    pub(super) of_groups: Notes<GroupId, Overtaking>,
-    /// The numbers of the open transactions that were overtaken. An entry ends with its transaction.
-    pub(super) open: SortedSet<u64>,
 }
 
 impl CoordinatorState {
@@ -114,9 +106,9 @@ impl CoordinatorState {
         let Overtaking { key: OffsetKey { group, .. }, id, number, now, .. } = overtaking;
         let is_first = self.last_overtaking(group, *now).is_none();
         let name_bytes = group.as_str().len().saturating_mul(2).saturating_add(id.as_str().len());
-        self.overtakings.of_groups.put(group.clone(), overtaking.clone(), name_bytes);
+        self.observed.overtakings.put(group.clone(), overtaking.clone(), name_bytes);
         if self.txns.get(id).and_then(Txn::ongoing).is_some_and(|open| open.number == *number) {
-            self.overtakings.open.insert(*number);
+            self.observed.overtaken.insert(*number);
         }
         is_first
     }
@@ -125,7 +117,7 @@ impl CoordinatorState {
     pub(super) fn is_overtaken(&self, open: &Ongoing) -> bool {
         let has_plain_move =
             open.staged.iter().any(|(key, _)| matches!(self.mover_of(key), Some(Mover::Member { .. })));
-        self.moves_nothing(open) && has_plain_move || self.overtakings.open.contains(&open.number)
+        self.moves_nothing(open) && has_plain_move || self.observed.overtaken.contains(&open.number)
     }
 
     /// Whether a commit from before this run may have overtaken the transaction. The stored offsets do not say which
@@ -149,7 +141,7 @@ impl CoordinatorState {
     }
 
     pub(super) fn last_overtaking(&self, group: &GroupId, now: Now) -> Option<&Overtaking> {
-        let last = self.overtakings.of_groups.get(group);
+        let last = self.observed.overtakings.get(group);
         last.filter(|last| now.mono_ms.saturating_sub(last.now.mono_ms) < REMEMBERED_MS)
     }
 

@@ -2,12 +2,11 @@
 //! None of it is stored, so after a restart a cause is unknown until it has shown itself again.
 
 use super::clients::TxnClient;
-use super::notes::Notes;
 use super::offsets::Mover;
 use super::{CoordinatorState, OffsetKey};
 use crate::group::{AnyGroup, AwaitedMember, GroupDescription};
 use crate::txn::Ongoing;
-use crate::{GroupId, Now, Offset, PartitionId, SortedMap, SortedSet, TransactionalId};
+use crate::{GroupId, Now, PartitionId, SortedMap, SortedSet, TransactionalId};
 
 /// An offset that has moved within this time shows progress.
 pub(super) const PROGRESS_MS: i64 = 60_000;
@@ -44,13 +43,6 @@ pub(super) struct AbortRun {
     last_mono_ms: i64,
 }
 
-#[derive(Debug, Default)]
-pub(super) struct AbortRuns {
-    /// The aborts that would have moved an offset, and the value at which that offset has stayed.
-    of_offsets: Notes<OffsetKey, (AbortRun, Offset)>,
-    of_ids: Notes<TransactionalId, AbortRun>,
-}
-
 impl AbortRun {
     fn after(earlier: Option<&Self>, id: &TransactionalId, now: Now) -> Self {
         let before = earlier.filter(|run| run.goes_on(now)).map_or(0, |run| run.count);
@@ -71,27 +63,27 @@ impl CoordinatorState {
     pub fn count_abort(&mut self, id: &TransactionalId, aborted: &Ongoing, now: Now) {
         // An abort with offsets says itself which group it concerns.
         if aborted.staged.is_empty() {
-            let run = AbortRun::after(self.abort_runs.of_ids.get(id), id, now);
-            self.abort_runs.of_ids.put(id.clone(), run, id.as_str().len());
+            let run = AbortRun::after(self.observed.id_aborts.get(id), id, now);
+            self.observed.id_aborts.put(id.clone(), run, id.as_str().len());
         }
         let moved = aborted.staged.iter().filter(|(key, staged)| staged.position.offset > self.reached_offset(key));
         for key in moved.take(MAX_NOTED_PARTS).map(|(key, _)| key.clone()).collect::<Vec<_>>() {
             let offset = self.reached_offset(&key);
-            let earlier = self.abort_runs.of_offsets.get(&key).filter(|(_, at)| *at == offset);
+            let earlier = self.observed.offset_aborts.get(&key).filter(|(_, at)| *at == offset);
             let run = AbortRun::after(earlier.map(|(run, _)| run), id, now);
             let name_bytes = key.group.as_str().len().saturating_add(id.as_str().len());
-            self.abort_runs.of_offsets.put(key, (run, offset), name_bytes);
+            self.observed.offset_aborts.put(key, (run, offset), name_bytes);
         }
     }
 
     /// Ends the id's run of aborts, because a commit of it is stored.
     pub fn end_abort_run(&mut self, id: &TransactionalId) {
-        self.abort_runs.of_ids.remove(id);
+        self.observed.id_aborts.remove(id);
     }
 
     /// Returns the ids whose transactions keep aborting.
     pub(super) fn aborting_ids(&self, now: Now) -> SortedMap<&TransactionalId, &AbortRun> {
-        self.abort_runs.of_ids.iter().filter(|(_, run)| run.is_loop(now)).collect()
+        self.observed.id_aborts.iter().filter(|(_, run)| run.is_loop(now)).collect()
     }
 
     pub(super) fn signs_of(
@@ -125,7 +117,7 @@ impl CoordinatorState {
             }
         }
         let first = OffsetKey { group: id.clone(), part: PartitionId(i64::MIN) };
-        for (key, (run, at)) in self.abort_runs.of_offsets.iter_from(first).take_while(|(key, _)| key.group == *id) {
+        for (key, (run, at)) in self.observed.offset_aborts.iter_from(first).take_while(|(key, _)| key.group == *id) {
             if run.is_loop(now) && *at == self.reached_offset(key) {
                 signs.aborts.insert(key.part, run.clone());
             }

@@ -11,6 +11,7 @@ use oncelog_engine::txn::end::{EndCause, EndCheck, Resolution};
 use oncelog_engine::{Now, ReplyTo};
 
 use super::end_txn::{EndRequest, SealAttempt};
+use super::history::EntrySpace;
 use super::{Coordinator, CoordinatorTurn, Step, TrySeal};
 use crate::messages::{Command, StageOffsets};
 
@@ -30,7 +31,7 @@ impl EarlierSteps {
     fn allow_end_of(&mut self, ending: i64, steps: &[Step]) -> bool {
         for step in steps.iter().skip(std::mem::replace(&mut self.seen, steps.len())) {
             let Step::Request(_, command) = step else {
-                self.has_other |= !matches!(step, Step::Decide(_));
+                self.has_other |= !matches!(step, Step::Decide(..));
                 continue;
             };
             if let Command::Add { producer, .. }
@@ -90,6 +91,8 @@ impl Coordinator {
     ) -> Option<Step> {
         let id = attempt.id.clone();
         let turns = self.turns;
-        self.start_seal_attempt(attempt, now, try_seal, turn)?.enter_turn(turns).then_some(Step::Decide(id))
+        self.start_seal_attempt(attempt, now, try_seal, turn)?
+            .enter_turn(turns)
+            .then_some(Step::Decide(id, EntrySpace::Assumed))
     }
 }

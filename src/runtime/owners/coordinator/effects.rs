@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
-use oncelog_engine::coordinator::clients::{LastAbort, TxnClient};
+use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::coordinator::overtaking::Overtaking;
 use oncelog_engine::coordinator::reset::ResetSummary;
 use oncelog_engine::coordinator::rows::PartitionRow;
 use oncelog_engine::probe::Observation;
 use oncelog_engine::txn::Ongoing;
-use oncelog_engine::txn::end::{EndCause, Resolution};
-use oncelog_engine::{GroupId, Now, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
-use oncelog_metrics::{FencingReason, PreviousClient};
+use oncelog_engine::txn::end::Resolution;
+use oncelog_engine::{GroupId, Now, PartitionId, Producer, Refusal, ReplyTo, TopicId, TransactionalId};
 
 use super::end_txn::SealAttempt;
 use super::waiting::WaitingRequest;
@@ -19,7 +18,6 @@ use crate::audit::AuditLines;
 use crate::events::fencing::Fencing;
 use crate::events::{Decision, Event};
 use crate::messages::{Outgoing, Reply};
-use crate::owners::faults::mishaps::Timeout;
 
 /// The lists of a turn are kept for the next one, unless they have room for more than this.
 const KEPT_EFFECTS: usize = 1_024;
@@ -142,43 +140,11 @@ impl Coordinator {
         }
     }
 
-    fn on_aborted(&mut self, id: &TransactionalId, Decision { cause, open_ms, now, .. }: Decision) {
-        self.state.note_abort(id, LastAbort { cause, open_ms, at_wall_ms: now.wall_ms });
-        // A timeout that a test has injected comes early, and is no mishap.
-        if let Some(faults) = &self.faults
-            && cause == EndCause::Timeout
-            && let Some(txn) = self.state.txns.get(id)
-            && open_ms >= i64::from(txn.timeout_ms)
-        {
-            let is_connected = self.state.client_of(id).is_some_and(|last| self.events.connected().has(&last.client));
-            faults.mishaps().add_timeout(id, Timeout { timeout_ms: txn.timeout_ms, is_connected });
-        }
-    }
-
-    fn on_fenced(&self, fencing: &Fencing) {
-        let previous = self.events.previous_client(fencing);
-        self.events.emit(&Event::Fenced { fencing, previous });
-        let Some(faults) = &self.faults else { return };
-        let Fencing { id, old_client: Some(old), new_client: Some(new), .. } = fencing else { return };
-        // A right program may replace its producer before it has closed the old one, so that must have been at work.
-        let was_at_work = if fencing.reason == FencingReason::StaleEpoch {
-            old.client != *new && self.state.client_of(id).is_some_and(|last| last.takeover.is_some())
-        } else {
-            fencing.aborts && previous == Some(PreviousClient::Connected)
-        };
-        if was_at_work {
-            faults.mishaps().add_takeover(id, &old.client, new);
-        }
-    }
-
     fn act(&mut self, action: AfterCommit, now: Now, changes: &mut Option<CatalogChange>, turn: &mut CoordinatorTurn) {
         match action {
             AfterCommit::StartEnding(attempt) => self.seal_after_commit(attempt, now, turn),
             AfterCommit::Decided { id, decision, resolution, next } => {
-                match decision.outcome {
-                    Outcome::Abort => self.on_aborted(&id, decision),
-                    Outcome::Commit => self.state.end_abort_run(&id),
-                }
+                self.observe_stored_decision(&id, decision);
                 self.on_decided(&id, decision, resolution, next, turn)
             }
             AfterCommit::Aborted(id, open) => self.state.count_abort(&id, &open, now),

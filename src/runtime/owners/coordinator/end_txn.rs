@@ -8,8 +8,9 @@
 //! `api/end_txn.rs` decodes an EndTxn and calls `Broker::end_txn`. The `Router` registers a pending reply and puts the
 //! command into the coordinator's `Inbox`, and [`Coordinator::turn`] dispatches it to this file.
 //!
-//! 1. **Validate.** `end_txn` checks the producer id, the epoch and the transaction's state. A repeat of a completed
-//!    decision succeeds. A timeout, a new producer (`open_txn.rs`) and an operator (`operator.rs`) join at
+//! 1. **Validate.** `CoordinatorState::check_end` checks the producer id, the epoch and the transaction's state. The usual
+//!    EndTxn passes that check in `early_end.rs`, and goes straight to step 2. Every other one reaches `end_txn`, where a
+//!    repeat of a completed decision succeeds. A timeout, a new producer (`open_txn.rs`) and an operator (`operator.rs`) join at
 //!    `request_end` with an abort that raises the epoch. From here on nothing can be added to the transaction.
 //! 2. **Seal.** `start_seal_attempt` sends `Seal` to each partition. `PartitionOwner::handle` closes the grant, so no
 //!    later batch belongs to the transaction. The partition reports its log end to `on_sealed`, and whether the log is
@@ -18,6 +19,7 @@
 //! 3. **Decide.** `decide` calls `CoordinatorState::decide`, and `store_steps` writes the outcome, the transaction's
 //!    offsets, the list of pending markers and the history's entry in one SQLite commit. That commit is the point of no return.
 //!    Then `on_decided` makes the request wait for the markers. On a full disk, `on_decision_refused` runs instead.
+//!    What only records or explains a decision is in `observers.rs`.
 //! 4. **Write markers.** `send_markers` adds them to the turn. `GroupCommit::commit` queues the decision in the journal
 //!    before it releases them to `PartitionOwner::write_marker`, so one flush normally covers both. Readers then see
 //!    the new last stable offset, and the partition reports to `on_marker_result`. After a crash, `runtime/recovery/mod.rs`
@@ -40,15 +42,14 @@ use oncelog_engine::sorted::Entry;
 use oncelog_engine::txn::end::{
     EndCause, EndCheck, MarkerState, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, Resolution, after_failure,
 };
-use oncelog_engine::txn::lost::{Stage, TxnRecords};
+use oncelog_engine::txn::lost::TxnRecords;
 use oncelog_engine::txn::{Addition, Ongoing, Txn, TxnClaim};
 use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedMap, TransactionalId};
-use oncelog_metrics::FencingReason;
 
+use super::history::EntrySpace;
 use super::waiting::{OnCompletion, WaitingRequest};
 use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects, Step, TrySeal};
-use crate::events::fencing::Fencing;
-use crate::events::{Decision, Event, MAX_NAMED_PARTITIONS, NamedPartition};
+use crate::events::{Decision, Event};
 use crate::messages::CoordinatorFault;
 use crate::messages::{
     Command, CoordinatorMessage, DecisionIds, MarkerStatus, Outgoing, PartitionMessage, Reply, SealReport, SealState,
@@ -175,11 +176,11 @@ pub(super) struct SealAttempt {
 /// An open transaction between the first request to end it and the decision.
 #[derive(Debug)]
 pub(super) struct Ending {
-    number: u64,
+    pub(super) number: u64,
     /// Identifies the seal attempt, so that late reports from an abandoned attempt are ignored.
     attempt: u64,
     producer_id: i64,
-    seals: SortedMap<PartitionId, SealReport>,
+    pub(super) seals: SortedMap<PartitionId, SealReport>,
     /// The requests to end the transaction. The first one sets the outcome, unless a later one fences the producer.
     requests: SmallVec<[EndRequest; 1]>,
     /// The last turn that was given a `Decide` step.
@@ -187,7 +188,7 @@ pub(super) struct Ending {
     /// When to attempt the decision without a further seal report, for example after a full disk.
     pub(super) retry_mono_ms: Option<i64>,
     tries: u32,
-    requested_mono_ms: i64,
+    pub(super) requested_mono_ms: i64,
 }
 
 impl Coordinator {
@@ -296,7 +297,8 @@ impl Coordinator {
                 self.events.emit(&Event::Sealed { number, part });
             }
         }
-        (ending.ready_decision().is_some() && ending.enter_turn(self.turns)).then_some(Step::Decide(id))
+        (ending.ready_decision().is_some() && ending.enter_turn(self.turns))
+            .then_some(Step::Decide(id, EntrySpace::Assumed))
     }
 
     /// Drops a seal attempt whose transaction is no longer open. Its requests are validated again in the next turn.
@@ -333,19 +335,23 @@ impl Ending {
 
     /// Returns the first abort that the producer did not request. One that fences it for good takes precedence over one
     /// after which it may continue.
-    fn fencing(&self) -> Option<&EndRequest> {
+    pub(super) fn fencing(&self) -> Option<&EndRequest> {
         let aborts = self.requests.iter().filter(|request| request.resolution.cause != EndCause::Client);
         aborts.min_by_key(|request| request.resolution.protocol == TxnProtocol::EpochPerTransaction)
     }
 
     /// Whether the timeout is among the reasons for the abort. A new producer may have come while it was being decided.
-    fn has_timed_out(&self) -> bool {
+    pub(super) fn has_timed_out(&self) -> bool {
         self.requests.iter().any(|request| request.resolution.cause == EndCause::Timeout)
     }
 
     /// Returns false if the turn has a `Decide` step for this transaction already.
     pub(super) fn enter_turn(&mut self, turn: u64) -> bool {
         std::mem::replace(&mut self.deciding_turn, turn) != turn
+    }
+
+    pub(super) fn records(&self, part: PartitionId) -> TxnRecords {
+        self.seals.get(&part).map_or(TxnRecords::Unknown, |seal| seal.records)
     }
 
     /// Returns a partition's log end at its seal, or `None` if it was deleted.
@@ -360,71 +366,18 @@ impl Ending {
 impl Coordinator {
     /// Commits or aborts the transaction. This uses the current state, so the seal attempt is void if the transaction has
     /// ended in another way since the request.
-    pub(super) fn decide(&mut self, id: &TransactionalId, now: Now, effects: &mut Effects) {
+    pub(super) fn decide(&mut self, id: &TransactionalId, space: EntrySpace, now: Now, effects: &mut Effects) {
         let Some(ending) = self.endings.get(id) else { return };
-        let Some(resolution @ Resolution { outcome, cause, .. }) = ending.ready_decision() else { return };
-        let number = ending.number;
-        let partitions = ending.seals.len();
-        let sealing_ms = now.mono_ms.saturating_sub(ending.requested_mono_ms);
-        let txn = self.state.txns.get(id);
-        let open_ms = txn.and_then(Txn::ongoing).map_or(0, |open| open.age_ms(now));
-        let before = txn.map(|txn| txn.producer);
-        let timed_out = txn.filter(|_| ending.has_timed_out()).cloned();
-        let records = |part| ending.seals.get(&part).map_or(TxnRecords::Unknown, |seal| seal.records);
-        let entry = self.state.entry_of(id, outcome, cause.into(), &records, now);
-        let aborted = txn.and_then(Txn::ongoing).filter(|_| outcome == Outcome::Abort).cloned();
-        if let Some(open) = txn.and_then(Txn::ongoing).filter(|_| outcome == Outcome::Commit) {
-            self.observe_commit(open, &records, effects);
+        let Some(resolution) = ending.ready_decision() else { return };
+        let before = self.before_decision(id, ending, resolution, now, effects);
+        match self.state.decide(id, ending.number, resolution, &|part| ending.log_end(part), now) {
+            Ok(decision_id) => {
+                let decision = self.observe_decision(id, before, decision_id, space, effects);
+                let next = self.producer_of(id);
+                effects.after_commit.push(AfterCommit::Decided { id: id.clone(), decision, resolution, next });
+            }
+            Err(_) => effects.after_commit.push(AfterCommit::Void(id.clone())),
         }
-        let Ok(decision_id) = self.state.decide(id, number, resolution, &|part| ending.log_end(part), now) else {
-            effects.after_commit.push(AfterCommit::Void(id.clone()));
-            return;
-        };
-        effects.after_commit.extend(aborted.map(|open| AfterCommit::Aborted(id.clone(), Box::new(open))));
-        if let Some(txn) = timed_out {
-            self.state.keep_unfinished(id, &txn, Stage::TimedOut, &records, now);
-        }
-        if let Some(entry) = entry {
-            self.record(entry, now, effects);
-        }
-        if let Some(old) = before {
-            self.record_fencing_abort(id, old, cause, now, effects);
-        }
-        let decision = Decision { number, decision_id, outcome, cause, partitions, open_ms, sealing_ms, now };
-        effects.after_commit.push(AfterCommit::Decided {
-            id: id.clone(),
-            decision,
-            resolution,
-            next: self.producer_of(id),
-        });
-    }
-
-    /// Records that the producer was fenced, unless it ended the transaction itself.
-    fn record_fencing_abort(
-        &mut self,
-        id: &TransactionalId,
-        old: Producer,
-        cause: EndCause,
-        now: Now,
-        effects: &mut Effects,
-    ) {
-        self.events.connected().expected.forget(id);
-        let reason = match cause {
-            EndCause::Client => return,
-            EndCause::Timeout => FencingReason::TimeoutBump,
-            EndCause::NewOwner => FencingReason::InitProducerId,
-            EndCause::Admin => FencingReason::Admin,
-        };
-        let fencing = self.endings.get(id).and_then(|ending| ending.fencing());
-        let new_client = fencing.and_then(|request| request.client.clone());
-        let old_client = self.state.client_of(id).cloned();
-        match &new_client {
-            // The new client will retry InitProducerId, and that retry must not count as a second takeover.
-            Some(client) => drop(self.record_takeover(id, client, now)),
-            None => self.state.record_fenced(id),
-        }
-        let new = self.state.txns.get(id).map_or(old, |txn| txn.producer);
-        effects.fenced(Fencing { id: id.clone(), old, new, reason, old_client, new_client, aborts: true, now });
     }
 
     /// Finishes the seal attempt after its decision is stored. Requests for this outcome now wait for the markers, and
@@ -437,11 +390,8 @@ impl Coordinator {
         next: Producer,
         turn: &mut CoordinatorTurn,
     ) {
-        let Decision { number, decision_id, outcome, now, .. } = decision;
+        let Decision { decision_id, outcome, now, .. } = decision;
         let mut ending = self.endings.remove(id);
-        let traced = ending.as_ref().filter(|_| self.events.is_traced(number));
-        let named = traced.map(|ending| self.named_partitions(ending)).unwrap_or_default();
-        self.events.emit(&Event::Decided { id, decision, named: &named });
         for request in ending.iter_mut().flat_map(|ending| &mut ending.requests) {
             let Some((to, command)) = request.caller.take() else { continue };
             // Any abort satisfies an operator. A client succeeds only if the decision was its own.
@@ -470,16 +420,6 @@ impl Coordinator {
             // An injected fault delays the markers. Clients see the same as with a slow disk.
             self.reschedule_markers(decision_id, until_mono_ms - self.clock.paused_ms());
         }
-    }
-
-    /// Returns the names of a transaction's partitions for its trace. Deleted partitions are left out.
-    fn named_partitions(&self, ending: &Ending) -> Vec<NamedPartition> {
-        let catalog = self.state.stored_catalog();
-        let named = |part: &PartitionId| {
-            let (topic, index) = catalog.part(*part)?;
-            Some(NamedPartition { part: *part, topic: topic.name.clone(), index })
-        };
-        ending.seals.keys().take(MAX_NAMED_PARTITIONS).filter_map(named).collect()
     }
 
     /// Handles a decision that could not be stored because the disk is full. All callers are told to retry.

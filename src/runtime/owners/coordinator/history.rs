@@ -20,13 +20,19 @@ pub(super) struct HistoryProgress {
     writer: Option<ReplyTo>,
     /// The records below this order are on disk in the topic.
     pub(super) written_end: u64,
-    /// Set while a decision is tried without its entry, because the disk has refused both together.
-    pub(super) lacks_space: bool,
+}
+
+/// Whether a decision is stored with its entry.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum EntrySpace {
+    Assumed,
+    /// The disk has refused the decision together with its entry, so the history gets a gap.
+    Lacking,
 }
 
 impl Coordinator {
-    pub(super) fn record(&mut self, entry: Entry, now: Now, effects: &mut Effects) {
-        if self.history.lacks_space {
+    pub(super) fn record(&mut self, entry: Entry, space: EntrySpace, now: Now, effects: &mut Effects) {
+        if space == EntrySpace::Lacking {
             self.state.record_gap(now);
         } else if self.state.record(entry, now) {
             return;

@@ -29,6 +29,7 @@ mod effects;
 mod end_txn;
 mod groups;
 mod history;
+mod observers;
 mod open_txn;
 mod operator;
 mod probing;
@@ -60,7 +61,7 @@ use crate::owners::faults::Faults;
 use early_end::EarlierSteps;
 use effects::{AfterCommit, CatalogChange, Effects};
 use end_txn::Ending;
-use history::HistoryProgress;
+use history::{EntrySpace, HistoryProgress};
 use waiting::WaitingRequest;
 
 /// The delay before a group's timer runs again after a full disk.
@@ -95,6 +96,7 @@ impl CoordinatorSettings {
 /// - `open_txn.rs`: InitProducerId, AddPartitionsToTxn, the check of a Produce without a grant, TxnOffsetCommit.
 /// - `end_txn.rs`: the end of a transaction, from the request through seals, decision and markers to the reply.
 /// - `early_end.rs`: the EndTxn requests that are sealed and decided in one turn.
+/// - `observers.rs`: all that records or explains a decision.
 /// - `history.rs`: the entries of decisions, and the requests of the history's writer.
 /// - `waiting.rs`: the requests that wait until a decision is complete.
 /// - `operator.rs`: aborts by an operator, WriteTxnMarkers and injected faults. Aborts continue in `end_txn.rs`.
@@ -195,7 +197,7 @@ pub struct CoordinatorTurn {
 enum Step {
     Request(ReplyTo, Arc<Command>),
     /// The transaction's seals allow a decision.
-    Decide(TransactionalId),
+    Decide(TransactionalId, EntrySpace),
     TimeOut(TransactionalId),
     GroupTimer(GroupId),
     /// A record lock of a share group has timed out.
@@ -440,7 +442,7 @@ impl Coordinator {
         }
         for (id, ending) in &mut self.endings {
             if ending.retry_mono_ms.is_some_and(|at| at <= now.mono_ms) && ending.enter_turn(self.turns) {
-                steps.push(Step::Decide(id.clone()));
+                steps.push(Step::Decide(id.clone(), EntrySpace::Assumed));
             }
         }
         steps.extend(self.retiring.drain(..).map(|(part, decision_id)| Step::RetireMarker(decision_id, part)));
@@ -458,7 +460,7 @@ impl Coordinator {
         if !self.completed.is_empty() || self.remove_by_mono_ms.is_some() {
             let by = *self.remove_by_mono_ms.get_or_insert(now.mono_ms.saturating_add(REMOVE_DELAY_MS));
             // A decision needs a commit anyway.
-            if by <= now.mono_ms || steps.iter().any(|step| matches!(step, Step::Decide(_))) {
+            if by <= now.mono_ms || steps.iter().any(|step| matches!(step, Step::Decide(..))) {
                 self.remove_by_mono_ms = None;
                 steps.extend(self.completed.drain(..).map(Step::RemoveCompleted));
                 steps.extend(self.has_written_rows().then_some(Step::RemoveWritten));
@@ -511,14 +513,12 @@ impl Coordinator {
         for step in steps {
             let mut effects = self.run_all(std::slice::from_ref(step), now);
             let mut stored = if self.state.rows().is_empty() { Ok(0) } else { self.store_rows() };
-            if matches!((step, &stored), (Step::Decide(_), Err(StoreError::Full(_))))
+            if let (Step::Decide(id, _), Err(StoreError::Full(_))) = (step, &stored)
                 && self.state.recording().is_some()
             {
                 // A decision must not fail for its entry (T-632).
                 self.state.discard();
-                self.history.lacks_space = true;
-                effects = self.run_all(std::slice::from_ref(step), now);
-                self.history.lacks_space = false;
+                effects = self.run_all(&[Step::Decide(id.clone(), EntrySpace::Lacking)], now);
                 stored = self.store_rows();
             }
             match stored {
@@ -531,7 +531,7 @@ impl Coordinator {
                     self.state.discard();
                     self.disk_full.clone_from(&reason);
                     let refused = self.refuse(step, now);
-                    let first = matches!(step, Step::Decide(_));
+                    let first = matches!(step, Step::Decide(..));
                     if first { &mut undone } else { &mut all }.push(refused);
                 }
                 Err(
@@ -558,7 +558,7 @@ impl Coordinator {
     fn run(&mut self, step: &Step, now: Now, effects: &mut Effects) {
         match step {
             Step::Request(to, command) => self.dispatch(*to, command, now, effects),
-            Step::Decide(id) => self.decide(id, now, effects),
+            Step::Decide(id, space) => self.decide(id, *space, now, effects),
             Step::TimeOut(id) => self.time_out(id, effects),
             Step::GroupTimer(id) => effects.reply_group(self.state.expire_group(id, now)),
             Step::LockTimer(key) => self.expire_locks(key, now, effects),
@@ -598,7 +598,7 @@ impl Coordinator {
                 effects.reply_result(*to, Err(Refusal::KafkaStorageError));
             }
             Step::Request(to, _) => effects.held.push(Outgoing::Reply(*to, Reply::Refused(Refusal::NotCoordinator))),
-            Step::Decide(id) => effects.at_once = self.on_decision_refused(id, now),
+            Step::Decide(id, _) => effects.at_once = self.on_decision_refused(id, now),
             Step::RemoveCompleted(decision_id) => {
                 self.completed.push(*decision_id);
             }

@@ -1,0 +1,162 @@
+//! Records and explains decisions: the history, lost commits, fencings, the diagnosis of groups, the probe and the events.
+//! Nothing here changes an outcome.
+
+use oncelog_engine::coordinator::clients::LastAbort;
+use oncelog_engine::history::Entry;
+use oncelog_engine::txn::end::{EndCause, Resolution};
+use oncelog_engine::txn::lost::Stage;
+use oncelog_engine::txn::{Ongoing, Txn};
+use oncelog_engine::{Now, Outcome, PartitionId, Producer, TransactionalId};
+use oncelog_metrics::{FencingReason, PreviousClient};
+
+use super::end_txn::Ending;
+use super::history::EntrySpace;
+use super::{AfterCommit, Coordinator, Effects};
+use crate::events::fencing::Fencing;
+use crate::events::{Decision, Event, MAX_NAMED_PARTITIONS, NamedPartition};
+use crate::owners::faults::mishaps::Timeout;
+
+/// What the observers need of a transaction, copied before its decision replaces it.
+pub(super) struct BeforeDecision {
+    /// It has no `decision_id` yet.
+    decision: Decision,
+    producer: Option<Producer>,
+    entry: Option<Entry>,
+    aborted: Option<Box<Ongoing>>,
+    timed_out: Option<Txn>,
+}
+
+impl Coordinator {
+    #[inline(always)]
+    pub(super) fn before_decision(
+        &self,
+        id: &TransactionalId,
+        ending: &Ending,
+        Resolution { outcome, cause, .. }: Resolution,
+        now: Now,
+        effects: &mut Effects,
+    ) -> BeforeDecision {
+        let txn = self.state.txns.get(id);
+        let open = txn.and_then(Txn::ongoing);
+        let records = |part| ending.records(part);
+        if let Some(open) = open.filter(|_| outcome == Outcome::Commit) {
+            self.observe_commit(open, &records, effects);
+        }
+        let number = ending.number;
+        let partitions = ending.seals.len();
+        let open_ms = open.map_or(0, |open| open.age_ms(now));
+        let sealing_ms = now.mono_ms.saturating_sub(ending.requested_mono_ms);
+        BeforeDecision {
+            decision: Decision { number, decision_id: None, outcome, cause, partitions, open_ms, sealing_ms, now },
+            producer: txn.map(|txn| txn.producer),
+            entry: self.state.entry_of(id, outcome, cause.into(), &records, now),
+            aborted: open.filter(|_| outcome == Outcome::Abort).cloned().map(Box::new),
+            timed_out: txn.filter(|_| ending.has_timed_out()).cloned(),
+        }
+    }
+
+    /// Adds the observers' rows to the commit of the decision, and returns the decision for the event stream.
+    #[inline(always)]
+    pub(super) fn observe_decision(
+        &mut self,
+        id: &TransactionalId,
+        before: BeforeDecision,
+        decision_id: Option<u64>,
+        space: EntrySpace,
+        effects: &mut Effects,
+    ) -> Decision {
+        let Decision { cause, now, .. } = before.decision;
+        effects.after_commit.extend(before.aborted.map(|open| AfterCommit::Aborted(id.clone(), open)));
+        if let Some(txn) = before.timed_out
+            && let Some(ending) = self.endings.get(id)
+        {
+            self.state.keep_unfinished(id, &txn, Stage::TimedOut, &|part| ending.records(part), now);
+        }
+        if let Some(entry) = before.entry {
+            self.record(entry, space, now, effects);
+        }
+        if let Some(old) = before.producer {
+            self.record_fencing_abort(id, old, cause, now, effects);
+        }
+        Decision { decision_id, ..before.decision }
+    }
+
+    /// Records that the producer was fenced, unless it ended the transaction itself.
+    fn record_fencing_abort(
+        &mut self,
+        id: &TransactionalId,
+        old: Producer,
+        cause: EndCause,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        self.events.connected().expected.forget(id);
+        let reason = match cause {
+            EndCause::Client => return,
+            EndCause::Timeout => FencingReason::TimeoutBump,
+            EndCause::NewOwner => FencingReason::InitProducerId,
+            EndCause::Admin => FencingReason::Admin,
+        };
+        let fencing = self.endings.get(id).and_then(|ending| ending.fencing());
+        let new_client = fencing.and_then(|request| request.client.clone());
+        let old_client = self.state.client_of(id).cloned();
+        match &new_client {
+            // The new client will retry InitProducerId, and that retry must not count as a second takeover.
+            Some(client) => drop(self.record_takeover(id, client, now)),
+            None => self.state.record_fenced(id),
+        }
+        let new = self.state.txns.get(id).map_or(old, |txn| txn.producer);
+        effects.fenced(Fencing { id: id.clone(), old, new, reason, old_client, new_client, aborts: true, now });
+    }
+
+    /// Tells the observers that cannot be rolled back. Call it after the commit, while the `Ending` is still there.
+    #[inline(always)]
+    pub(super) fn observe_stored_decision(&mut self, id: &TransactionalId, decision: Decision) {
+        match decision.outcome {
+            Outcome::Abort => self.on_aborted(id, decision),
+            Outcome::Commit => self.state.end_abort_run(id),
+        }
+        let traced = if self.events.is_traced(decision.number) { self.endings.get(id) } else { None };
+        let named = traced.map(|ending| self.named_partitions(ending)).unwrap_or_default();
+        self.events.emit(&Event::Decided { id, decision, named: &named });
+    }
+
+    /// Returns the names of a transaction's partitions for its trace. Deleted partitions are left out.
+    fn named_partitions(&self, ending: &Ending) -> Vec<NamedPartition> {
+        let catalog = self.state.stored_catalog();
+        let named = |part: &PartitionId| {
+            let (topic, index) = catalog.part(*part)?;
+            Some(NamedPartition { part: *part, topic: topic.name.clone(), index })
+        };
+        ending.seals.keys().take(MAX_NAMED_PARTITIONS).filter_map(named).collect()
+    }
+
+    fn on_aborted(&mut self, id: &TransactionalId, Decision { cause, open_ms, now, .. }: Decision) {
+        self.state.note_abort(id, LastAbort { cause, open_ms, at_wall_ms: now.wall_ms });
+        // A timeout that a test has injected comes early, and is no mishap.
+        if let Some(faults) = &self.faults
+            && cause == EndCause::Timeout
+            && let Some(txn) = self.state.txns.get(id)
+            && open_ms >= i64::from(txn.timeout_ms)
+        {
+            let is_connected = self.state.client_of(id).is_some_and(|last| self.events.connected().has(&last.client));
+            faults.mishaps().add_timeout(id, Timeout { timeout_ms: txn.timeout_ms, is_connected });
+        }
+    }
+
+    pub(super) fn on_fenced(&self, fencing: &Fencing) {
+        let previous = self.events.previous_client(fencing);
+        self.events.emit(&Event::Fenced { fencing, previous });
+        let Some(faults) = &self.faults else { return };
+        let Fencing { id, old_client: Some(old), new_client: Some(new), .. } = fencing else { return };
+        // A correct program may start its new producer before it closes the old one. So only a busy old producer is a mishap.
+        let was_at_work = if fencing.reason == FencingReason::StaleEpoch {
+            old.client != *new && self.state.client_of(id).is_some_and(|last| last.takeover.is_some())
+        } else {
+            fencing.aborts && previous == Some(PreviousClient::Connected)
+        };
+        if was_at_work {
+            faults.mishaps().add_takeover(id, &old.client, new);
+        }
+    }
+}
