@@ -37,6 +37,7 @@ use oncelog_engine::txn::late::Origin;
 use oncelog_engine::{Offset, PartitionId, Producer, Refusal, SortedSet, TransactionalId};
 use oncelog_runtime::broker::{AppendRefusal, Batch};
 use oncelog_runtime::messages::Produced;
+use oncelog_runtime::waiting::futures::join_unpinned;
 use oncelog_wire::codes;
 use oncelog_wire::produce::{PartitionData, PartitionResponse, ProduceRequest, TopicData};
 
@@ -52,41 +53,51 @@ use validate::PartitionRecords;
 /// The only client that may write to internal topics (T-309).
 const ADMIN_CLIENT: &str = "__admin_client";
 
-/// Handles one request. Its batches reach the partitions' mailboxes before those of the connection's next request.
-/// Normally that happens on the first poll. While a batch is validated on another thread, or its partition is added to
-/// a transaction, later requests queue after it.
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let body = call.body();
     let request = read(call, &body)?;
     let throttle_ms = throttle::produce(ctx, call);
-    let origin = late::origin(ctx, call, &|| given_up::prints(&request));
-    let presence = &call.peer.state.presence;
-    let mut validated = Validator::of(ctx, call, &request).validate_all(&request);
-    let takes_long = validated.iter().any(Validated::is_unfinished);
-    let adds = implicit_add::is_needed(ctx, call, &request, &validated);
-    let prepare = move |has_queued: bool| async move {
-        if has_queued {
-            presence.look();
-        }
-        if takes_long {
-            validated = Box::pin(presence.look_after(validate_slow(ctx, call, validated))).await;
-        }
-        let mut validated = require_one_producer(validated);
-        given_up::check_connection(call)?;
-        record_reconnect(ctx, call, &validated);
-        if adds {
-            Box::pin(presence.look_after(implicit_add::add(ctx, call, origin, &mut validated))).await;
-            given_up::check_connection(call)?;
-        }
-        Ok(validated.into_iter().map(move |validated| store(ctx, call, origin, validated)))
-    };
-    match ctx.broker.produce_in_order(call.peer.connection, takes_long || adds, prepare).await {
+    match store_all(ctx, call, &request).await {
         Ok(stored) if ctx.broker.leadership().is_some() && stored.iter().any(Result::is_err) => {
             Box::pin(ctx.as_leader(respond(ctx, call, &request, stored, throttle_ms)?)).await
         }
         Ok(stored) => respond(ctx, call, &request, stored, throttle_ms),
         Err(given_up) => Ok(given_up),
     }
+}
+
+/// Validates and stores the batches. They reach the partitions' mailboxes before those of the connection's next request, so
+/// requests must be polled for the first time in the order in which they arrived. Fails if the client has given the request up.
+async fn store_all(
+    ctx: &Ctx,
+    call: &Call,
+    request: &ProduceRequest<'_>,
+) -> Result<Vec<Result<Produced, ProduceError>>, Handled> {
+    let origin = late::origin(ctx, call, &|| given_up::prints(request));
+    let presence = &call.peer.state.presence;
+    let mut validated = Validator::of(ctx, call, request).validate_all(request);
+    let takes_long = validated.iter().any(Validated::is_unfinished);
+    let adds = implicit_add::is_needed(ctx, call, request, &validated);
+    // The usual request gets to the mailboxes in its first poll. One that must wait makes the later ones queue after it.
+    let position = ctx.broker.reader().codec_pool().enqueue(call.peer.connection, takes_long || adds);
+    let turn = match &position {
+        Some(position) => Some(presence.look_after(position.turn()).await),
+        None => None,
+    };
+    if takes_long {
+        validated = Box::pin(presence.look_after(validate_slow(ctx, call, validated))).await;
+    }
+    validated = require_one_producer(validated);
+    given_up::check_connection(call)?;
+    record_reconnect(ctx, call, &validated);
+    if adds {
+        Box::pin(presence.look_after(implicit_add::add(ctx, call, origin, &mut validated))).await;
+        given_up::check_connection(call)?;
+    }
+    let stored = join_unpinned(validated.into_iter().map(|validated| store(ctx, call, origin, validated)));
+    // Every batch is in its mailbox now, so the connection's next request may proceed.
+    drop(turn);
+    Ok(stored.await)
 }
 
 pub(super) fn read<'a>(call: &Call, body: &'a Bytes) -> Result<ProduceRequest<'a>, Close> {

@@ -1,7 +1,7 @@
-//! Passes validated batches to their partitions, in the order in which their connection sent them.
+//! Passes validated batches to their partitions.
 
 use std::future::poll_fn;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::task::{Poll, ready};
 
 use bytes::Bytes;
@@ -18,7 +18,6 @@ use super::{Broker, unexpected_reply};
 use crate::events::sequence_error;
 use crate::messages::{Append, Outgoing, PartitionMessage, Produced, Reply};
 use crate::scheduler::pending_replies::PendingReply;
-use crate::waiting::futures::{join_unpinned, noting_wait};
 
 /// One validated batch to store.
 #[derive(Debug, Clone)]
@@ -52,38 +51,6 @@ enum Storing<'a> {
 }
 
 impl Broker {
-    /// Stores the batches of one request after those of the connection's earlier requests.
-    /// Requests must be polled for the first time in the order in which they arrived.
-    ///
-    /// `prepare` runs when the earlier batches are in their mailboxes, and is told whether the request had to queue for
-    /// that. It returns a future for each batch, which comes from [`produce`](Self::produce). `prepare` itself
-    /// may wait only if `may_wait` is set, and the connection's later requests then queue after this one.
-    pub async fn produce_in_order<Prepared, All, Stored, E>(
-        &self,
-        connection: u64,
-        may_wait: bool,
-        prepare: impl FnOnce(bool) -> Prepared,
-    ) -> Result<Vec<Stored::Output>, E>
-    where
-        Prepared: Future<Output = Result<All, E>>,
-        All: Iterator<Item = Stored>,
-        Stored: Future + Unpin,
-    {
-        let position = self.reader.codec_pool().enqueue(connection, may_wait);
-        let (mut turn, has_queued) = match &position {
-            Some(position) => noting_wait(async { Some(position.turn().await) }).await,
-            None => (None, false),
-        };
-        let mut stored = pin!(join_unpinned(prepare(has_queued).await?));
-        let stored = poll_fn(|context| {
-            let polled = stored.as_mut().poll(context);
-            // Every batch is in its mailbox now, so the connection's next request may proceed.
-            turn = None;
-            polled
-        });
-        Ok(stored.await)
-    }
-
     /// Stores a batch, and waits for the disk if the batch is durable or transactional. The batch is in the partition's
     /// mailbox when this returns, so calls made in order are stored in order. The broker's own batches have no `origin`.
     ///

@@ -64,9 +64,12 @@ pub async fn join_all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
     join_unpinned(futures.into_iter().map(Box::pin)).await
 }
 
-/// Like [`join_all`], for futures that need no box.
-pub(crate) async fn join_unpinned<F: Future + Unpin>(futures: impl Iterator<Item = F>) -> Vec<F::Output> {
-    let mut parts: Vec<Part<F>> = futures.map(Part::Running).collect();
+/// Like [`join_all`], for futures that need no box. It runs the iterator at once, and not at the first poll.
+pub fn join_unpinned<F: Future + Unpin>(futures: impl Iterator<Item = F>) -> impl Future<Output = Vec<F::Output>> {
+    join_parts(futures.map(Part::Running).collect())
+}
+
+async fn join_parts<F: Future + Unpin>(mut parts: Vec<Part<F>>) -> Vec<F::Output> {
     let mut running = parts.len();
     let all_woken = || Woken { positions: (0..running).collect(), task: Waker::noop().clone() };
     let woken = (running > FEW).then(|| Arc::new(Mutex::new(all_woken())));
