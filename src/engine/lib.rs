@@ -11,6 +11,7 @@
 //! | Which producer does InitProducerId fence? | `txn/init.rs` |
 //! | What becomes of a commit that arrives after the timeout? | `txn/lost.rs` |
 //! | What does a transaction store, and when? | `coordinator/transactions.rs` |
+//! | What is done only for one client library? | `quirks.rs` |
 //! | What does the history say about a transaction? | `history.rs` |
 //! | What do a grant, a seal and a marker do to a partition? | `partition/markers.rs` |
 //! | Which time counts against a session or a transaction? | `pauses.rs` |
@@ -45,6 +46,7 @@ pub mod log;
 pub mod partition;
 pub mod pauses;
 pub mod probe;
+pub mod quirks;
 pub mod quota;
 pub mod refusal;
 mod shared_map;

@@ -26,9 +26,6 @@ const SOFTWARE_CHARS: usize = 128;
 /// The first version that lists features with a minimum level of 0. Older clients treat those as an error (V-125).
 const FEATURES_FROM_0_SINCE: i16 = 4;
 
-/// The software name of franz-go.
-pub(super) const FRANZ_GO: &str = "kgo";
-
 pub fn offer(config: &Config) -> Offer {
     Offer { transactions: config.transactions.protocol(), topic_ids: config.topics.offer_ids != OfferIds::Never }
 }

@@ -2,11 +2,11 @@
 //! request its origin, and remembers, counts and logs the refusals.
 
 use oncelog_engine::Refusal;
+use oncelog_engine::quirks::FRANZ_GO;
 use oncelog_engine::txn::late::{Fingerprint, LATE, Origin, Retry};
 use oncelog_runtime::messages::TxnSender;
 use oncelog_wire::Api;
 
-use super::api_versions::FRANZ_GO;
 use super::ctx::{Call, Close, Ctx};
 use super::refusal_log;
 use super::service::{MAY_BE_LATE, Peer};

@@ -6,7 +6,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use oncelog_config::Reads;
 use oncelog_engine::catalog::{Brokers, Topic};
-use oncelog_engine::fetch::replicas::is_librdkafka;
+use oncelog_engine::quirks::is_librdkafka;
 use oncelog_runtime::cluster::Description;
 
 use super::convert::text;

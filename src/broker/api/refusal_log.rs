@@ -4,11 +4,11 @@
 //! that only make a client try again have none.
 
 use oncelog_engine::Refusal;
+use oncelog_engine::quirks::FRANZ_GO;
 use oncelog_engine::txn::late::LATE;
 use oncelog_runtime::reading::FetchReader;
 use oncelog_wire::{Api, codes};
 
-use super::api_versions::FRANZ_GO;
 use super::ctx::Call;
 
 /// How much of a text that the client may have chosen is logged.

@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use oncelog_engine::TransactionalId;
-use oncelog_engine::fetch::replicas::is_librdkafka;
+use oncelog_engine::quirks::is_librdkafka;
 use oncelog_runtime::broker::Broker;
 
 use super::service::ConnectionState;

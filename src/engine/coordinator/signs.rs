@@ -5,6 +5,7 @@ use super::clients::TxnClient;
 use super::offsets::Mover;
 use super::{CoordinatorState, OffsetKey};
 use crate::group::{AnyGroup, AwaitedMember, GroupDescription};
+use crate::quirks::DEFAULT_CLIENT_IDS;
 use crate::txn::Ongoing;
 use crate::{GroupId, Now, PartitionId, SortedMap, SortedSet, TransactionalId};
 
@@ -16,8 +17,6 @@ const MIN_ABORTS: u32 = 3;
 const RUN_ENDS_MS: i64 = 360_000;
 /// Only this many partitions of an aborted transaction are noted, so that it does not fill the table.
 const MAX_NOTED_PARTS: usize = 16;
-/// Unrelated applications share these client ids, because they are the defaults of their libraries.
-const DEFAULT_CLIENT_IDS: [&str; 5] = ["", "rdkafka", "sarama", "kgo", "kafkajs"];
 
 #[derive(Debug, Clone, Default)]
 pub struct Signs {

@@ -23,17 +23,6 @@ pub struct Replica<'a> {
     pub rack: Option<&'a str>,
 }
 
-/// Whether the client with this software name and version is built on librdkafka.
-pub fn is_librdkafka(name: &str, version: &str) -> bool {
-    [name, version].iter().any(|text| text.contains("rdkafka") || text.starts_with("confluent-kafka"))
-}
-
-/// Whether that client is known to ask the leader again soon when its follower is gone. Others may wait for minutes, as
-/// kafkajs and franz-go do, so they are sent away only to a rack that they have named.
-pub fn comes_back(name: &str, version: &str) -> bool {
-    ["apache-kafka-java", "sarama"].contains(&name) || is_librdkafka(name, version)
-}
-
 /// Returns the nodes among which a consumer's partitions are divided: those in its rack, or else all if reads are spread.
 pub fn candidates(replicas: &[Replica<'_>], rack: &str, spreads: bool) -> Vec<i32> {
     let is_near = |replica: &Replica<'_>| !rack.is_empty() && replica.rack == Some(rack);

@@ -6,8 +6,9 @@ use tokio::time::{Instant, timeout_at};
 
 use oncelog_config::Reads;
 use oncelog_engine::fetch::replicas::{
-    Elsewhere, MAX_LAG_MS, REPLICA_VERSION, Replica, candidates, chosen, comes_back, refusal_on_follower,
+    Elsewhere, MAX_LAG_MS, REPLICA_VERSION, Replica, candidates, chosen, refusal_on_follower,
 };
+use oncelog_engine::quirks::returns_to_leader;
 use oncelog_engine::{PartitionId, Refusal};
 use oncelog_runtime::cluster::{Description, Settings};
 use oncelog_runtime::owners::partition::published::{Availability, Published};
@@ -21,7 +22,7 @@ const CATCH_UP: Duration = Duration::from_millis(250);
 
 /// Returns the nodes among which the leader divides this consumer's partitions. It is empty if there is no choice.
 pub(super) fn nodes_for(ctx: &FetchCtx<'_>, call: &Call, rack: &str) -> Vec<i32> {
-    let is_known = || call.peer.state.software.get().is_some_and(|(name, version)| comes_back(name, version));
+    let is_known = || call.peer.state.software.get().is_some_and(|(name, version)| returns_to_leader(name, version));
     let spreads = ctx.config.cluster.reads == Reads::Spread && is_known();
     let leadership =
         ctx.reader.leadership().filter(|_| call.version >= REPLICA_VERSION && (spreads || !rack.is_empty()));

@@ -1,0 +1,49 @@
+//! What the broker does only because of one client library. A case may go when no supported version of its client needs it.
+//!
+//! "Tested" is the version in `conformance/clients/SCOREBOARD.md`: the first and the last affected version are not known. A
+//! report is an issue or pull request in the client's repository. The file of each effect, below `src`, says why it is needed.
+//!
+//! The cases for which the broker must recognize the client:
+//!
+//! | Client | Versions | Report | Effect | File |
+//! |---|---|---|---|---|
+//! | librdkafka | From commit f7c42733; tested 2.16.0 | #5511, #5456 | Its connection is closed if no offsets follow an AddOffsetsToTxn | `broker/api/stuck_producer.rs` |
+//! | librdkafka | From commit f7c42733; tested 2.16.0 | #5511 | Metadata lists a broker for a while after that broker has left | `broker/api/nodes.rs` |
+//! | franz-go | Tested 1.22.3 | None known | A Produce that may be late gets a closed connection instead of an error | `broker/api/late.rs` |
+//! | franz-go | Tested 1.22.3 | #358, #1426: intended | The log warns that the client will not read a recreated topic | `broker/api/refusal_log.rs` |
+//! | KafkaJS | Tested 2.2.4 | None known | It is known by naming no software. Its late requests have rules of their own. | `broker/api/late.rs` |
+//! | All but Java, librdkafka and Sarama | Tested franz-go 1.22.3, KafkaJS 2.2.4 | None known | `cluster.reads = "spread"` does not send them to followers | `broker/api/fetch/replicas.rs` |
+//!
+//! The cases that apply to every client:
+//!
+//! | Client | Versions | Report | Effect | File |
+//! |---|---|---|---|---|
+//! | librdkafka | Before 2.6.1 | #4895 | SCRAM accepts a repeated client nonce | `auth/scram.rs` |
+//! | librdkafka | Tested 2.16.0 | #5586 | A follower does not answer OffsetFetch with NOT_COORDINATOR | `broker/api/routing.rs` |
+//! | librdkafka | Tested 2.16.0 | None known | A Fetch skips the batches that compaction has emptied | `store/log/reader.rs` |
+//! | librdkafka | Tested 2.16.0 | None known | The batches after a KAFKA_STORAGE_ERROR get that error too | `engine/partition/retries.rs` |
+//! | librdkafka | Tested 2.16.0 | None known | Assignments of `cooperative-sticky` may have user data | `engine/group/consumer/embedded.rs` |
+//! | franz-go | Tested 1.22.3 | None known | A member stays in its group while its Heartbeat waits after an EndTxn | `broker/api/waiting_member.rs` |
+//! | franz-go | Tested 1.22.3 | None known | A connection that has had no response ends with a reset | `broker/api/presence.rs` |
+//! | KafkaJS | Tested 2.2.4 | None known | A marker, not an empty batch, stands in for hidden batches | `engine/batch/marker.rs` |
+//! | Sarama | Tested 1.61.1 | None known | A batch may have a base sequence without a producer id | `engine/batch/check.rs` |
+//! | Sarama | Tested 1.61.1 | None known | The ports of a broker that stops stay open for one more Heartbeat | `server/shutdown.rs` |
+//! | aiokafka | Tested 0.14.0 | None known | Without a leader, FindCoordinator gets an error instead of a closed connection | `broker/api/routing.rs` |
+//! | aiokafka | Tested 0.14.0 | None known | The probe has another error code before TxnOffsetCommit 3, and aborts the transaction at version 0 | `wire/codes.rs`, `broker/api/txn_offset_commit.rs` |
+
+/// The software name of franz-go in ApiVersions.
+pub const FRANZ_GO: &str = "kgo";
+
+/// Unrelated applications share these client ids, because they are the defaults of their libraries.
+pub(crate) const DEFAULT_CLIENT_IDS: [&str; 5] = ["", "rdkafka", "sarama", "kgo", "kafkajs"];
+
+/// Whether the client with this software name and version is built on librdkafka.
+pub fn is_librdkafka(name: &str, version: &str) -> bool {
+    [name, version].iter().any(|text| text.contains("rdkafka") || text.starts_with("confluent-kafka"))
+}
+
+/// Whether that client is known to ask the leader again soon when its follower is gone. Others may wait for minutes, as
+/// kafkajs and franz-go do, so they are sent to a follower only in a rack that they have named.
+pub fn returns_to_leader(name: &str, version: &str) -> bool {
+    ["apache-kafka-java", "sarama"].contains(&name) || is_librdkafka(name, version)
+}
