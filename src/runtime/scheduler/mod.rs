@@ -1,8 +1,21 @@
 //! Decides which thread runs which turn, and when a reply may leave.
 //!
-//! [`router`] puts a message into the coordinator's [`inbox`] or a mailbox of the [`partitions`]. A light turn then runs in
-//! one of the [`rounds`], and any other on the coordinator's thread or in a pool. The [`journal_writer`] releases what has
-//! waited for the disk, and [`pending_replies`] wakes the request.
+//! [`router`] puts a message into the coordinator's [`inbox`] or a mailbox of the [`partitions`]. The [`journal_writer`] releases
+//! what has waited for the disk, and [`pending_replies`] wakes the request. Light work runs in [`rounds`]:
+//!
+//! | Work | Runs in a round if | Otherwise on | Decided by |
+//! |---|---|---|---|
+//! | Reading a connection's requests | They are small Produce, transaction or Heartbeat requests, and the rounds are not offloaded | The connection's own task | `is_light` in `broker/net/requests.rs`, `Rounds::offer_connection` |
+//! | A coordinator turn | All messages are light, no timer is due, the commit waits for no disk, and the rounds are neither offloaded nor stalled | `coordinator` | `Inbox::request_turn`, `Inbox::turn_in_round` |
+//! | A turn of a loaded partition | Its messages are light, and the rounds are not stalled | The pool `partitions` | `Partitions::send`, `Partitions::turn_in_round` |
+//! | Opening or deleting a partition, and the markers of a wide transaction | Never | The pool `files` | `Partitions::queue_turn`, `Partitions::send_background` |
+//! | Opening a partition that must download first | Never | The pool `cold-logs` | `Partitions::run` |
+//! | Flushing a large append in its own file | Never | The pool that ran the turn, or `partitions` after a round | `Partitions::sync` |
+//! | Writing and flushing the journal | Never | `journal` | [`journal_writer::run`] |
+//!
+//! A round runs on the thread `rounds`. After a flush it runs on `journal` instead, if both threads are otherwise idle. The rounds
+//! are [*offloaded*](rounds::offload) while their thread limits a machine with more cores, and *stalled* for a while after a slow
+//! round. What does not fit into a round runs as in the third column. `server/threads.rs` starts the threads.
 
 pub mod gathering;
 pub mod inbox;

@@ -15,9 +15,8 @@
 //! The journal's writer runs the round after a flush itself if both threads are otherwise idle, which spares a lone
 //! producer two thread switches for each transaction.
 //!
-//! A round only takes work that is short and waits for no disk. All other work, and whatever exceeds the size of a
-//! round, runs where it would without rounds: a connection on its own task, a partition in the pool, and the coordinator
-//! on its thread. That is how more cores are used. When the thread is the limit, it [gives more away](offload).
+//! A round only takes work that is short and waits for no disk. All other work uses the other cores, by the
+//! [scheduler's table](super).
 
 mod member;
 pub mod offload;
