@@ -1,0 +1,28 @@
+//! Raises the format of the cluster's journal and bucket, for `oncelog cluster upgrade`.
+
+use oncelog_engine::known_bugs::{Bug, is_in};
+
+use super::Leadership;
+use crate::cluster::Description;
+
+impl Leadership {
+    /// Returns a warning until the cluster is upgraded to this release's format. No new kind of row may be stored before.
+    pub fn outdated_format(&self) -> Option<String> {
+        oncelog_cluster::outdated_format(self.writer.replicated_state().format())
+    }
+
+    /// Sends the claim of the newest format that a member knows, and returns that format. Fails if another lacks it.
+    pub fn upgrade(&self) -> Result<u8, String> {
+        let members = self.membership.view().members;
+        let current = self.writer.replicated_state().format();
+        let newest = members.iter().map(|member| member.format).fold(current, u8::max);
+        if let Some(old) = members.iter().find(|it| it.format < newest && !is_in(Bug::UpgradedWithoutAllMembers)) {
+            let Description { node, release, .. } = old;
+            return Err(format!("node {node} runs oncelog {release}, which lacks format {newest}: upgrade it first"));
+        }
+        if newest > current {
+            self.writer.raise_format(newest).map_err(|error| error.to_string())?;
+        }
+        Ok(newest)
+    }
+}

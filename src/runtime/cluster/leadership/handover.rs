@@ -1,0 +1,112 @@
+//! Hands the lead over to a follower, when an operator asks for that or when only the leader has lost the bucket.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use oncelog_cluster::backend::Unavailable;
+use oncelog_cluster::members::Condition;
+
+use super::Leadership;
+use crate::cluster::bucket_watch::{BucketLoss, has_successor};
+use crate::cluster::{Description, KnownMembers, Standing};
+
+const ROSTER_WAIT: Duration = Duration::from_millis(1_500);
+
+/// What has become of the lead after a resignation.
+pub enum NextLeader {
+    /// A follower may still claim it, or has claimed it and recovers.
+    Pending,
+    Serves(Box<Description>),
+    Nobody,
+}
+
+#[derive(Default)]
+pub(super) struct HandoverState {
+    pub(super) requested: Notify,
+    /// The node id that a hand-over has named.
+    pub(super) successor: Mutex<Option<i32>>,
+    bucket_loss: Mutex<BucketLoss>,
+}
+
+impl Leadership {
+    /// Asks the process to resign and to start over as a follower. Returns the node ids that can take over at once, or the
+    /// one that is named to.
+    pub async fn request_handover(&self, named: Option<i32>) -> Result<Vec<i32>, String> {
+        let warm = |view: &KnownMembers| -> Vec<i32> {
+            let warm = view.followers().filter(|(member, _)| member.condition.standing == Standing::Warm);
+            warm.map(|(member, _)| member.node).filter(|node| named.is_none_or(|named| named == *node)).collect()
+        };
+        let own_node = self.writer.replicated_state().node_id();
+        let writer = self.writer.replicated_state().writer_id();
+        if named == Some(own_node) {
+            return Err(format!("node {own_node} leads already"));
+        }
+        // A follower is ready before the leader has read that.
+        self.refresh_members();
+        let view = tokio::time::timeout(ROSTER_WAIT, self.membership.view_when(|view| !warm(view).is_empty())).await;
+        let nodes = view.as_ref().map(warm).unwrap_or_default();
+        if nodes.is_empty() {
+            return Err(match named {
+                Some(node) => format!(
+                    "node {node} is not a warm follower: `oncelog cluster status` shows the state of each follower"
+                ),
+                None => "no follower with another node id is ready to take over".to_owned(),
+            });
+        }
+        // The others learn the name from this leader's row, which they read when they find the resignation.
+        *self.handover.successor.lock() = named;
+        self.refresh_members();
+        let is_announced =
+            |view: &KnownMembers| view.members.iter().any(|it| it.writer == writer && it.condition.successor == named);
+        if named.is_some() && tokio::time::timeout(ROSTER_WAIT, self.membership.view_when(is_announced)).await.is_err()
+        {
+            *self.handover.successor.lock() = None;
+            return Err("the database has not taken the successor's name in time: try again".to_owned());
+        }
+        self.handover.requested.notify_one();
+        Ok(nodes)
+    }
+
+    /// Reads the roster after a resignation, and renews this broker's row if asked to. This blocks.
+    pub fn next_leader(&self, renews: bool) -> Result<NextLeader, Unavailable> {
+        let renewal = renews.then(|| Condition { successor: *self.handover.successor.lock(), ..Condition::default() });
+        let members = self.writer.remaining_members(renewal)?;
+        let serves = |it: &&Description| self.is_successor(it) && !it.condition.is_recovering;
+        Ok(match members.iter().find(serves) {
+            Some(successor) => NextLeader::Serves(Box::new(successor.clone())),
+            None if members.iter().any(|member| member.condition.standing > Standing::Joining) => NextLeader::Pending,
+            None => NextLeader::Nobody,
+        })
+    }
+
+    pub(in crate::cluster) fn set_bucket_loss(&self, loss: BucketLoss) {
+        if std::mem::replace(&mut *self.handover.bucket_loss.lock(), loss) != loss {
+            self.refresh_members();
+        }
+    }
+
+    pub(super) fn lacks_bucket(&self) -> bool {
+        *self.handover.bucket_loss.lock() != BucketLoss::None
+    }
+
+    /// Whether this leader lacks the bucket, and a follower has it. Unless the journal's limit is near, it waits for a warm
+    /// one, and makes sure that the bucket has not just come back for all.
+    pub fn must_make_way(&self) -> bool {
+        let loss = *self.handover.bucket_loss.lock();
+        let is_urgent = self.writer.journal_bytes() > self.writer.replicated_state().limits().journal_bytes / 2;
+        match loss {
+            BucketLoss::Seen | BucketLoss::Alone if is_urgent => has_successor(&self.membership.view(), Standing::Cold),
+            BucketLoss::Alone => has_successor(&self.membership.view(), Standing::Warm),
+            BucketLoss::None | BucketLoss::Seen => false,
+        }
+    }
+
+    pub async fn handover_requested(&self) {
+        self.handover.requested.notified().await;
+        if self.must_make_way() {
+            tracing::warn!("this leader alone has lost the bucket, so it hands its lead over");
+        }
+    }
+}
