@@ -75,8 +75,9 @@ pub struct Catalog {
     text_bytes: usize,
 }
 
-/// Estimates the memory of a topic's name, which is part of every path that an open partition keeps. A partition has
-/// about eleven copies of it. Eight are near enough for an ordinary name, so only the rest of a longer one counts twice.
+/// Estimates the memory that copies of a topic's name take. An open partition keeps about eleven copies, in the paths
+/// of its files. Counting eight is close enough for a name of up to 128 bytes. The bytes beyond that count twice, so
+/// that a long name is not underestimated.
 pub fn name_bytes(name: &str, partitions: usize) -> usize {
     const ORDINARY_NAME_BYTES: usize = 128;
     let counted = name.len().saturating_add(name.len().saturating_sub(ORDINARY_NAME_BYTES));

@@ -1,20 +1,25 @@
-//! The requests of the history's writer, and of those who wait for it.
+//! The commands to the coordinator from the task that writes the topic `__transactions`, and from the readers of that
+//! topic.
+//!
+//! The coordinator keeps each record as a [`WaitingRow`] until the record is written, and numbers these rows by their
+//! `order`.
 
 use std::sync::Arc;
 
 use oncelog_engine::PartitionId;
 use oncelog_engine::history::WaitingRow;
 
-/// With `written_end`, the writer reports that the records below that order are on disk in the topic.
+/// With `written_end`, the writer reports that all rows with a lower `order` are on disk in the topic.
 #[derive(Debug, Clone)]
 pub enum HistoryCommand {
-    /// The reply comes when later records wait, and has the topic's partition if there is one.
+    /// Waits until there is a row to write. The reply has the topic's partition, if the topic exists.
     Await { written_end: u64 },
-    /// Asks for the order after the waiting record with this key, or 0 if none has it.
+    /// Asks where to resume after a restart. The reply is the `order` after the row with this record key, or 0 if no
+    /// row has the key.
     Resume { last_key: Vec<u8> },
-    /// The reply comes when the decisions of its records are on disk.
+    /// Asks for the next rows to write. The reply comes when the decisions that those rows describe are on disk.
     Take { written_end: u64 },
-    /// Asks for the orders of the records that are not written yet.
+    /// Asks for the range of `order` numbers of the rows that are not written to the topic yet.
     Backlog,
 }
 

@@ -579,7 +579,7 @@ fn a_clients_user_follows_the_fields_that_earlier_releases_read() {
 }
 
 #[test]
-fn rows_of_the_history_come_back_and_begin_like_a_decision_with_an_id_and_no_markers() {
+fn history_rows_round_trip_and_start_with_the_bytes_of_an_empty_pending_markers_row() {
     use oncelog_engine::coordinator::history::HistoryRow;
     use oncelog_engine::history::WaitingRow;
     let bytes = |put: &dyn Fn(&mut Writer)| {
