@@ -92,8 +92,7 @@ impl Produce {
         let topic = cluster.topic_to_write(&self.topic).await.map_err(|failure| self.explain(&failure))?;
         select_partitions(&topic, self.partition.as_slice())?;
         let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
-        // The user may lack the permission to read them, and must still be able to write.
-        let settings = cluster.settings(&self.topic).await.unwrap_or_default();
+        let settings = cluster.visible_settings(&self.topic).await.map_err(|failure| self.explain(&failure))?;
         // Only oncelog has this config, and it is what a user expects at the default address.
         if !settings.iter().any(|setting| setting.name == ISOLATION_CONFIG) {
             self.broker.servers.announce();

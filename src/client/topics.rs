@@ -131,15 +131,20 @@ impl Cluster {
         self.settings_of(Configured::Topic, topic).await
     }
 
+    /// Returns none if the user may not describe the topic's configs, which neither reading nor writing requires.
+    pub async fn visible_settings(&mut self, topic: &str) -> Result<Vec<Setting>, ClientError> {
+        match self.settings(topic).await {
+            Err(failure) if failure.code() == Some(TOPIC_AUTHORIZATION_FAILED) => Ok(Vec::new()),
+            settings => settings,
+        }
+    }
+
     /// Whether the topic's `isolation.level` hides aborted and open records from every consumer. Without the right to
     /// describe its configs, that is not known.
     pub async fn shows_only_committed(&mut self, topic: &str) -> Result<bool, ClientError> {
         let hides =
             |setting: &Setting| setting.name == ISOLATION_CONFIG && setting.value.as_deref() == Some("read_committed");
-        match self.settings(topic).await {
-            Err(failure) if failure.code() == Some(TOPIC_AUTHORIZATION_FAILED) => Ok(false),
-            settings => Ok(settings?.iter().any(hides)),
-        }
+        Ok(self.visible_settings(topic).await?.iter().any(hides))
     }
 
     /// Returns all settings of a group. Its own have the origin [`SettingOrigin::Topic`].

@@ -1,15 +1,20 @@
 //! Finds records and acts on them, with the commands and the console's routes.
 
 use std::io::Write;
+use std::net::TcpStream;
 use std::process::{Command, Stdio};
 
+use oncelog_config::ListenerName;
+use oncelog_test_support::relay::{Connection, Relay, each_read, read_frame};
 use serde_json::json;
 
 use crate::broker::TestBroker;
 use crate::commands::{ask, refused, told, told_json};
 use crate::console::column;
-use crate::process::child::output_of;
+use crate::process::child::{free_port, output_of, run};
+use crate::process::oncelog;
 use crate::produce_consume::{json_lines, play, start};
+use crate::raw::data::Isolation;
 use crate::raw::txn::Member;
 
 /// Runs a command with input, and returns its standard error.
@@ -140,6 +145,32 @@ fn a_reset_needs_execute_or_a_yes_on_a_terminal() {
         let after = (output.status.success(), client.offset_fetch("g", "t", 0, true).1);
         assert_eq!(after, (offset > 0, offset), "{answer:?}: {said}");
     }
+}
+
+#[test]
+fn nothing_is_written_if_the_retention_cannot_be_read() {
+    const DESCRIBE_CONFIGS: [u8; 2] = 32_i16.to_be_bytes();
+    let port = free_port();
+    let broker = TestBroker::with(|config| config.listeners.open(ListenerName::External).advertised.port = Some(port));
+    let address = broker.address();
+    let carry = |it: &Connection| {
+        let requests = || loop {
+            let frame = read_frame(&it.client)?;
+            if frame[4..6] == DESCRIBE_CONFIGS {
+                return Ok(());
+            }
+            (&it.server).write_all(&frame)?;
+        };
+        it.both_ways(requests, || each_read(&it.server, |bytes| (&it.client).write_all(bytes)))
+    };
+    let relay = Relay::start(([127, 0, 0, 1], port).into(), move || TcpStream::connect(address).ok(), carry).unwrap();
+    let mut command = oncelog(broker.dir().path());
+    command.args(["produce", "t", "--json", "--timeout-s", "1", "--bootstrap", &relay.address().to_string()]);
+    let input = broker.dir().path().join("old.json");
+    std::fs::File::create(&input).unwrap().write_all(br#"{"value":"old","ts":1000}"#).unwrap();
+    let said = run(command.stdin(std::fs::File::open(input).unwrap()));
+    assert_eq!(said.code, Some(1), "{said:?}");
+    assert_eq!(broker.connect().fetch("t", 0, 0, Isolation::ReadUncommitted).high_watermark, 0);
 }
 
 #[test]
