@@ -1,5 +1,5 @@
-//! Lets rustls check two kinds of certificate that its parser refuses: those of X.509 version 1, and those with a
-//! critical list of policies. Any policy is acceptable here, as it is for Kafka.
+//! Lets rustls check two kinds of certificate that its parser refuses: those of X.509 version 1, and those with
+//! critical extensions about policies. Any policy is acceptable here, as it is for Kafka.
 //!
 //! rustls gets a *stand-in*, which says version 3 or "not critical" and is otherwise the same. The issuer has signed the
 //! original, so the check of that signature first undoes the change. Both forms mean the same, and one of version 1 can
@@ -10,13 +10,16 @@ use std::borrow::Cow;
 use rustls::pki_types::{AlgorithmIdentifier, CertificateDer, InvalidSignature, SignatureVerificationAlgorithm};
 use x509_parser::asn1_rs::{Any, FromDer};
 use x509_parser::nom::Offset;
-use x509_parser::oid_registry::OID_X509_EXT_CERTIFICATE_POLICIES;
+use x509_parser::oid_registry::{
+    OID_X509_EXT_CERTIFICATE_POLICIES, OID_X509_EXT_INHIBIT_ANY_POLICY, OID_X509_EXT_POLICY_CONSTRAINTS,
+};
 
 use crate::certificate::Fields;
 use crate::der::{BOOLEAN, INTEGER, SEQUENCE, encode};
 
 const VERSION: u8 = 0xa0;
 const VERSION_3: &[u8] = &[VERSION, 3, INTEGER, 1, 2];
+const REQUIRE_EXPLICIT_POLICY: u8 = 0x80;
 const TRUE: u8 = 0xff;
 const FALSE: u8 = 0;
 
@@ -29,7 +32,7 @@ pub(super) fn of<'a>(certificate: &'a CertificateDer<'_>) -> CertificateDer<'a> 
         let content = content_of(signed)?;
         let signed = match content.first() != Some(&VERSION) && fields.signed.extensions().is_empty() {
             true => encode(SEQUENCE, &[VERSION_3, content]),
-            false => with_policies_flag(signed, &fields, TRUE, FALSE)?,
+            false => with_policy_flags(signed, &fields, TRUE, FALSE)?,
         };
         Some(encode(SEQUENCE, &[&signed, signature]))
     };
@@ -41,7 +44,7 @@ fn original(signed: &[u8]) -> Option<Vec<u8>> {
     let fields = Fields::of_signed(signed)?;
     match fields.signed.extensions() {
         [] => Some(encode(SEQUENCE, &[content_of(signed)?.strip_prefix(VERSION_3)?])),
-        _ => with_policies_flag(signed, &fields, FALSE, TRUE),
+        _ => with_policy_flags(signed, &fields, FALSE, TRUE),
     }
 }
 
@@ -51,12 +54,25 @@ fn content_of(sequence: &[u8]) -> Option<&[u8]> {
     (rest.is_empty() && sequence.first() == Some(&SEQUENCE)).then_some(value.data)
 }
 
-/// Returns `None` unless the list of policies has the flag `from`. The flag follows the extension's id.
-fn with_policies_flag(signed: &[u8], fields: &Fields<'_>, from: u8, to: u8) -> Option<Vec<u8>> {
-    let id = fields.extension(&OID_X509_EXT_CERTIFICATE_POLICIES)?.oid.as_bytes();
-    let (before, flag_and_rest) = signed.split_at_checked(signed.offset(id) + id.len())?;
-    let rest = flag_and_rest.strip_prefix(&[BOOLEAN, 1, from])?;
-    Some([before, &[BOOLEAN, 1, to], rest].concat())
+/// Returns `None` unless an extension about policies has the flag `from`. The flag follows the extension's id.
+///
+/// Constraints that require an explicit policy stay critical, so rustls refuses them: nothing here compares the policies
+/// of a chain. Without that requirement, the other constraints cannot make a chain invalid (RFC 5280, 6.1.5).
+fn with_policy_flags(signed: &[u8], fields: &Fields<'_>, from: u8, to: u8) -> Option<Vec<u8>> {
+    let constraints = fields.extension(&OID_X509_EXT_POLICY_CONSTRAINTS).filter(|constraints| {
+        content_of(constraints.value).is_some_and(|content| content.first() != Some(&REQUIRE_EXPLICIT_POLICY))
+    });
+    let others = [OID_X509_EXT_CERTIFICATE_POLICIES, OID_X509_EXT_INHIBIT_ANY_POLICY].map(|id| fields.extension(&id));
+    let mut changed = signed.to_vec();
+    for extension in others.into_iter().chain([constraints]).flatten() {
+        let id = extension.oid.as_bytes();
+        if let Some([BOOLEAN, 1, flag, ..]) = changed.get_mut(signed.offset(id) + id.len()..)
+            && *flag == from
+        {
+            *flag = to;
+        }
+    }
+    (changed != signed).then_some(changed)
 }
 
 /// Checks the signatures of certificates that may be stand-ins. It must not check those of a handshake.

@@ -120,6 +120,9 @@ fn clients_of_these_kinds_are_accepted_and_their_forgeries_are_not() {
         issue p521 "$(ec P-521)" -sha256 basicConstraints=CA:FALSE
         issue sha512 "$(ec P-256)" -sha512 basicConstraints=CA:FALSE
         issue policy "$(ec P-384)" -sha256 certificatePolicies=critical,1.2.3.4
+        issue constrained "$(ec P-256)" -sha256 "$(printf '%s\n' certificatePolicies=critical,1.2.3.4 \
+            policyConstraints=critical,inhibitPolicyMapping:0 inhibitAnyPolicy=critical,0)"
+        issue explicit "$(ec P-256)" -sha256 policyConstraints=critical,requireExplicitPolicy:0
         own listed "$(ec P-256)"
         own leaf "$(ec P-256)" "-addext basicConstraints=critical,CA:FALSE"
         issue expired "$(ec P-256)" "-days -1"
@@ -140,11 +143,20 @@ fn clients_of_these_kinds_are_accepted_and_their_forgeries_are_not() {
             let chain = name.strip_prefix("by-").map(|signer| format!("-cert_chain {signer}.crt")).unwrap_or_default();
             serves_openssl(&server, &format!("-CAfile first.crt -cert {name}.crt -key {name}.key {chain}"))
         };
-        for name in ["v1", "p521", "sha512", "policy", "listed", "leaf", "keytool"] {
+        for name in ["v1", "p521", "sha512", "policy", "constrained", "listed", "leaf", "keytool"] {
             assert!(serves(name), "{name}: {}", server.log());
         }
-        for name in ["expired", "unknown", "stranger", "by-v1", "by-leaf", "by-keytool", "by-unsigning", "by-stranger"]
-        {
+        for name in [
+            "expired",
+            "unknown",
+            "explicit",
+            "stranger",
+            "by-v1",
+            "by-leaf",
+            "by-keytool",
+            "by-unsigning",
+            "by-stranger",
+        ] {
             assert!(!serves(name), "{name}");
         }
         await_log(&server, "the client's certificate has expired");
