@@ -62,9 +62,18 @@ impl DeclaredAcl {
         self.0.check().map_err(|(_, why)| wrong(why))
     }
 
-    /// Adds `User:` to a name that has no principal type.
+    /// Adds `User:` to a name that has no principal type. A name may have colons, as `system:serviceaccount:…` does. A
+    /// mistyped type such as `user:` must not become part of the name, because a `deny` would then match nobody.
     pub fn principal(name: &str) -> String {
-        if name.contains(':') { name.to_owned() } else { format!("User:{name}") }
+        let is_type = |word: &str| {
+            let is_capitalized = word.starts_with(char::is_uppercase) && word.chars().all(char::is_alphabetic);
+            is_capitalized || ["user", "group"].contains(&word)
+        };
+        if name.split_once(':').is_some_and(|(word, _)| is_type(word)) {
+            name.to_owned()
+        } else {
+            format!("User:{name}")
+        }
     }
 }
 
