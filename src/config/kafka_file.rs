@@ -1,7 +1,7 @@
 //! Reads Kafka's `server.properties`. Each property becomes the variable that would set it, so both follow one set of
 //! rules.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::ConfigError;
 use super::java_properties::{self, Pair};
@@ -88,21 +88,10 @@ fn objection(name: &str, value: &str) -> Option<&'static str> {
     }
 }
 
-/// Returns a warning for each file below `root` that the replaced image would have read. None is applied unasked, because
-/// earlier releases have ignored it, and an upgrade must not change a retention.
-pub(super) fn unread(root: &Path) -> Vec<String> {
-    let mut notes = Vec::new();
-    for dir in IMAGE_DIRS {
-        let path = root.join(dir).join("server.properties");
-        if path.is_file() {
-            let path = path.display();
-            notes.push(format!(
-                "{path} is not read, so its retention, listeners and security do not apply: to use it, give the \
-                 container the command `serve --config {path}`"
-            ));
-        }
-    }
-    notes
+/// Returns a file below `root` that the replaced image would have read. It is not applied unasked, because earlier
+/// releases have ignored it, and an upgrade must not change a retention.
+pub(super) fn unread(root: &Path) -> Option<PathBuf> {
+    IMAGE_DIRS.iter().map(|dir| root.join(dir).join("server.properties")).find(|path| path.is_file())
 }
 
 /// Returns a warning if `root` has the directory whose scripts Bitnami's image runs.

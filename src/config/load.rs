@@ -33,6 +33,7 @@ pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<LoadedCon
     budgets::derive(&mut values, environment.memory, &mut notes)?;
     let mut config = Config::from_values(&values)?;
     config.given = SETTINGS.iter().map(|setting| setting.key).filter(|key| values.given(key).is_some()).collect();
+    config.unread_properties = sources.unread_properties;
     config.listeners = listeners::resolve(&values, environment)?;
     console::require_chosen_port(&mut config.console.bind, &values);
     cluster::resolve_tunnel(&mut config, &values, environment)?;

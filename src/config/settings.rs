@@ -39,6 +39,8 @@ settings! {
         acls: Vec<DeclaredAcl>,
         /// The keys that were set explicitly, even if to their default value.
         given: SortedSet<&'static str>,
+        /// A `server.properties` that is mounted into the image, and that `--config` does not name.
+        unread_properties: Option<PathBuf>,
         build: super::BuildFacts,
     }
 

@@ -111,6 +111,7 @@ pub(super) struct SourceEntries {
     pub(super) on_single_node: Option<Result<String, ConfigError>>,
     /// Invalid entries with their errors. Each fails startup unless a later entry overrides it.
     pub(super) invalid: Vec<(Entry, ConfigError)>,
+    pub(super) unread_properties: Option<PathBuf>,
 }
 
 /// Reads every source.
@@ -131,7 +132,7 @@ pub(super) fn collect(flags: &Flags, environment: &Environment) -> Result<Source
         sources = above(files, &kafka_vars, flags, environment, Some(&security))?;
     }
     if may_miss_file {
-        sources.notes.extend(kafka_file::unread(Path::new("/")));
+        sources.unread_properties = kafka_file::unread(Path::new("/"));
     }
     if is_in_image {
         sources.notes.extend(kafka_file::init_scripts(Path::new("/")));

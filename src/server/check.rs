@@ -12,6 +12,7 @@ use super::{StartError, declared, declared_access, kafka_volume};
 
 /// Fails with the message that a startup would give.
 pub fn check(config: &Config) -> Result<(), StartError> {
+    refuse_unread_properties(config)?;
     data_dir(config)?;
     let listeners = || config.listeners.iter();
     let console = config.console.tls.as_ref().filter(|_| config.console.bind != ConsoleBind::Off);
@@ -26,6 +27,15 @@ pub fn check(config: &Config) -> Result<(), StartError> {
     declared::check_as_new(config)?;
     declared_access::check(config)?;
     config.cluster.is_enabled.then(|| BackEnds::of(&config.cluster)).transpose().map(drop).map_err(StartError)
+}
+
+/// The file may ask for SASL, ACLs or a longer retention. Only a broker refuses it, since commands need none of those.
+pub(super) fn refuse_unread_properties(config: &Config) -> Result<(), StartError> {
+    let Some(path) = config.unread_properties.as_ref().map(|path| path.display()) else { return Ok(()) };
+    Err(StartError(format!(
+        "{path} is not read, so its retention, listeners and security would not apply: give the container the command \
+         `serve --config {path}`, or do not mount the file"
+    )))
 }
 
 /// Refuses a directory that holds something else than this broker's data.

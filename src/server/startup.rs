@@ -96,7 +96,7 @@ pub(super) async fn open(
     progress: &Progress,
 ) -> Result<Option<Running>, StartError> {
     let Dependencies { clock, wrap_disk, wrap_store, on_broken, traces, back_ends } = dependencies;
-    let config = Arc::new(config);
+    check::refuse_unread_properties(&config)?;
 
     // 1. Bind.
     let sockets = BoundSockets::bind(&config)?;

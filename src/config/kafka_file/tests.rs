@@ -107,10 +107,10 @@ fn a_file_that_was_mounted_for_another_image_is_named() {
         let root = tempfile::tempdir().unwrap();
         let path = root.path().join(dir).join(FILE);
         std::fs::create_dir_all(root.path().join(dir)).unwrap();
-        assert!(unread(root.path()).is_empty());
+        assert_eq!(unread(root.path()), None);
         #[expect(clippy::disallowed_methods, reason = "the file a user would have mounted")]
         std::fs::write(&path, "log.retention.hours=1").unwrap();
-        assert!(unread(root.path()).concat().contains(&format!("--config {}", path.display())), "{dir}");
+        assert_eq!(unread(root.path()), Some(path));
     }
 }
 
