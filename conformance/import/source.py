@@ -31,9 +31,9 @@ def kafka(name, setup="plain", **client):
 def serving(directory):
     """A broker on the directory that an import has filled, or three that have adopted it."""
     if os.environ["BROKERS"] == "1":
-        servers = launch.Broker([PROGRAM], directory, WORK / f"{directory.name}.log")
+        servers = launch.Broker([PROGRAM], directory, WORK / f"{directory.name}.log", ["acl.enabled=false"])
     else:
-        servers = Cluster(PROGRAM, directory)
+        servers = Cluster(PROGRAM, directory, ["acl.enabled=false"])
         adopt = [PROGRAM, "cluster", "adopt", directory, "--data-dir", f"{directory}-adopting"]
         subprocess.run(adopt, env=servers.members[0].environment, check=True, timeout=WAIT_S)
     broker = Client(servers, {"log_level": 0})

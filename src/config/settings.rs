@@ -150,12 +150,12 @@ settings! {
         }
     }
 
-    users = "", Parsed(Syntax::Users), "users whose passwords are set at every startup";
+    users = "", Parsed(Syntax::Users), "users whose passwords are set at every startup; a user who is removed from here is deleted";
     users_file, FILE,
         "users to declare besides those in the setting users: a file of NAME:PASSWORD lines, or a directory with one file per user";
-    acls = "", Parsed(Syntax::Acls), "ACLs that are added at every startup";
+    acls = "", Parsed(Syntax::Acls), "ACLs that are added at every startup; an ACL that is removed from here is deleted";
     remove_undeclared: bool = false, Switch,
-        "at every startup, delete the users and ACLs that the settings do not declare";
+        "at every startup, also delete the undeclared users and ACLs that commands have created";
     durability: Durability = "strict", Choice(Durability::WORDS),
         "when a write is acknowledged; strict: after fsync; relaxed: before fsync";
     marker_sync: MarkerSync = "answer", Choice(MarkerSync::WORDS), "no effect; accepted for compatibility";

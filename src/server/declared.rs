@@ -47,6 +47,10 @@ pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), Star
     if let Some(warning) = broker.leadership().and_then(Leadership::outdated_format) {
         tracing::warn!("{warning}");
     }
+    // This comes first, because settings that were lost as a whole would also withdraw the declared ACLs.
+    if member.is_none() {
+        declared_access::refuse_unenforced(broker, config)?;
+    }
     declare_topics(broker, &config.create_topics).await.or_else(|error| skip("create_topics", error))?;
     declared_access::declare(broker, config).await.or_else(|error| skip("all declared users and ACLs", error))?;
     broker.limit_state(config.memory.state_bytes).await.map_err(failed)
@@ -67,7 +71,10 @@ async fn declare_topics(broker: &Broker, topics: &[DeclaredTopic]) -> Result<(),
         log_difference(difference);
     }
     apply(broker, &declared, false).await?;
-    broker.store_declarations(topics).await;
+    // A full disk must not stop a startup.
+    if let Err(why) = broker.store_declarations(topics).await {
+        tracing::warn!(?why, "create_topics is not stored, so the next startup applies its changes again");
+    }
     Ok(())
 }
 

@@ -7,6 +7,7 @@ use oncelog_engine::access::{AclFilter, CredentialChange, Permission, ScramMecha
 use oncelog_engine::{Refusal, SortedSet};
 use oncelog_runtime::audit::Author;
 use oncelog_runtime::broker::Broker;
+use oncelog_runtime::policy::withdrawn;
 
 use super::StartError;
 
@@ -55,11 +56,24 @@ fn unusable_acl(acl: &DeclaredAcl, why: &str) -> StartError {
     StartError(format!("acls declares `{acl}`, which cannot be stored: {why}"))
 }
 
+/// A lost setting must not open the broker to everybody.
+pub(super) fn refuse_unenforced(broker: &Broker, config: &Config) -> Result<(), StartError> {
+    let count = broker.access().acl_count();
+    if count == 0 || config.acl.enabled || config.given.contains("acl.enabled") || config.cluster.relax_acls {
+        return Ok(());
+    }
+    Err(StartError(format!(
+        "ACLs are stored ({count}) and would not be enforced, so clients could do everything: set acl.enabled = true, \
+         or acl.enabled = false if you mean that"
+    )))
+}
+
 /// Stores the differences from the declaration, or as many as it can. An unchanged declaration writes nothing.
 pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), StartError> {
-    let removed = undeclared(broker, config).await;
+    let removed = withdraw(broker, config).await;
     let users = declare_users(broker, config).await;
     let acls = declare_acls(broker, config).await;
+    warn_of_undeclared(broker, config);
     removed.and(users).and(acls)
 }
 
@@ -101,32 +115,31 @@ async fn declare_acls(broker: &Broker, config: &Config) -> Result<(), StartError
     Ok(())
 }
 
-/// Deletes undeclared users and ACLs, or warns that they stay.
-async fn undeclared(broker: &Broker, config: &Config) -> Result<(), StartError> {
+/// Whoever keeps users and ACLs in the settings may take that list for the whole.
+fn warn_of_undeclared(broker: &Broker, config: &Config) {
     let access = broker.access();
     let names: SortedSet<_> = config.users.iter().map(|user| user.name.as_str()).collect();
     let rules: SortedSet<_> = config.acls.iter().map(|acl| &acl.0).collect();
     let users: Vec<_> = access.users().filter(|user| !names.contains(user)).collect();
     let acls: Vec<_> = access.acls().filter(|acl| !rules.contains(acl)).collect();
-    if !config.remove_undeclared {
-        if !names.is_empty() && !users.is_empty() {
-            let first: Vec<_> = users.iter().take(NAMED).collect();
-            tracing::warn!(
-                count = users.len(),
-                ?first,
-                "users that are not declared stay, unless remove_undeclared is set"
-            );
-        }
-        if !rules.is_empty() && !acls.is_empty() {
-            let first: Vec<_> = acls.iter().take(NAMED).map(|acl| DeclaredAcl((*acl).clone()).to_string()).collect();
-            tracing::warn!(
-                count = acls.len(),
-                ?first,
-                "ACLs that are not declared stay, unless remove_undeclared is set"
-            );
-        }
-        return Ok(());
+    if !names.is_empty() && !users.is_empty() {
+        let first: Vec<_> = users.iter().take(NAMED).collect();
+        tracing::warn!(
+            count = users.len(),
+            ?first,
+            "users that are not declared stay, unless remove_undeclared is set"
+        );
     }
+    if !rules.is_empty() && !acls.is_empty() {
+        let first: Vec<_> = acls.iter().take(NAMED).map(|acl| DeclaredAcl((*acl).clone()).to_string()).collect();
+        tracing::warn!(count = acls.len(), ?first, "ACLs that are not declared stay, unless remove_undeclared is set");
+    }
+}
+
+/// Deletes the users and ACLs that the settings no longer declare, and stores which they declare now.
+async fn withdraw(broker: &Broker, config: &Config) -> Result<(), StartError> {
+    let access = broker.access();
+    let (users, acls) = withdrawn(&access, config);
     if !acls.is_empty() {
         broker
             .delete_acls(&Author::settings(), acls.into_iter().map(AclFilter::exactly).collect())
@@ -138,7 +151,8 @@ async fn undeclared(broker: &Broker, config: &Config) -> Result<(), StartError> 
         let deletion = |(mechanism, _)| CredentialChange { user: user.to_owned(), mechanism, credential: None };
         deletions.extend(access.credentials(user).map(deletion));
     }
-    alter(broker, deletions).await
+    alter(broker, deletions).await?;
+    broker.store_declared_access(config).await.map_err(unstored)
 }
 
 async fn alter(broker: &Broker, changes: Vec<CredentialChange>) -> Result<(), StartError> {

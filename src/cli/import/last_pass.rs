@@ -196,7 +196,7 @@ fn report(copier: &Copier<'_>, state: &State, config: &Config) -> Result<String,
     }
     report += &format!("the copy gets a cluster id of its own; the source's is {}\n", copier.target.source_id);
     if !stored.acls.is_empty() && !config.acl.enabled {
-        report += "the ACLs are enforced only with acl.enabled = true\n";
+        report += "start the broker with acl.enabled = true, which enforces the ACLs\n";
     }
     Ok(report)
 }

@@ -5,6 +5,7 @@
 
 mod acl;
 mod credential;
+mod declared;
 mod host;
 mod kinds;
 mod permissions;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 
 pub use acl::{Acl, AclFilter, PatternFilter};
 pub use credential::{CredentialChange, MAX_ITERATIONS, MIN_ITERATIONS, SaltSecret, ScramCredential};
+pub use declared::DeclaredAccess;
 pub use kinds::{Operation, PatternType, Permission, ResourceType, ScramMechanism};
 pub use permissions::{Permissions, Policy};
 pub use principal::Principal;
@@ -56,6 +58,7 @@ pub struct Access {
     /// Every user in here has at least one credential.
     users: SharedMap<Arc<str>, Arc<[(ScramMechanism, ScramCredential)]>>,
     secret: Option<SaltSecret>,
+    pub declared: DeclaredAccess,
     pub quotas: Quotas,
     pub subscriptions: Subscriptions,
 }
@@ -94,9 +97,9 @@ impl Access {
         self.acls.len()
     }
 
-    /// Estimates the memory of ACLs, credentials and quotas.
+    /// Estimates the memory of ACLs, credentials, their declaration and quotas.
     pub fn bytes(&self) -> usize {
-        self.bytes.saturating_add(self.quotas.bytes())
+        self.bytes.saturating_add(self.declared.as_bytes().len()).saturating_add(self.quotas.bytes())
     }
 
     pub fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<&ScramCredential> {

@@ -248,3 +248,13 @@ fn the_index_agrees_with_a_scan_of_all_acls() {
     }
     assert!(outcomes.iter().all(|count| *count > 1_000), "{outcomes:?}");
 }
+
+#[test]
+fn the_stored_digests_of_a_declaration_never_change() {
+    let rule = acl("deny a Read topic t");
+    let declared = super::DeclaredAccess::of(["a"], [&rule]);
+    let stored: String = declared.as_bytes().iter().map(|byte| format!("{byte:02x}")).collect();
+    assert_eq!(stored, "357e5ae88be2f1992d7796076357df725ce0c36729575ed8f79033158ff52da7");
+    assert_eq!([declared.has_user("a"), declared.has_user("b")], [true, false]);
+    assert_eq!([declared.has_acl(&rule), declared.has_acl(&acl("allow a Read topic t"))], [true, false]);
+}

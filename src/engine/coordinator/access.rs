@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::CoordinatorState;
 use super::memory::{STATE_IS_FULL, StateKind};
 use super::rows::{RowKey, RowValue};
-use crate::access::{Access, AccessError, Acl, AclFilter, CredentialChange, SaltSecret};
+use crate::access::{Access, AccessError, Acl, AclFilter, CredentialChange, DeclaredAccess, SaltSecret};
 use crate::{Refusal, SortedSet};
 
 /// Comparisons that one DeleteAcls may take beyond one for each ACL.
@@ -82,6 +82,11 @@ impl CoordinatorState {
             self.access_mut().set_credential(user, *mechanism, credential.clone());
         }
         Ok(())
+    }
+
+    pub fn store_declared_access(&mut self, declared: &DeclaredAccess) {
+        self.rows.put(RowKey::DeclaredAccess, Some(RowValue::DeclaredAccess(declared.clone())));
+        self.access_mut().declared = declared.clone();
     }
 
     fn check_credential(&self, change: &CredentialChange) -> Result<(), AccessError> {

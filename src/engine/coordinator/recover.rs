@@ -8,7 +8,7 @@ use super::history::HistoryRow;
 use super::offsets::{OffsetKey, StoredOffset};
 use super::rows::{IdCounters, PartitionRow, RowKey};
 use super::unfinished::Numbered;
-use crate::access::{Access, Acl, SaltSecret, ScramCredential, ScramMechanism};
+use crate::access::{Access, Acl, DeclaredAccess, SaltSecret, ScramCredential, ScramMechanism};
 use crate::catalog::{Catalog, Topic};
 use crate::client_metrics::Subscription;
 use crate::group::consumer::MemberRow;
@@ -44,6 +44,7 @@ pub struct LoadedRows {
     pub credentials: Vec<(String, ScramMechanism, ScramCredential)>,
     /// The secret that was stored with the first credential.
     pub salt_secret: Option<SaltSecret>,
+    pub declared_access: Option<DeclaredAccess>,
     pub quotas: Vec<(Entity, Rates)>,
     pub subscriptions: Vec<(String, Arc<Subscription>)>,
 }
@@ -53,6 +54,7 @@ impl LoadedRows {
     pub fn take_access(&mut self) -> Access {
         let mut access = Access::of(self.acls.drain(..), self.credentials.drain(..));
         access.set_secret(self.salt_secret.take());
+        access.declared = self.declared_access.take().unwrap_or_default();
         self.quotas.drain(..).for_each(|(entity, rates)| access.quotas.set(entity, rates));
         self.subscriptions.drain(..).for_each(|(name, subscription)| access.subscriptions.set(name, subscription));
         access

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::clients::LastClient;
 use super::history::HistoryRow;
 use super::offsets::StoredOffset;
-use crate::access::{Acl, SaltSecret, ScramCredential, ScramMechanism};
+use crate::access::{Acl, DeclaredAccess, SaltSecret, ScramCredential, ScramMechanism};
 use crate::catalog::TopicSettings;
 use crate::client_metrics::Subscription;
 use crate::group::GroupOverrides;
@@ -77,6 +77,7 @@ pub enum RowKey {
     Acl(Arc<Acl>),
     Credential(String, ScramMechanism),
     SaltSecret,
+    DeclaredAccess,
     Quota(Entity),
     /// A subscription to client metrics, by name.
     Subscription(String),
@@ -110,6 +111,7 @@ pub enum RowValue {
     Credential(ScramCredential),
     /// The secret of the salts of unknown users.
     SaltSecret(SaltSecret),
+    DeclaredAccess(DeclaredAccess),
     Quota(Rates),
     Subscription(Arc<Subscription>),
 }

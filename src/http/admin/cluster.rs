@@ -139,7 +139,9 @@ async fn upgrade(call: Call) -> RouteResult {
     let format = audit(&requester, "upgrade", leadership.upgrade())?;
     let ops = call.ops()?;
     // The next leader can then tell that a declaration has changed.
-    ops.broker.store_declarations(&ops.config.create_topics).await;
+    let unstored = |why| ApiError::unavailable(format!("the declarations are not stored ({why}): repeat the upgrade"));
+    ops.broker.store_declarations(&ops.config.create_topics).await.map_err(unstored)?;
+    ops.broker.store_declared_access(&ops.config).await.map_err(unstored)?;
     let is_confirmed = ops.broker.confirm_lead().await;
     if is_confirmed { ok(&Upgrade { previous_format, format }) } else { Err(ApiError::unavailable(SHUTTING_DOWN)) }
 }

@@ -204,7 +204,7 @@ impl Ops {
         let declared = planned(&self.broker, &self.config.create_topics);
         let declared = declared.map_err(|error| OpsError::Conflict(format!("nothing is reset: {error}")))?;
         let emptied = self.broker.reset(declared).await.map_err(unavailable)?;
-        self.broker.store_declarations(&self.config.create_topics).await;
+        self.broker.store_declarations(&self.config.create_topics).await.map_err(unavailable)?;
         let took = clock.exact().saturating_sub(began);
         self.broker.metrics().fault(FaultKind::Reset);
         Ok(ResetReport {

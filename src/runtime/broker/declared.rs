@@ -1,11 +1,14 @@
-//! The topics that the configuration declares, which startup creates and a reset creates again.
+//! The topics, users and ACLs that the configuration declares. Startup creates them, and a reset creates the topics again.
 
-use oncelog_config::DeclaredTopic;
+use oncelog_config::{Config, DeclaredTopic};
+use oncelog_engine::Refusal;
 use oncelog_engine::catalog::{Catalog, CatalogError, CreateTopic, Declarations, TopicPlan};
 
+use crate::audit::Author;
 use crate::broker::Broker;
 use crate::cluster::Leadership;
-use crate::messages::Command;
+use crate::messages::{AccessChange, Command};
+use crate::policy::declared_access;
 
 pub fn topic_spec(topic: &DeclaredTopic) -> CreateTopic {
     let configs = topic.configs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect();
@@ -36,13 +39,21 @@ impl Broker {
         }
     }
 
-    /// Stores declarations that have been applied. A full disk must not stop a startup, so a failure is only logged.
-    pub async fn store_declarations(&self, topics: &[DeclaredTopic]) {
+    /// Stores declarations that have been applied.
+    pub async fn store_declarations(&self, topics: &[DeclaredTopic]) -> Result<(), Refusal> {
         if topics.is_empty() || self.declarations() == Declarations::NotStored {
-            return;
+            return Ok(());
         }
-        if let Err(why) = self.request(Command::StoreDeclarations(topics.iter().map(topic_spec).collect())).await {
-            tracing::warn!(?why, "create_topics is not stored, so the next startup applies its changes again");
+        self.request(Command::StoreDeclarations(topics.iter().map(topic_spec).collect())).await.map(drop)
+    }
+
+    /// Call this after the [withdrawn](crate::policy::withdrawn) entries are deleted and before new ones are created. No crash can then leave an
+    /// entry that a declaration has created and that is not known as declared.
+    pub async fn store_declared_access(&self, config: &Config) -> Result<(), Refusal> {
+        let declared = declared_access(config);
+        if declared == self.access().declared || self.declarations() == Declarations::NotStored {
+            return Ok(());
         }
+        self.change_access(&Author::settings(), AccessChange::StoreDeclared(declared)).await.map(drop)
     }
 }

@@ -6,6 +6,7 @@ use oncelog_engine::SortedSet;
 use oncelog_engine::access::{Access, Acl};
 
 use super::{Contact, Description, Eligibility, KnownMembers, Standing, Strictness};
+use crate::policy::withdrawn;
 
 /// Why a follower is not ready.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,12 +34,16 @@ fn declarations(config: &Config, access: &Access) -> Option<Ineligible> {
     let acls: SortedSet<&Acl> = config.acls.iter().map(|acl| &acl.0).collect();
     let new_users = users.iter().filter(|user| access.credentials(user).next().is_none()).count();
     let new_acls = acls.iter().filter(|acl| !access.contains(acl)).count();
+    if new_users == 0 && new_acls == 0 {
+        return None;
+    }
+    let (old_users, old_acls) = withdrawn(access, config);
     let kinds = [
-        ("users", users.len(), new_users, access.user_count(), config.sasl.max_users, "sasl.max_users"),
-        ("ACLs", acls.len(), new_acls, access.acl_count(), config.acl.max_acls, "acl.max_acls"),
+        ("users", new_users, access.user_count() - old_users.len(), config.sasl.max_users, "sasl.max_users"),
+        ("ACLs", new_acls, access.acl_count() - old_acls.len(), config.acl.max_acls, "acl.max_acls"),
     ];
-    kinds.into_iter().find_map(|(kind, declared, new, stored, most, key)| {
-        let total = if config.remove_undeclared { declared } else { stored + new };
+    kinds.into_iter().find_map(|(kind, new, kept, most, key)| {
+        let total = kept + new;
         let why = || {
             format!(
                 "this broker could not store its declared {kind} at a failover, because there would be {total}, and \

@@ -1,6 +1,6 @@
 //! The changes of ACLs, credentials, quotas and subscriptions that the coordinator stores.
 
-use oncelog_engine::access::{AccessError, Acl, CredentialChange, SaltSecret};
+use oncelog_engine::access::{AccessError, Acl, CredentialChange, DeclaredAccess, SaltSecret};
 use oncelog_engine::quota::QuotaChange;
 
 #[derive(Debug, Clone)]
@@ -9,6 +9,8 @@ pub enum AccessChange {
     DeleteAcls(Vec<Acl>),
     /// AlterUserScramCredentials, with the secret to store if there is none yet.
     AlterCredentials(Vec<CredentialChange>, SaltSecret),
+    /// A cluster in an earlier format must not get it.
+    StoreDeclared(DeclaredAccess),
     AlterQuotas {
         changes: Vec<QuotaChange>,
         validate_only: bool,

@@ -1,8 +1,9 @@
-//! The table of what `create_topics` has last declared for each topic. It is created by the commit that first needs it,
-//! also in a replica, so that a cluster in an earlier format keeps a `meta.db` of that format.
+//! The tables of what the settings have last declared: the configs of each topic, and the users and ACLs. They are
+//! created by the commit that first needs one, also in a replica, so that a cluster in an earlier format keeps a `meta.db` of that format.
 
 use rusqlite::Connection;
 
+use oncelog_engine::access::DeclaredAccess;
 use oncelog_engine::catalog::TopicSettings;
 use oncelog_engine::{SortedMap, TopicId};
 
@@ -12,13 +13,16 @@ use super::{schema, sql_error};
 use crate::StoreError;
 
 const NAME: &str = "declaration";
-const TABLE: &str = "CREATE TABLE declaration (topic BLOB PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID";
+const ACCESS: &str = "declared_access";
+const TABLES: &str = "
+    CREATE TABLE IF NOT EXISTS declaration (topic BLOB PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID;
+    CREATE TABLE declared_access (one INTEGER PRIMARY KEY CHECK (one = 1), digests BLOB NOT NULL);";
 
-pub(super) fn create_table(db: &Connection, checksum: &mut Checksum) -> rusqlite::Result<()> {
-    if db.table_exists(None, NAME)? {
+pub(super) fn create_tables(db: &Connection, checksum: &mut Checksum) -> rusqlite::Result<()> {
+    if db.table_exists(None, ACCESS)? {
         return Ok(());
     }
-    checksum.change_tables(db, &[SCHEMA], || db.execute_batch(TABLE))?;
+    checksum.change_tables(db, &[SCHEMA], || db.execute_batch(TABLES))?;
     schema::migrate(db)
 }
 
@@ -32,5 +36,13 @@ impl Tables<'_> {
             Ok(TopicSettings::decode(row.get_ref(1)?.as_blob()?).ok().map(|configs| (topic, configs)))
         })?;
         Ok(rows.into_iter().collect())
+    }
+
+    pub(super) fn load_declared_access(&self) -> Result<Option<DeclaredAccess>, StoreError> {
+        if !self.db.table_exists(None, ACCESS).map_err(|error| sql_error(ACCESS, &error))? {
+            return Ok(None);
+        }
+        let decode = |row: &rusqlite::Row<'_>| Ok(DeclaredAccess::decode(row.get_ref(0)?.as_blob()?));
+        Ok(self.rows(ACCESS, "SELECT digests FROM declared_access", decode)?.pop())
     }
 }

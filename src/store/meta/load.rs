@@ -127,7 +127,12 @@ impl Tables<'_> {
     }
 
     pub(super) fn load_rules(&self) -> Result<LoadedRows, StoreError> {
-        Ok(LoadedRows { quotas: self.load_quotas()?, subscriptions: self.load_subscriptions()?, ..self.load_access()? })
+        Ok(LoadedRows {
+            quotas: self.load_quotas()?,
+            subscriptions: self.load_subscriptions()?,
+            declared_access: self.load_declared_access()?,
+            ..self.load_access()?
+        })
     }
 
     pub(super) fn rows<T>(

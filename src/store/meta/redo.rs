@@ -62,6 +62,8 @@ pub(super) enum Statement {
     RaiseEpoch,
     PutDeclaration,
     DropDeclaration,
+    PutDeclaredAccess,
+    DropDeclaredAccess,
 }
 
 /// A table, and the query that finds the rows which a statement changes, given the statement's first parameters.
@@ -84,6 +86,7 @@ const CREDENTIAL: Changed = ("credential", "SELECT * FROM credential WHERE user 
 const SALT_SECRET: Changed = ("salt_secret", "SELECT * FROM salt_secret");
 const SUBSCRIPTION: Changed = ("client_metrics", "SELECT * FROM client_metrics WHERE name = ?1");
 const DECLARATION: Changed = ("declaration", "SELECT * FROM declaration WHERE topic = ?1");
+const DECLARED_ACCESS: Changed = ("declared_access", "SELECT * FROM declared_access");
 const START: Changed = ("start", "SELECT * FROM start");
 const BOOT: Changed = ("boot", "SELECT * FROM boot");
 const QUOTA: Changed =
@@ -112,7 +115,7 @@ enum Leaves {
     Queried,
 }
 
-const SQL: [(Changed, Leaves, &str); 40] = [
+const SQL: [(Changed, Leaves, &str); 42] = [
     (MARK, OnlyRow, "UPDATE mark SET producer_ids_end = ?1, next_part = ?2"),
     (PENDING_OF_TXN, Nothing, "DELETE FROM pending WHERE txn = ?1"),
     (TOPIC, Row, "INSERT OR REPLACE INTO topic VALUES (?1, ?2)"),
@@ -153,6 +156,8 @@ const SQL: [(Changed, Leaves, &str); 40] = [
     (BOOT, Queried, "UPDATE boot SET incarnation = ?1"),
     (DECLARATION, Row, "INSERT OR REPLACE INTO declaration VALUES (?1, ?2)"),
     (DECLARATION, Nothing, "DELETE FROM declaration WHERE topic = ?1"),
+    (DECLARED_ACCESS, Queried, "INSERT OR REPLACE INTO declared_access VALUES (1, ?1)"),
+    (DECLARED_ACCESS, Queried, "DELETE FROM declared_access"),
 ];
 
 pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
@@ -359,7 +364,7 @@ pub(super) fn execute(
     while let Some(number) = next {
         let ((table, query), leaves, sql) = SQL.get(usize::from(number)).ok_or(Error::InvalidQuery)?;
         if number >= Statement::PutDeclaration as u8 {
-            declarations::create_table(db, checksum)?;
+            declarations::create_tables(db, checksum)?;
         }
         let mut statement = db.prepare_cached(sql)?;
         let key_columns = key_columns(table);
@@ -479,6 +484,9 @@ fn put(out: &mut Writer, key: &RowKey, value: &RowValue) -> Result<(), Error> {
         }
         (RowKey::Quota(entity), RowValue::Quota(rates)) => quotas::encode(out, entity, Some(rates)),
         (RowKey::Subscription(name), RowValue::Subscription(row)) => subscriptions::encode(out, name, Some(row)),
+        (RowKey::DeclaredAccess, RowValue::DeclaredAccess(declared)) => {
+            add(out, Statement::PutDeclaredAccess, &[Blob(declared.as_bytes())]);
+        }
         (RowKey::SaltSecret, RowValue::SaltSecret(secret)) => add(out, Statement::PutSaltSecret, &[Blob(&secret.0)]),
         (key, _) => return Err(Error::InvalidParameterName(format!("{key:?} with another kind of row"))),
     }
@@ -519,6 +527,7 @@ fn remove(out: &mut Writer, key: &RowKey) {
         }
         RowKey::Acl(acl) => access::encode_acl(out, Statement::DropAcl, acl),
         RowKey::Credential(user, mechanism) => access::encode_credential(out, user, *mechanism, None),
+        RowKey::DeclaredAccess => add(out, Statement::DropDeclaredAccess, &[]),
         RowKey::SaltSecret => add(out, Statement::DropSaltSecret, &[]),
         RowKey::Quota(entity) => quotas::encode(out, entity, None),
         RowKey::Subscription(name) => subscriptions::encode(out, name, None),

@@ -201,6 +201,7 @@ fn rows_of(loaded: LoadedRows) -> SortedMap<RowKey, RowValue> {
     rows.extend(loaded.quotas.into_iter().map(|(entity, rates)| (RowKey::Quota(entity), RowValue::Quota(rates))));
     let subscriptions = loaded.subscriptions.into_iter();
     rows.extend(subscriptions.map(|(name, row)| (RowKey::Subscription(name), RowValue::Subscription(row))));
+    rows.extend(loaded.declared_access.map(|declared| (RowKey::DeclaredAccess, RowValue::DeclaredAccess(declared))));
     rows.extend(loaded.salt_secret.map(|secret| (RowKey::SaltSecret, RowValue::SaltSecret(secret))));
     rows
 }
@@ -623,13 +624,17 @@ fn client_rows() -> Vec<(RowKey, RowValue)> {
     ]
 }
 
-/// An ACL, a credential and the secret.
-fn access_rows() -> [(RowKey, RowValue); 3] {
+/// An ACL, a credential, the secret and a declaration.
+fn access_rows() -> [(RowKey, RowValue); 4] {
     let mechanism = ScramMechanism::Sha512;
     [
         (RowKey::Acl(Arc::new(acl("deny a\0ü TwoPhaseCommit transactional-id 007+ ::1"))), RowValue::Acl),
         (RowKey::Credential("1e3".into(), mechanism), RowValue::Credential(credential(mechanism, 16_384))),
         (RowKey::SaltSecret, RowValue::SaltSecret(SaltSecret([7; 32]))),
+        (
+            RowKey::DeclaredAccess,
+            RowValue::DeclaredAccess(oncelog_engine::access::DeclaredAccess::of(["1e3", "b"], [])),
+        ),
     ]
 }
 
@@ -665,7 +670,7 @@ fn access_tables_that_hit_a_full_disk_are_created_by_a_later_commit() {
     assert_eq!(rows_of(meta.load().unwrap()).len(), 1);
     meta.db.pragma_update(None, "max_page_count", 1_000).unwrap();
     meta.commit(&put(access_rows())).unwrap();
-    assert_eq!(rows_of(meta.load().unwrap()).len(), 4);
+    assert_eq!(rows_of(meta.load().unwrap()).len(), 5);
     assert_eq!(meta.db.query_row("PRAGMA user_version", [], |row| row.get(0)), Ok(4));
 }
 
@@ -677,6 +682,7 @@ fn an_unreadable_acl_or_credential_is_never_skipped() {
         "UPDATE credential SET iterations = 0",
         "UPDATE credential SET stored_key = x''",
         "UPDATE salt_secret SET secret = x'00'",
+        "UPDATE declared_access SET digests = x'00'",
     ] {
         let root = tempfile::tempdir().unwrap();
         let (mut meta, _, _) = open(root.path()).unwrap();

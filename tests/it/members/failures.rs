@@ -45,6 +45,7 @@ fn acls(text: &str) -> Vec<DeclaredAcl> {
 }
 
 fn full(config: &mut Config) {
+    config.given.insert("acl.enabled");
     (config.users, config.sasl.max_users) = (users(&["alice", "bob"]), 2);
     (config.acls, config.acl.max_acls) = (acls("allow alice Read topic a"), 2);
 }
@@ -52,8 +53,12 @@ fn full(config: &mut Config) {
 #[test]
 fn a_follower_that_could_not_store_its_declarations_is_not_ready_and_leads_only_as_the_last() {
     let rows: [(Change, &str, usize); 3] = [
-        (|it| it.acls = acls("allow User:* Read topic b; deny bob Read topic b"), "acl.max_acls", 1),
-        (|it| (it.users, it.acls) = (users(&["carol"]), acls("deny bob Read topic b")), "sasl.max_users", 1),
+        (|it| it.acls.extend(acls("allow User:* Read topic b; deny bob Read topic b")), "acl.max_acls", 1),
+        (
+            |it| (it.users, it.acls) = (users(&["alice", "bob", "carol"]), acls("deny bob Read topic b")),
+            "sasl.max_users",
+            1,
+        ),
         (|it| (it.users, it.remove_undeclared) = (users(&["alice", "c", "d"]), true), "sasl.max_users", 0),
     ];
     for (change, limit, denials) in rows {
@@ -72,14 +77,25 @@ fn a_follower_that_could_not_store_its_declarations_is_not_ready_and_leads_only_
 #[test]
 fn declarations_that_fit_keep_a_follower_ready() {
     let leader = leader(full);
-    let changes: [Change; 2] = [
-        |config| config.sasl.max_users = 1,
-        |config| (config.users, config.remove_undeclared) = (users(&["carol", "dan"]), true),
-    ];
+    let changes: [Change; 2] = [|config| config.sasl.max_users = 1, |config| config.users = users(&["carol", "dan"])];
     for (node_id, change) in (2..).zip(changes) {
         let follower = follower_on(&leader, node_id, leader.back_ends.connect(), change);
         eventually("a warm follower", || (metric(follower.admin, "oncelog_cluster_warm") == 1.0).then_some(()));
     }
+}
+
+#[test]
+fn a_new_leader_deletes_the_users_and_acls_that_it_no_longer_declares() {
+    let mut leader = leader(full);
+    let follower = follower_on(&leader, 2, leader.back_ends.connect(), |config| {
+        config.users = users(&["alice"]);
+        config.acls = Vec::new();
+    });
+    leader.stop();
+    let running = follower.runtime.block_on(follower.started).unwrap().unwrap();
+    let access = running.broker.access();
+    assert_eq!((Vec::from_iter(access.users()), access.acl_count()), (vec!["alice"], 0));
+    follower.runtime.block_on(running.stop()).unwrap();
 }
 
 fn join(group: &str, member: &Member, bytes: usize) -> JoinGroupRequest {

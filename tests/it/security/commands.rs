@@ -182,11 +182,21 @@ fn each_start_follows_the_declaration() {
     site.restart(&[SECURED, alice, rule]);
     site.ok(&["topic create b", ALICE]);
 
+    site.ok(&["user set carol --new-password-file token", ADMIN]);
+    site.ok(&["acl add allow carol Read topic a", ADMIN]);
     let changes = site.0.log().matches("oncelog::audit").count();
-    site.restart(&[SECURED]);
+    site.restart(&[SECURED, alice, rule]);
     assert_eq!(site.0.log().matches("oncelog::audit").count(), changes);
-    site.ok(&["topic create c", ALICE]);
+
+    site.restart(&[SECURED]);
+    site.fails(&["topic", ALICE], "SASL_AUTHENTICATION_FAILED");
+    assert_eq!(site.ok(&["acl", ADMIN]), "allow User:carol Read topic a\n");
     assert!(site.0.log().contains("users that are not declared stay"));
+
+    // A name that was once declared belongs to the command that creates it again.
+    site.ok(&["user set alice --new-password-file alice", ADMIN]);
+    site.restart(&[SECURED]);
+    site.ok(&["topic", ALICE]);
 
     site.restart(&[SECURED, "remove_undeclared = true", "acls = 'deny bob All cluster'"]);
     site.fails(&["topic", ALICE], "SASL_AUTHENTICATION_FAILED");
@@ -194,6 +204,29 @@ fn each_start_follows_the_declaration() {
 
     site.0.kill();
     site.fails(&["serve --set users=bob:hunter4 --set sasl.max_users=1 --set log.level=off"], "\"bob\" cannot be set");
+}
+
+#[test]
+fn a_node_that_has_lost_its_settings_keeps_its_acls_and_does_not_start() {
+    let mut site = Site::start(&[SECURED, "acls = 'deny bob All cluster'"]);
+    site.0.kill();
+    configure(site.0.dir(), site.0.address().port(), &[]);
+    for _ in 0..2 {
+        site.fails(&["serve --set log.level=off"], "set acl.enabled = true");
+    }
+    configure(site.0.dir(), site.0.address().port(), &["acl.enabled = false"]);
+    site.0.start_again();
+}
+
+#[test]
+fn commands_use_the_token_in_the_data_directory() {
+    let site = Site::start(&[SECURED, "faults.enabled = true"]);
+    for command in ["healthcheck", "txn", "log-level", "fault reset", "backup copy"] {
+        site.ok(&[command]);
+    }
+    assert!(!site.0.dir().join("copy/admin.token").exists());
+    site.fails(&["txn --data-dir elsewhere"], "give --token-file");
+    site.fails(&[&format!("txn --admin {}", site.0.admin())], "give --token-file");
 }
 
 #[test]

@@ -251,7 +251,10 @@ fn a_start_without_security_neither_shows_nor_loses_what_is_stored_s_868() {
     assert_eq!(alter(&mut broker.connect(), vec![password("a", Sha256, "pw")], &[]), [0]);
     let mut restart = |enabled| {
         broker.stop();
-        broker.reconfigure(|config| config.acl.enabled = enabled);
+        broker.reconfigure(|config| {
+            config.acl.enabled = enabled;
+            config.given.insert("acl.enabled");
+        });
         broker.start_again(|_| {});
         broker.connect()
     };

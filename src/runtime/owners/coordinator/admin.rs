@@ -255,6 +255,10 @@ impl Coordinator {
                 Reply::Done
             }
             AccessChange::AlterCredentials(changes, secret) => self.alter_users(changes, *secret, audit),
+            AccessChange::StoreDeclared(declared) => {
+                self.state.store_declared_access(declared);
+                Reply::Done
+            }
             AccessChange::AlterQuotas { changes, validate_only } => self.alter_quotas(changes, *validate_only, audit),
         };
         effects.reply(to, reply);

@@ -213,6 +213,8 @@ impl World {
         // Its table comes with its first row, so some copies lack it. The checksum of each restored replica covers it.
         if number > 3 && self.writer().replicated_state().format() == oncelog_cluster::FORMAT {
             rows.put(RowKey::Declaration(TopicId([2; 16])), Some(RowValue::Declaration(TopicSettings::default())));
+            let declared = oncelog_engine::access::DeclaredAccess::of([], [&acl_of(number)]);
+            rows.put(RowKey::DeclaredAccess, Some(RowValue::DeclaredAccess(declared)));
         }
         self.rows.commit(&rows).unwrap();
         self.writer().confirm().unwrap();

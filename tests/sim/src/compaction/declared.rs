@@ -1,10 +1,11 @@
-//! Each start stores another declaration for the topic. The next start must find the last one that was acknowledged, or a
-//! later one.
+//! Each start stores another declaration of the topic and of the users. The next start must find the last one that was
+//! acknowledged, or a later one.
 
 use oncelog_engine::ReplyTo;
+use oncelog_engine::access::DeclaredAccess;
 use oncelog_engine::catalog::CreateTopic;
 use oncelog_runtime::harness::Harness;
-use oncelog_runtime::messages::{Command, Reply};
+use oncelog_runtime::messages::{AccessChange, Command, Reply};
 
 const TOPIC: &str = "table";
 const KEY: &str = "retention.ms";
@@ -21,6 +22,8 @@ impl Declared {
         self.sent += 1;
         let configs = vec![(KEY.to_owned(), Some(self.sent.to_string()))];
         let spec = CreateTopic { configs, ..CreateTopic::by_defaults(TOPIC) };
+        let users = DeclaredAccess::of([self.sent.to_string().as_str()], []);
+        harness.send(Command::ChangeAccess(AccessChange::StoreDeclared(users)));
         self.asked = Some(harness.send(Command::StoreDeclarations(vec![spec])));
     }
 
@@ -35,6 +38,10 @@ impl Declared {
         let declared = harness.catalog.topic(TOPIC).unwrap().declared.as_ref();
         let stored: u64 = declared.map_or(0, |configs| configs.get(KEY).unwrap().parse().unwrap());
         assert!((self.acknowledged..=self.sent).contains(&stored), "P1: declaration {} is lost", self.acknowledged);
+        // The users are declared first.
+        let users = &harness.coordinator().access().declared;
+        let has_users = (stored..=self.sent).any(|number| users.has_user(&number.to_string()));
+        assert!(stored == 0 || has_users, "P1: the users of declaration {stored} are lost");
         stored > 0
     }
 }
