@@ -54,7 +54,10 @@ impl Node {
         let ask = || -> std::io::Result<String> {
             let (mut stream, mut answer) = (TcpStream::connect(self.admin)?, String::new());
             stream.set_read_timeout(Some(PATIENCE))?;
-            stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").as_bytes())?;
+            // Only a secured broker has the file, and an earlier release trusts this address instead.
+            let token = std::fs::read_to_string(self.process.data_dir().join("admin.token"));
+            let header = token.map(|token| format!("Authorization: Bearer {token}\r\n")).unwrap_or_default();
+            stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n{header}\r\n").as_bytes())?;
             stream.read_to_string(&mut answer).map(|_| answer)
         };
         ask().unwrap_or_default().split_once("\r\n\r\n").unwrap_or_default().1.to_owned()

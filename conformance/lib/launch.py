@@ -188,9 +188,14 @@ class Broker(Process):
     def is_ready(self) -> bool:
         return answers(f"http://{self.admin_address}/readyz")
 
+    def credentials(self) -> dict[str, str]:
+        """The header for the admin port of a secured broker."""
+        token = self.data / "admin.token"
+        return {"Authorization": f"Bearer {token.read_text()}"} if token.exists() else {}
+
     def ask(self, method: str, path: str) -> str:
         """Calls the admin port, which must answer with success."""
-        headers = {"X-Oncelog-Operator": "conformance"}
+        headers = {"X-Oncelog-Operator": "conformance", **self.credentials()}
         request = urllib.request.Request(f"http://{self.admin_address}{path}", method=method, headers=headers)
         with _WITHOUT_PROXY.open(request, timeout=TIMEOUT_S) as response:
             return str(response.read().decode())

@@ -44,7 +44,7 @@ class Member(Broker):
         """Returns nothing unless the admin port answers with success."""
         connection = http.client.HTTPConnection(self.admin_address, timeout=timeout_s)
         try:
-            connection.request("GET", path)
+            connection.request("GET", path, headers=self.credentials())
             response = connection.getresponse()
             return response.read().decode() if response.status == 200 else ""
         except (OSError, http.client.HTTPException):

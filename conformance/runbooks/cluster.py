@@ -545,6 +545,7 @@ def secure(service: Service) -> None:
         "tls.dev_certs=true",
         "users=operator:operator-pw",
         "acl.enabled=true",
+        "admin.open_metrics=true",
         # The scenario's own clients stay on the plaintext listener.
         "acl.super_users=User:ANONYMOUS",
         f"acls=allow operator Create,Write,Read topic {TOPIC}",

@@ -13,6 +13,7 @@ use oncelog_config::{
     CERTS_DIR, ClientAuth, Config, Environment, HostPort, KeyPairFiles, Mechanism, Secret, Source, Store,
 };
 use oncelog_http::admin_client::{AdminPort, Authorization};
+use oncelog_store::names::LOCAL_TOKEN;
 
 /// How a command secures its connections.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
@@ -70,13 +71,16 @@ impl Credentials {
     }
 
     /// Returns the options for the admin port in `config`. Its token overrides the `ONCELOG_CLIENT_` variables, which
-    /// may be meant for the Kafka listener.
+    /// may be meant for the Kafka listener. Without any credential, the token in the data directory is sent.
     pub(crate) fn local_admin(&self, config: &Config) -> Result<AdminPort, String> {
         let authorization = match &config.admin.token {
             Some(token) if self.user.is_none() && self.token_file.is_none() => {
                 Some(Authorization::Bearer(token.clone()))
             }
-            Some(_) | None => self.authorization()?,
+            // An unsecured broker has no such file, and a secured one tells a caller without it what to do.
+            Some(_) | None => self
+                .authorization()?
+                .or_else(|| Secret::from_file(&config.data_dir.join(LOCAL_TOKEN)).ok().map(Authorization::Bearer)),
         };
         Ok(AdminPort { authorization, ..self.local_port(config)? })
     }

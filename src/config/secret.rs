@@ -38,23 +38,28 @@ impl Secret {
         !self.0.is_empty() && self.0.bytes().all(|byte| byte.is_ascii_graphic())
     }
 
-    /// Says why it is probably not what its author meant, as a predicate.
-    pub(super) fn oddity(&self) -> Option<&'static str> {
+    /// Refuses a placeholder for a variable, which anybody who has seen the settings could send. Adds a note if the
+    /// text is probably not what its author meant. `what` names the secret.
+    pub(super) fn check(&self, what: &str, notes: &mut Vec<String>) -> Result<(), String> {
         let text = self.0.as_str();
-        let is_name = |name: &str| name.len() > 3 && name.bytes().all(|it| it.is_ascii_uppercase() || it == b'_');
-        let has_braces = text.split_once("${").is_some_and(|(_, rest)| rest.contains('}'));
-        if has_braces || text.strip_prefix('$').is_some_and(is_name) {
-            Some(
-                "looks like a placeholder for a variable, which is not expanded: clients must authenticate with that \
-                 literal text",
-            )
-        } else if text.trim() != text {
-            Some("begins or ends with a space, which is part of it")
-        } else if text.len() > 2 && ['"', '\''].iter().any(|quote| text.starts_with(*quote) && text.ends_with(*quote)) {
-            Some("is in quotes, which are part of it")
-        } else {
-            None
+        let is_name = |name: &str| {
+            name.len() > 3 && name.bytes().all(|it| it.is_ascii_uppercase() || it.is_ascii_digit() || it == b'_')
+        };
+        let has_between = |open, close| text.split_once(open).is_some_and(|(_, rest)| rest.contains(close));
+        // Kubernetes leaves `$(NAME)` as it is if the variable is not set.
+        let is_variable = text.strip_prefix('$').is_some_and(|name| is_name(name.trim_matches(['(', ')'])));
+        if has_between("${", "}") || has_between("{{", "}}") || is_variable {
+            return Err(format!(
+                "{what} looks like a placeholder for a variable, which is not expanded: write the secret itself, or \
+                 name a file that holds it"
+            ));
         }
+        if text.trim() != text {
+            notes.push(format!("{what} begins or ends with a space, which is part of it"));
+        } else if text.len() > 2 && ['"', '\''].iter().any(|quote| text.starts_with(*quote) && text.ends_with(*quote)) {
+            notes.push(format!("{what} is in quotes, which are part of it"));
+        }
+        Ok(())
     }
 
     pub fn expose(&self) -> &str {

@@ -60,20 +60,29 @@ settings! {
         bind: HostPort = "127.0.0.1:9644", Address,
             "bind address of the HTTP port for metrics, health checks and the admin API";
         auth: AdminAuth = "auto", Choice(AdminAuth::WORDS),
-            "whether the admin port and the console require authentication; required: except over loopback; always: over loopback too; auto: like required if the broker is secured, otherwise off";
+            "whether the admin port and the console require authentication; required: except over loopback; always: over loopback too; auto: like always if the broker is secured, otherwise off";
         token, Parsed(Syntax::Token), "bearer token with full access to the admin port";
         token_file, FILE, "file that contains the admin token";
-        open_metrics: bool = true, Switch, "serve /metrics without authentication";
+        metrics_token, Parsed(Syntax::Token), "bearer token that can only read /metrics";
+        metrics_token_file, FILE, "file that contains the metrics token";
+        open_metrics: bool = false, Switch, "serve /metrics without authentication, even if the broker is secured";
         ids_in_metrics: Option<bool>, Switch,
             "name the oldest open transactions and the most fenced transactional ids in /metrics; default: true unless the admin port hides ids from a caller who may read the metrics";
         read_only: bool = false, Switch, "reject changes and backups on the admin port";
         hosts: Vec<String> = "", Hosts,
             "host names by which a browser may reach the admin port, besides localhost and IP addresses";
         tls = false, Switch, "serve the admin port over HTTPS with the broker's certificate";
+        tls_proxy = false, Switch,
+            "a proxy ends TLS for the admin port and the console, so they accept passwords over plain HTTP although every listener has TLS";
         client_auth = "none", CLIENT_AUTH, "whether the admin port asks for client certificates";
         [resolved] {
             /// The bearer token that allows everything.
             token: Option<Secret>,
+            metrics_token: Option<Secret>,
+            /// The token of the broker's own commands. Each startup generates one, and writes it to the data directory.
+            local_token: Option<Secret>,
+            /// Whether a password from another machine is refused, because it has crossed the network unencrypted.
+            refuses_remote_passwords: bool,
             /// Set if the port uses HTTPS.
             tls: Option<Tls>,
         }
@@ -96,6 +105,8 @@ settings! {
         [resolved] {
             registry: Option<SchemaRegistry>,
             read_only: bool,
+            /// Whether requests from other machines are refused, because a password would cross the network unencrypted.
+            refuses_remote_passwords: bool,
             /// Set if the console uses HTTPS.
             tls: Option<Tls>,
         }

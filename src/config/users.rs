@@ -51,7 +51,7 @@ pub(super) fn load(
             Password::In(path) => Secret::from_file(&dir.join(environment.expand(&path)))
                 .map_err(|why| format!("the password of {name:?}: {why}"))?,
         };
-        notes.extend(password.oddity().map(|why| format!("the password of the user {name:?} {why}")));
+        password.check(&format!("the password of the user {name:?}"), notes)?;
         Ok(DeclaredUser { name, password })
     };
     written.into_iter().map(user).collect()

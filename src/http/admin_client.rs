@@ -122,7 +122,10 @@ pub fn call_admin(
         let why = serde_json::from_str::<Problem>(&body).map_or(body, |problem| problem.error);
         let address = &port.address;
         let why = why.trim_end().trim_end_matches('.');
-        return Err(AdminError::Refused(format!("{address}: {why}; give --token-file, or --user and --password-file")));
+        return Err(AdminError::Refused(format!(
+            "{address}: {why}; give --token-file, or --user and --password-file. The broker's own user needs neither if it \
+             gives the broker's --config or --data-dir in place of --admin"
+        )));
     }
     Ok(AdminResponse { status, body })
 }

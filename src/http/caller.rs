@@ -32,6 +32,8 @@ pub(super) enum Identity {
     Unchecked,
     Loopback,
     Token,
+    /// The token in a data directory.
+    LocalToken,
     /// A password or a client certificate.
     User(Principal),
     SignedIn(Principal, Weak<Session>),
@@ -41,7 +43,7 @@ impl Caller {
     /// `None` if no ACLs apply to the caller.
     pub fn principal(&self) -> Option<&Principal> {
         match &self.identity {
-            Identity::Unchecked | Identity::Loopback | Identity::Token => None,
+            Identity::Unchecked | Identity::Loopback | Identity::Token | Identity::LocalToken => None,
             Identity::User(principal) | Identity::SignedIn(principal, _) => Some(principal),
         }
     }
@@ -71,7 +73,7 @@ impl Caller {
         let operator = match &self.identity {
             Identity::Unchecked => claimed,
             Identity::Loopback => format!("loopback:{claimed}"),
-            Identity::Token => format!("token:{claimed}"),
+            Identity::Token | Identity::LocalToken => format!("token:{claimed}"),
             Identity::User(principal) | Identity::SignedIn(principal, _) => principal.to_string(),
         };
         Ok(Requester { operator, address: self.address.to_string() })

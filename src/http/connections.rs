@@ -61,6 +61,8 @@ pub(super) struct Remote {
     pub(super) address: SocketAddr,
     /// The principal of its client certificate.
     pub(super) certificate: Option<Principal>,
+    /// Whether the follower that forwards the request has found the token of its own data directory in it.
+    pub(super) has_local_token: bool,
 }
 
 pub(super) trait Transport: AsyncRead + AsyncWrite + Unpin + Send {}
@@ -136,10 +138,12 @@ async fn handshake(
     address: SocketAddr,
     tls: Option<Arc<Acceptor>>,
 ) -> std::io::Result<(Box<dyn Transport>, Remote)> {
-    let Some(tls) = tls else { return Ok((Box::new(socket), Remote { address, certificate: None })) };
+    let Some(tls) = tls else {
+        return Ok((Box::new(socket), Remote { address, certificate: None, has_local_token: false }));
+    };
     socket.set_nodelay(true)?;
     let (stream, certificate) = timeout(HANDSHAKE_TIMEOUT, tls.accept(socket, address.ip())).await??;
-    Ok((Box::new(stream), Remote { address, certificate }))
+    Ok((Box::new(stream), Remote { address, certificate, has_local_token: false }))
 }
 
 pub(super) async fn connection<F, B>(

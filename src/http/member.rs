@@ -101,25 +101,25 @@ impl MemberPorts {
 
     /// Serves the requests that followers forward to this broker.
     pub fn tunnels(self: Arc<Self>, stop: watch::Receiver<bool>) -> HttpTunnel {
-        Box::new(move |stream, HttpClient { port, address, certificate }| {
+        Box::new(move |stream, HttpClient { port, address, certificate, has_local_token }| {
             let ports = Arc::clone(&self);
-            let remote = Remote { address, certificate };
+            let remote = Remote { address, certificate, has_local_token };
             let route = move |request| Arc::clone(&ports).route(port, request, remote.clone());
             Box::pin(connections::connection(Box::new(stream), route, stop.clone()))
         })
     }
 
-    async fn route(self: Arc<Self>, port: HttpPort, mut request: Request<Incoming>, remote: Remote) -> AnyResponse {
+    async fn route(self: Arc<Self>, port: HttpPort, mut request: Request<Incoming>, mut remote: Remote) -> AnyResponse {
         if self.leading.get().is_none() {
             if is_own_path(port, &request) || port == HttpPort::Admin && !self.dialer.membership.view().is_open {
                 return boxed(Arc::clone(&self.following).respond(request, remote).await);
             }
             if port == HttpPort::Admin
-                && let Err(refused) = self.following.authenticate(&request, &remote).await
+                && let Err(refused) = self.following.authenticate(&mut request, &mut remote).await
             {
                 return boxed(*refused);
             }
-            let reached = match self.admit(port, request) {
+            let reached = match self.admit(port, request, &remote) {
                 Ok(admitted) if port == HttpPort::Console && files::is_own(admitted.uri().path()) => {
                     return own_file(admitted);
                 }
@@ -156,7 +156,12 @@ impl MemberPorts {
     }
 
     /// A port that only reads, or that has its own host names, stays so whatever the leader's settings are.
-    fn admit(&self, port: HttpPort, request: Request<Incoming>) -> Result<Request<Incoming>, ApiError> {
+    fn admit(
+        &self,
+        port: HttpPort,
+        request: Request<Incoming>,
+        remote: &Remote,
+    ) -> Result<Request<Incoming>, ApiError> {
         let (head, body) = request.into_parts();
         let is_change = !matches!(head.method, Method::GET | Method::HEAD);
         match port {
@@ -164,13 +169,14 @@ impl MemberPorts {
             HttpPort::Console if is_change && self.config.console.read_only && head.uri.path() != "/v1/session" => {
                 Err(ApiError::forbidden(console::READ_ONLY))
             }
-            HttpPort::Console => guard::admit(&head, &self.config.console),
+            HttpPort::Console => guard::admit(&head, remote.address, &self.config.console),
             HttpPort::Admin => Ok(()),
         }
         .map(|()| Request::from_parts(head, body))
     }
 
-    async fn reach(&self, port: HttpPort, Remote { address, certificate }: &Remote) -> Result<Reached, String> {
+    async fn reach(&self, port: HttpPort, remote: &Remote) -> Result<Reached, String> {
+        let Remote { address, ref certificate, has_local_token } = *remote;
         self.dialer.membership.outage().map_or(Ok(()), Err)?;
         let admits = |lead, credential| self.dialer.membership.is_login_valid_at(lead, Login::ADMIN_PORT, credential);
         // Only a leader that would have taken the certificate is told of it. It may not be known yet who leads.
@@ -178,7 +184,7 @@ impl MemberPorts {
         let deadline = Dialer::deadline();
         while Instant::now() < deadline {
             let sent = vouched(self.dialer.membership.lead());
-            let hello = Hello::Http(HttpClient { port, address: *address, certificate: sent.clone() });
+            let hello = Hello::Http(HttpClient { port, address, certificate: sent.clone(), has_local_token });
             let tunnel = match self.dialer.reach(&hello, deadline).await? {
                 Reached::Leader(tunnel) if sent != vouched(tunnel.lead) => continue,
                 Reached::Leader(tunnel) => tunnel,

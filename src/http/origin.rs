@@ -7,6 +7,8 @@ use hyper::http::uri::Authority;
 
 use oncelog_config::HostPort;
 
+use super::ApiError;
+
 const PROXY_HEADERS: [&str; 5] = ["forwarded", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
 
 /// Returns a header's value. A value that is not text becomes `""`, so that checks see it as present and invalid.
@@ -47,7 +49,7 @@ pub(super) fn is_from_browser(headers: &HeaderMap) -> bool {
 }
 
 /// A proxy on this machine is a loopback peer too, but does not count, because it forwards remote requests.
-pub(super) fn has_local_peer(headers: &HeaderMap, peer: SocketAddr) -> bool {
+fn has_local_peer(headers: &HeaderMap, peer: SocketAddr) -> bool {
     peer.ip().to_canonical().is_loopback() && !PROXY_HEADERS.iter().any(|name| headers.contains_key(*name))
 }
 
@@ -58,6 +60,14 @@ pub(super) fn is_loopback(headers: &HeaderMap, peer: SocketAddr, bound: Option<&
         HostPort::new(&name, 0).local().is_loopback() || bound.is_some_and(|host| host.eq_ignore_ascii_case(&name))
     };
     has_local_peer(headers, peer) && host_name(headers).is_some_and(is_local)
+}
+
+/// `setting` turns on the TLS of the port that refuses.
+pub(super) fn password_needs_tls(setting: &str) -> ApiError {
+    ApiError::forbidden(format!(
+        "Every listener has TLS, so a password from another machine needs TLS too. Set {setting} = true, or \
+         admin.tls_proxy = true if a proxy ends TLS."
+    ))
 }
 
 #[cfg(test)]

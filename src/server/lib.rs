@@ -13,6 +13,7 @@ mod http_ports;
 mod kafka_volume;
 mod leader;
 mod listener_security;
+mod local_token;
 mod member_ports;
 mod missing_data;
 mod observer;

@@ -1,8 +1,8 @@
 //! Startup, from the configuration to a broker that serves clients. [`open`] runs these steps in order:
 //!
 //! 1. **Bind** all ports without listening, so that a taken port is reported before the data directory is touched.
-//! 2. **Lock** the data directory, unless it holds Kafka's data or an unfinished restore or repair. Then read the
-//!    certificates and token keys, so that a mistake in them is reported before a long recovery. If the directory
+//! 2. **Lock** the data directory, unless it holds Kafka's data or an unfinished restore or repair. Then write the
+//!    token of local commands, and read the certificates and token keys, so that a mistake in them is reported before a long recovery. If the directory
 //!    is empty, the ports open now.
 //! 3. **Open `meta.db`.** This assigns the incarnation and shows whether the last shutdown was clean.
 //! 4. **Replay the journal** (`journal::start`), which restores the commits and appends that were durable only there.
@@ -62,7 +62,7 @@ use super::serving::{Serving, Shared};
 use super::settings::PartitionSources;
 use super::shutdown::stop_owners;
 use super::sockets::{self, BoundSockets, Ports};
-use super::{Dependencies, Running, StartError, Threads, check, declared, declared_access, open_files};
+use super::{Dependencies, Running, StartError, Threads, check, declared, declared_access, local_token, open_files};
 
 /// How many times to retry if the data directory is already locked.
 const LOCK_TRIES: u32 = 20;
@@ -91,7 +91,7 @@ pub async fn start(config: Config, dependencies: Dependencies) -> Result<Running
 
 /// Runs all steps. Returns `None` if a follower has left as it was asked to.
 pub(super) async fn open(
-    config: Config,
+    mut config: Config,
     dependencies: Dependencies,
     progress: &Progress,
 ) -> Result<Option<Running>, StartError> {
@@ -106,6 +106,8 @@ pub(super) async fn open(
     // 2. Lock the data directory and read the keys.
     check::data_dir(&config)?;
     let lock = lock(&config.data_dir)?;
+    config.admin.local_token = local_token::generate(&config);
+    let config = Arc::new(config);
     if is_on_network(&config.data_dir) {
         tracing::warn!(
             "data_dir is on a network file system, so durability and the lock depend on its server and mount options: \

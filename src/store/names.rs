@@ -13,6 +13,8 @@ pub const META_WAL: &str = "meta.db-wal";
 /// `meta.db` while the first startup builds it.
 pub(crate) const NEW_META: &str = "meta.db.tmp";
 pub const LOCK: &str = ".lock";
+/// Holds the token with which the commands on this machine use the admin port of a secured broker.
+pub const LOCAL_TOKEN: &str = "admin.token";
 /// Holds the incarnation that shut down cleanly.
 pub const STOPPED: &str = "stopped";
 /// Tells a kill from a power cut.
@@ -44,7 +46,7 @@ pub const ACLS_STRICT: &str = "acls.strict";
 /// The folder with all that a broker in cluster mode keeps. Every startup empties it.
 pub const CACHE: &str = "cache";
 /// What a directory may hold although no broker has served from it.
-pub const UNUSED: [&str; 3] = [LOCK, NEW_META, "lost+found"];
+pub const UNUSED: [&str; 4] = [LOCK, LOCAL_TOKEN, NEW_META, "lost+found"];
 
 /// Holds the topic's id.
 pub const METADATA_FILE: &str = "partition.metadata";
@@ -93,6 +95,7 @@ const IN_ROOT: &[(Name, InBackup)] = &[
     // A running broker has written the journal's contents to the other files too.
     (Name::Matching(is_journal_file), InBackup::Absent),
     (Name::Exact(LOCK), InBackup::Absent),
+    (Name::Exact(LOCAL_TOKEN), InBackup::Absent),
     (Name::Exact(STOPPED), InBackup::Absent),
     (Name::Exact(THIS_BOOT), InBackup::Absent),
     (Name::Exact(RESERVE), InBackup::Absent),

@@ -40,7 +40,7 @@ pub(crate) struct TestBroker {
     readers: Vec<members::Follower>,
 }
 
-/// The built-in configuration on free ports, with this directory.
+/// The built-in configuration on free ports, with this directory and with open metrics.
 pub(crate) fn config(dir: &TempDir) -> Config {
     let mut config = Config::builtin();
     config.data_dir = dir.path().join("data");
@@ -49,6 +49,8 @@ pub(crate) fn config(dir: &TempDir) -> Config {
     config.admin.bind = HostPort::new("127.0.0.1", 0);
     config.console.bind = ConsoleBind::Required(HostPort::new("127.0.0.1", 0));
     config.storage.reserve_bytes = 0;
+    // Tests watch a secured broker through its metrics too. `security::http` tests the default.
+    config.admin.open_metrics = true;
     if std::env::var(oncelog_test_support::child::OFFLOAD).is_ok_and(|value| value == "always") {
         config.net.offload = oncelog_config::Offload::Always;
     }

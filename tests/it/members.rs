@@ -59,7 +59,7 @@ pub(crate) struct Follower {
     console: SocketAddr,
     started: JoinHandle<Result<Running, StartError>>,
     runtime: Runtime,
-    _dir: TempDir,
+    dir: TempDir,
 }
 
 fn leader(change: impl FnOnce(&mut Config)) -> TestBroker {
@@ -135,7 +135,7 @@ fn spawn_follower(
     let started = runtime.spawn(async move {
         start(own, dependencies).await.inspect_err(|error| eprintln!("node {node_id} does not start: {error}"))
     });
-    Follower { kafka, admin, console, started, runtime, _dir: dir }
+    Follower { kafka, admin, console, started, runtime, dir }
 }
 
 fn metric(admin: SocketAddr, name: &str) -> f64 {
@@ -344,6 +344,7 @@ fn set_password(leader: &TestBroker, runtime: &Runtime, password: &str) {
 fn secure(config: &mut Config) {
     config.listeners.open(ListenerName::External).mechanisms = vec![Mechanism::Plain];
     (config.acl.enabled, config.sasl.failure_delay_ms) = (true, 0);
+    config.admin.auth = AdminAuth::Required;
 }
 
 /// Returns the error code of the login, or `None` if the connection is closed without one.
@@ -456,6 +457,17 @@ fn a_follower_asks_for_its_own_token_and_a_leader_that_may_be_deposed_shows_noth
     assert_eq!(status(leader.running().console.unwrap(), "GET /v1/topics", &["Host: localhost"]), 503);
     assert_eq!(status(leader.running().console.unwrap(), "GET /", &["Host: localhost"]), 200, "a page that says why");
     assert_eq!(status(leader.admin(), "GET /livez", &[]), 200);
+}
+
+#[test]
+fn the_token_in_a_followers_data_directory_works_only_through_that_follower() {
+    let leader = leader(|config| config.acl.enabled = true);
+    let follower = follower(&leader, 2);
+    let token = std::fs::read_to_string(follower.dir.path().join("data/admin.token")).unwrap();
+    let token = format!("Authorization: Bearer {token}");
+    let status = |at, credential| request(at, "GET /v1/transactions", &["Host: localhost", credential], "").status;
+    assert_eq!([status(follower.admin, &token), status(leader.admin(), &token)], [200, 401]);
+    assert_eq!(status(follower.admin, "Accept: */*"), 401);
 }
 
 #[test]

@@ -69,7 +69,9 @@ fn directory() -> TempDir {
 
 /// Starts a broker on which the transaction `open` holds back the group `g`.
 fn broker(release: &'static str) -> Server {
-    let server = Server::on(directory(), &program(), &listed(&[release], "broker")[0], &[]);
+    // The broker is secured, and this is the changelog's step for scripts without credentials.
+    let trusts_loopback = [("ONCELOG_ADMIN__AUTH", "required")];
+    let server = Server::on(directory(), &program(), &listed(&[release], "broker")[0], &trusts_loopback);
     let mut client = server.connect();
     assert_eq!(client.create_topic("t", 1), 0);
     let producer = client.patient_owner("open");

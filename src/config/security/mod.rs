@@ -160,9 +160,15 @@ impl Config {
         self.is_secured() && self.admin.auth != AdminAuth::Off
     }
 
+    /// Whether the HTTP ports admit a request from this machine without a credential.
+    pub fn trusts_loopback(&self) -> bool {
+        matches!(self.admin.auth, AdminAuth::Required | AdminAuth::Off)
+    }
+
     /// By default, metrics name transactional ids only if everyone who may read them may also list all ids.
     pub fn has_ids_in_metrics(&self) -> bool {
-        let are_hidden = self.admin_needs_credentials() && (self.admin.open_metrics || self.acl.enabled);
+        let has_other_readers = self.admin.open_metrics || self.admin.metrics_token.is_some() || self.acl.enabled;
+        let are_hidden = self.admin_needs_credentials() && has_other_readers;
         self.admin.ids_in_metrics.unwrap_or(!are_hidden)
     }
 }

@@ -44,8 +44,11 @@ pub(crate) fn resolve(
     if values.get("console.tls")? {
         config.console.tls = Some(port_tls(values, "console", "tls", ClientAuth::None)?);
     }
-    config.admin.token = admin_token(values, dir)?;
-    notes.extend(config.admin.token.as_ref().and_then(Secret::oddity).map(|why| format!("the admin token {why}")));
+    config.admin.token = token(values, "admin.token", dir, notes)?;
+    config.admin.metrics_token = token(values, "admin.metrics_token", dir, notes)?;
+    if config.admin.token.is_some() && config.admin.token == config.admin.metrics_token {
+        return refuse("admin.metrics_token equals admin.token, so a scraper could do everything: choose another one");
+    }
     let users_file: Option<PathBuf> = values.get("users_file")?;
     config.users =
         users::load(&values.value("users"), users_file.as_deref(), environment, notes).map_err(ConfigError)?;
@@ -54,11 +57,15 @@ pub(crate) fn resolve(
     if !config.acls.is_empty() && !config.acl.enabled {
         return refuse("acls declares rules that would not be enforced: set acl.enabled = true");
     }
-    if !config.admin.open_metrics && !config.admin_needs_credentials() {
+    if values.given("admin.open_metrics").is_some() && !config.admin.open_metrics && !config.admin_needs_credentials() {
         return refuse(
             "admin.open_metrics = false would not be enforced: set admin.token, and do not turn admin.auth off",
         );
     }
+    let is_encrypted = config.listeners.iter().all(|(_, open)| open.tls.is_some());
+    let needs_tls = config.is_secured() && is_encrypted && !values.get::<bool>("admin.tls_proxy")?;
+    config.admin.refuses_remote_passwords = needs_tls && config.admin.tls.is_none();
+    config.console.refuses_remote_passwords = needs_tls && config.console.tls.is_none();
     let is_local =
         matches!(&config.console.bind, ConsoleBind::IfFree(at) | ConsoleBind::Required(at) if at.is_loopback());
     let read_only: Option<bool> = values.get("console.read_only")?;
@@ -90,16 +97,21 @@ fn store(values: &Values, key: &str, own: &str, password_setting: &'static str) 
     Ok(values.get::<Option<String>>(key)?.map(|value| Store { source: Source::of(&value), password, password_setting }))
 }
 
-fn admin_token(values: &Values, dir: &Path) -> Result<Option<Secret>, ConfigError> {
-    let token: Option<String> = values.get("admin.token")?;
-    let Some(path) = values.get::<Option<PathBuf>>("admin.token_file")? else { return Ok(token.map(Secret::new)) };
-    if token.is_some() {
-        return refuse("admin.token and admin.token_file are both set: keep one of them");
-    }
-    let token = Secret::from_file(&dir.join(&path)).map_err(|why| ConfigError(format!("admin.token_file: {why}")))?;
-    if !token.is_token() {
-        return refuse(format!("admin.token_file: {} must hold {}", path.display(), Syntax::Token.expected()));
-    }
+/// Reads the token that `key` holds, or the file that `key` with `_file` names.
+fn token(values: &Values, key: &str, dir: &Path, notes: &mut Vec<String>) -> Result<Option<Secret>, ConfigError> {
+    let token = match (values.get::<Option<String>>(key)?, values.get::<Option<PathBuf>>(&format!("{key}_file"))?) {
+        (None, None) => return Ok(None),
+        (Some(_), Some(_)) => return refuse(format!("{key} and {key}_file are both set: keep one of them")),
+        (Some(text), None) => Secret::new(text),
+        (None, Some(path)) => {
+            let token = Secret::from_file(&dir.join(&path)).map_err(|why| ConfigError(format!("{key}_file: {why}")))?;
+            if !token.is_token() {
+                return refuse(format!("{key}_file: {} must hold {}", path.display(), Syntax::Token.expected()));
+            }
+            token
+        }
+    };
+    token.check(key, notes).map_err(ConfigError)?;
     Ok(Some(token))
 }
 

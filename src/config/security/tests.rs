@@ -58,6 +58,7 @@ fn mistakes_are_explained_without_secrets() {
         ("admin.token = hunter2", "not valid TOML"),
         ("admin = { token = 'hunter2', token_file = 't' }", "keep one"),
         ("admin.token_file = 'none'", "cannot be read"),
+        ("admin = { token = 'hunter2', metrics_token = 'hunter2' }", "a scraper could do everything"),
         ("users = 'a:b,hunter2'", "item 2 has no colon"),
         ("users = 'User:a:hunter2'", "begins with User:"),
         ("users = ['a:']", "empty password"),
@@ -184,13 +185,48 @@ fn metrics_name_ids_by_default_only_to_callers_who_may_list_them() {
     for (text, expected) in [
         ("", true),
         ("admin.ids_in_metrics = false", false),
-        ("admin.auth = 'required'", false),
-        ("admin = { auth = 'required', ids_in_metrics = true }", true),
-        ("admin = { auth = 'required', open_metrics = false }", true),
+        ("admin.auth = 'required'", true),
+        ("admin = { auth = 'required', open_metrics = true }", false),
+        ("admin = { auth = 'required', metrics_token = 'a' }", false),
+        ("admin = { auth = 'required', open_metrics = true, ids_in_metrics = true }", true),
         ("acl.enabled = true", false),
         ("acl.enabled = true\nadmin.open_metrics = false", false),
         ("acl.enabled = true\nadmin.auth = 'off'", true),
     ] {
         assert_eq!(load(&[], text, &[]).unwrap().config.has_ids_in_metrics(), expected, "{text}");
+    }
+}
+
+#[test]
+fn a_name_with_colons_needs_no_prefix_and_a_mistyped_type_is_refused() {
+    for (written, is_user) in [
+        ("system:serviceaccount:shop:orders", true),
+        ("CN=a:b", true),
+        ("user:alice", false),
+        ("USER:alice", false),
+        ("Group:staff", false),
+    ] {
+        let principal =
+            DeclaredAcl::read_all(&format!("deny {written} Read topic t")).map(|acls| acls[0].0.principal.clone());
+        assert_eq!(principal.ok(), is_user.then(|| format!("User:{written}")));
+    }
+}
+
+#[test]
+fn remote_passwords_need_tls_if_every_listener_has_it() {
+    let encrypted = "listeners.external.protocol = 'SASL_SSL'\ntls.dev_certs = true\n";
+    for (more, expected) in [
+        ("", [true, true]),
+        ("admin.tls = true", [false, true]),
+        ("console.tls = true", [true, false]),
+        ("admin.tls_proxy = true", [false, false]),
+        ("listeners.internal = { bind = '127.0.0.1:1', protocol = 'SASL_PLAINTEXT' }", [false, false]),
+    ] {
+        let config = load(&[], &format!("{encrypted}{more}"), &[]).unwrap().config;
+        assert_eq!(
+            [config.admin.refuses_remote_passwords, config.console.refuses_remote_passwords],
+            expected,
+            "{more}"
+        );
     }
 }

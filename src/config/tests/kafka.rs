@@ -83,18 +83,21 @@ fn users_come_from_jaas_and_from_bitnamis_variables() {
 
 #[test]
 fn a_password_that_is_probably_a_mistake_gets_a_warning_that_does_not_quote_it() {
-    for (password, cause) in [
-        ("${HUNTER}", "placeholder"),
-        ("x${HUNTER:-y}", "placeholder"),
-        ("$HUNTER_TWO", "placeholder"),
-        (" HUNTER", "space"),
-        ("HUNTER\\t", "space"),
-        ("'HUNTER'", "quotes"),
-    ] {
+    for (password, cause) in [(" HUNTER", "space"), ("HUNTER\\t", "space"), ("'HUNTER'", "quotes")] {
         let note = note(&[], &format!("users = [{{ name = 'ann', password = \"{password}\" }}]"));
         assert!(note.contains("\"ann\"") && note.contains(cause) && !note.contains("HUNTER"), "{password}: {note}");
     }
     assert!(!note(&[], "users = ['ann:pa$$ {word}']").contains("ann"));
+}
+
+#[test]
+fn a_placeholder_is_no_password_and_no_token() {
+    for secret in ["${HUNTER}", "x${HUNTER:-y}", "$HUNTER_2", "$(HUNTER)", "{{HUNTER}}"] {
+        for setting in ["users = ['ann:SECRET']", "admin.token = 'SECRET'", "admin.metrics_token = 'SECRET'"] {
+            let why = load(&[], &setting.replace("SECRET", secret), &[]).map(drop).unwrap_err().to_string();
+            assert!(why.contains("placeholder") && !why.contains("HUNTER"), "{setting}, {secret}: {why}");
+        }
+    }
 }
 
 #[test]

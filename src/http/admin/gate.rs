@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use hyper::header::HeaderMap;
-use hyper::{Method, Request, StatusCode};
+use hyper::header::{HeaderMap, HeaderValue, WWW_AUTHENTICATE};
+use hyper::{Method, StatusCode};
 
 use oncelog_auth::tls::Acceptor;
 use oncelog_auth::{Passwords, same_secret};
-use oncelog_config::{AdminAuth, ClientAuth, Config, Listener, Tls};
+use oncelog_config::{ClientAuth, Config, Listener, Secret, Tls};
 use oncelog_engine::access::{Access, Permissions, Policy, Principal};
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::policy::policy_of;
@@ -18,16 +18,25 @@ use crate::ApiError;
 use crate::attempts::Attempts;
 use crate::caller::{Caller, Identity};
 use crate::connections::Remote;
-use crate::origin::{has_local_peer, has_own_host, header, is_from_browser, is_from_other_page, is_loopback};
+use crate::origin::{has_own_host, header, is_from_browser, is_from_other_page, is_loopback, password_needs_tls};
+use crate::response::FullResponse;
 
 /// The admin port's TLS and authentication.
 pub struct Gate {
     pub(super) settings: oncelog_config::Admin,
     pub(super) tls: Option<Arc<Acceptor>>,
     requires: Requirement,
+    trusts_loopback: bool,
     access: Box<dyn Fn() -> Option<Arc<Access>> + Send + Sync>,
     policy: Option<Policy>,
     attempts: Attempts,
+}
+
+/// What a request is for. The metrics token is a wrong token for anything but a scrape.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Scrape,
+    Other,
 }
 
 #[derive(PartialEq, Eq)]
@@ -56,7 +65,7 @@ impl Requirement {
 }
 
 impl Gate {
-    /// Without a broker there are neither users nor ACLs, and only the token is accepted.
+    /// Without a broker there are neither users nor ACLs, and only tokens are accepted.
     pub fn new(config: &Config, tls: Option<Arc<Acceptor>>, broker: Option<Arc<Broker>>) -> Self {
         Self::with_users(config, tls, move || broker.as_ref().map(|broker| broker.access()))
     }
@@ -70,7 +79,16 @@ impl Gate {
         let requires = Requirement::of(config);
         let policy = policy_of(&config.acl);
         let attempts = Attempts::new("admin", config);
-        Self { settings: config.admin.clone(), tls, requires, access: Box::new(access), policy, attempts }
+        let trusts_loopback = config.trusts_loopback();
+        Self {
+            settings: config.admin.clone(),
+            tls,
+            requires,
+            trusts_loopback,
+            access: Box::new(access),
+            policy,
+            attempts,
+        }
     }
 
     pub(super) fn is_secured(&self) -> bool {
@@ -79,33 +97,65 @@ impl Gate {
 
     /// Refuses web pages of another origin. Programs may send any `Host`, since scrapers and probes use all kinds of
     /// names.
-    pub(super) fn refuse_other_pages<B>(&self, request: &Request<B>, remote: &Remote) -> Result<(), ApiError> {
-        let headers = request.headers();
-        let hosts = &self.settings.hosts;
-        if is_from_other_page(headers, request.method() == Method::GET) {
+    pub(super) fn refuse_other_pages(&self, method: &Method, headers: &HeaderMap) -> Result<(), ApiError> {
+        if is_from_other_page(headers, method == Method::GET) {
             return Err(ApiError::forbidden("requests from web pages are not allowed"));
         }
-        let knows_its_names = !hosts.is_empty() || has_local_peer(headers, remote.address);
-        if knows_its_names && is_from_browser(headers) && !has_own_host(headers, hosts) {
+        if is_from_browser(headers) && !has_own_host(headers, &self.settings.hosts) {
             let sentence = "browser requests for this host name are not allowed: add it to admin.hosts";
             return Err(ApiError::new(StatusCode::MISDIRECTED_REQUEST, sentence));
         }
         Ok(())
     }
 
-    /// An `Authorization` header takes precedence even on loopback, so that a user's rights can be tested there.
-    pub(super) async fn identify(&self, headers: &HeaderMap, remote: &Remote) -> Result<Caller, ApiError> {
+    /// Builds the response to an error, and asks for credentials if they are what is missing. It asks for no password
+    /// that a browser would then send unencrypted.
+    pub(super) fn challenge(&self, error: ApiError) -> FullResponse {
+        let mut refused = error.response();
+        if refused.status() == StatusCode::UNAUTHORIZED {
+            let basic =
+                (!self.settings.refuses_remote_passwords).then_some("Basic realm=\"oncelog\", charset=\"UTF-8\"");
+            for challenge in basic.into_iter().chain(["Bearer realm=\"oncelog\""]) {
+                refused.headers_mut().append(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
+            }
+        }
+        refused
+    }
+
+    /// An `Authorization` header takes precedence even where loopback is trusted, so that a user's rights can be tested.
+    pub(super) async fn identify(
+        &self,
+        headers: &HeaderMap,
+        remote: &Remote,
+        purpose: Purpose,
+    ) -> Result<Caller, ApiError> {
         let address = remote.address;
-        let settings = &self.settings;
+        let is_local = is_loopback(headers, address, Some(&self.settings.bind.host));
         let identity = if self.requires == Requirement::Nothing {
             Identity::Unchecked
+        } else if remote.has_local_token {
+            Identity::LocalToken
         } else if let Some(authorization) = header(headers, "authorization") {
-            let checked = self.attempts.throttle(address, self.check(authorization, remote)).await?;
+            let (scheme, credential) = authorization.split_once(' ').unwrap_or((authorization, ""));
+            let checked = if scheme.eq_ignore_ascii_case("bearer") {
+                self.attempts.throttle(address, async { self.check_token(credential.trim(), purpose) }).await?
+            } else if !scheme.eq_ignore_ascii_case("basic") {
+                None
+            } else if self.settings.refuses_remote_passwords && !is_local {
+                return Err(password_needs_tls("admin.tls"));
+            } else {
+                self.attempts.throttle(address, self.check_password(credential.trim(), remote)).await?
+            };
             checked.ok_or_else(|| ApiError::unauthorized("the token, or the user name or password, is wrong"))?
-        } else if settings.auth != AdminAuth::Always && is_loopback(headers, address, Some(&settings.bind.host)) {
+        } else if self.trusts_loopback && is_local {
             Identity::Loopback
         } else {
-            let sentence = "the admin port needs the admin token, a user's name and password, or a client certificate";
+            let sentence = match purpose {
+                Purpose::Scrape => "the metrics of a secured broker need credentials, such as admin.metrics_token",
+                Purpose::Other => {
+                    "the admin port needs the admin token, a user's name and password, or a client certificate"
+                }
+            };
             Identity::User(remote.certificate.clone().ok_or_else(|| ApiError::unauthorized(sentence))?)
         };
         let caller = Caller { identity, address, permissions: Permissions::unrestricted() };
@@ -116,14 +166,21 @@ impl Gate {
         Ok(Caller { permissions: permissions.unwrap_or_else(Permissions::unrestricted), ..caller })
     }
 
-    async fn check(&self, authorization: &str, remote: &Remote) -> Option<Identity> {
-        let (scheme, credential) = authorization.split_once(' ')?;
-        if scheme.eq_ignore_ascii_case("bearer") {
-            let token = self.settings.token.as_ref()?.expose();
-            return same_secret(token.as_bytes(), credential.trim().as_bytes()).then_some(Identity::Token);
+    fn check_token(&self, sent: &str, purpose: Purpose) -> Option<Identity> {
+        let settings = &self.settings;
+        let is = |token: &Option<Secret>| {
+            token.as_ref().is_some_and(|it| same_secret(it.expose().as_bytes(), sent.as_bytes()))
+        };
+        if is(&settings.token) || purpose == Purpose::Scrape && is(&settings.metrics_token) {
+            return Some(Identity::Token);
         }
-        let encoded = (scheme.eq_ignore_ascii_case("basic") && self.requires == Requirement::AnyCredential)
-            .then_some(credential.trim())?;
+        is(&settings.local_token).then_some(Identity::LocalToken)
+    }
+
+    async fn check_password(&self, encoded: &str, remote: &Remote) -> Option<Identity> {
+        if self.requires != Requirement::AnyCredential {
+            return None;
+        }
         let pair = String::from_utf8(BASE64_STANDARD.decode(encoded).ok()?).ok()?;
         let (user, password) = pair.split_once(':')?;
         let access = (self.access)()?;

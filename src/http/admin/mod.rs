@@ -30,6 +30,7 @@ use std::sync::Arc;
 
 use hyper::Request;
 use hyper::body::Incoming;
+use hyper::header::AUTHORIZATION;
 use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -38,9 +39,11 @@ use oncelog_auth::KeyStatus;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::cluster::Membership;
 
+use super::caller::Identity;
 use super::connections::{self, Listening, Remote};
 use super::response::FullResponse;
 pub use gate::Gate;
+use gate::Purpose;
 pub(crate) use health::redacted;
 pub use lags::open_queued_partitions;
 pub use ops::Ops;
@@ -73,17 +76,23 @@ impl Port {
         Listening { listener, name: "admin", tls: self.gate.tls.clone(), is_secured: self.gate.is_secured() }
     }
 
-    /// Checks a request that is to be forwarded, in case this broker asks for more credentials than the leader.
+    /// Checks a request that is to be forwarded, in case this broker asks for more credentials than the leader. The
+    /// token of this broker's data directory moves from the request to `remote`, because the leader would refuse it.
     pub(super) async fn authenticate(
         &self,
-        request: &Request<Incoming>,
-        remote: &Remote,
+        request: &mut Request<Incoming>,
+        remote: &mut Remote,
     ) -> Result<(), Box<FullResponse>> {
         let checked = async {
-            self.gate.refuse_other_pages(request, remote)?;
-            self.gate.identify(request.headers(), remote).await.map(drop)
+            self.gate.refuse_other_pages(request.method(), request.headers())?;
+            self.gate.identify(request.headers(), remote, Purpose::Other).await
         };
-        checked.await.map_err(|error| Box::new(routes::challenge(error)))
+        let caller = checked.await.map_err(|error| Box::new(self.gate.challenge(error)))?;
+        if matches!(caller.identity, Identity::LocalToken) {
+            request.headers_mut().remove(AUTHORIZATION);
+            remote.has_local_token = true;
+        }
+        Ok(())
     }
 
     pub(super) async fn respond(self: Arc<Self>, request: Request<Incoming>, remote: Remote) -> FullResponse {

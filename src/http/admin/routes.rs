@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use hyper::body::Incoming;
-use hyper::header::{ALLOW, HeaderValue, ORIGIN, WWW_AUTHENTICATE};
+use hyper::header::{ALLOW, HeaderValue, ORIGIN};
 use hyper::{Method, Request, StatusCode};
 use serde::Serialize;
 
 use oncelog_engine::access::{Operation, ResourceType};
 
 use super::{
-    Gate, Ops, State, backup, client_metrics, cluster, faults, health, history, log_level, lost_commits, ops,
+    Gate, Ops, Purpose, State, backup, client_metrics, cluster, faults, health, history, log_level, lost_commits, ops,
     transactions, whole,
 };
 use crate::connections::Remote;
@@ -140,18 +140,7 @@ pub(super) async fn route(state: State, gate: &Gate, request: Request<Incoming>,
             return refused;
         }
     };
-    admit(state, gate, endpoint, name, request, remote).await.unwrap_or_else(challenge)
-}
-
-/// Builds the response to an error, and asks for credentials if they are what is missing.
-pub(super) fn challenge(error: ApiError) -> FullResponse {
-    let mut refused = error.response();
-    if refused.status() == StatusCode::UNAUTHORIZED {
-        for challenge in ["Basic realm=\"oncelog\", charset=\"UTF-8\"", "Bearer realm=\"oncelog\""] {
-            refused.headers_mut().append(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
-        }
-    }
-    refused
+    admit(state, gate, endpoint, name, request, remote).await.unwrap_or_else(|error| gate.challenge(error))
 }
 
 async fn admit(
@@ -162,8 +151,9 @@ async fn admit(
     request: Request<Incoming>,
     remote: &Remote,
 ) -> RouteResult {
-    gate.refuse_other_pages(&request, remote)?;
-    let identify = gate.identify(request.headers(), remote);
+    gate.refuse_other_pages(request.method(), request.headers())?;
+    let purpose = if matches!(endpoint, Endpoint::Metrics) { Purpose::Scrape } else { Purpose::Other };
+    let identify = gate.identify(request.headers(), remote, purpose);
     let (right, handler) = match *endpoint {
         Endpoint::Live => return Ok(health::live()),
         // A probe without valid credentials learns the status, but not the reasons.

@@ -1,5 +1,7 @@
 //! Keeps other web pages in the user's browser from reading or changing anything through the console's port.
 
+use std::net::SocketAddr;
+
 use hyper::header::{HeaderMap, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
@@ -8,7 +10,7 @@ use oncelog_config::Console;
 
 use super::ApiError;
 use crate::caller::claimed_operator;
-use crate::origin::{has_own_host, header, is_from_other_page};
+use crate::origin::{has_own_host, header, is_from_other_page, is_loopback, password_needs_tls};
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -27,11 +29,15 @@ pub(crate) fn protect(headers: &mut HeaderMap) {
 }
 
 /// Checks the host and origin of every request.
-pub(crate) fn admit(request: &Parts, settings: &Console) -> Result<(), ApiError> {
+pub(crate) fn admit(request: &Parts, peer: SocketAddr, settings: &Console) -> Result<(), ApiError> {
     let host = header(&request.headers, "host").unwrap_or_default();
     if !has_own_host(&request.headers, &settings.hosts) {
         let sentence = format!("The console does not accept the host name {host:?}. Add the name to console.hosts.");
         return Err(ApiError::new(StatusCode::MISDIRECTED_REQUEST, sentence));
+    }
+    // The pages are refused too, so that nobody types a password into them.
+    if settings.refuses_remote_passwords && !is_loopback(&request.headers, peer, None) {
+        return Err(password_needs_tls("console.tls"));
     }
     // A link from another site may open the index page, which contains no data. Opening a URL never changes anything.
     if is_from_other_page(&request.headers, request.method == Method::GET && request.uri.path() == "/") {

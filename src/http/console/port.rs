@@ -86,7 +86,7 @@ impl Port {
     async fn route(&self, request: Request<Incoming>, peer: SocketAddr) -> Result<Response<Body>, ApiError> {
         let (head, body) = request.into_parts();
         let settings = &self.console.ops.config.console;
-        guard::admit(&head, settings)?;
+        guard::admit(&head, peer, settings)?;
         if head.uri.path() == "/v1/session" && matches!(head.method, Method::POST | Method::DELETE) {
             guard::admit_change(&head)?;
             let body = read(body, MAX_SIGN_IN_BYTES, "The user name or the password is too long.").await?;

@@ -10,7 +10,7 @@ use hyper::header::{COOKIE, HeaderMap, SET_COOKIE};
 use serde::Deserialize;
 
 use oncelog_auth::{Passwords, sha256};
-use oncelog_config::{AdminAuth, Config};
+use oncelog_config::Config;
 use oncelog_engine::access::{Permissions, Principal};
 use oncelog_runtime::broker::Broker;
 
@@ -55,7 +55,7 @@ impl SignIn {
             self.secrets(headers).find_map(|secret| self.sessions.resume(&self.broker, secret))
         {
             Identity::SignedIn(Principal::user(&session.user), Arc::downgrade(&session))
-        } else if self.config.admin.auth != AdminAuth::Always && is_loopback(headers, address, None) {
+        } else if self.config.trusts_loopback() && is_loopback(headers, address, None) {
             Identity::Loopback
         } else {
             return Err(ApiError::unauthorized("Sign in first."));

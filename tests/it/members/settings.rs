@@ -3,7 +3,7 @@
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{ApiVersionsRequest, DescribeConfigsRequest, MetadataRequest};
 use oncelog_clock::Clock;
-use oncelog_config::{ClientAuth, Config, DeclaredAcl, ListenerName, Mechanism, Tls};
+use oncelog_config::{AdminAuth, ClientAuth, Config, DeclaredAcl, ListenerName, Mechanism, Tls};
 use oncelog_runtime::cluster::Strictness;
 use oncelog_test_support::child::{eventually, page};
 use oncelog_test_support::error_codes::NOT_LEADER_OR_FOLLOWER;
@@ -17,7 +17,7 @@ use crate::raw::data::{Fetched, fetch_request};
 use crate::raw::http::request;
 use crate::raw::{Client, text};
 
-/// A secured admin port tells its reasons only to a caller on the same machine.
+/// With `admin.auth = "required"`, a caller on the same machine needs no credential.
 const LOCAL: &str = "Host: localhost";
 
 type Change = fn(&mut Config);
@@ -46,6 +46,7 @@ fn strictness(leader: &TestBroker) -> Strictness {
 }
 
 fn strict(config: &mut Config) {
+    config.admin.auth = AdminAuth::Required;
     config.acl.enabled = true;
     config.acls = DeclaredAcl::read_all("allow User:ANONYMOUS Create,Write topic t").unwrap();
 }
@@ -158,6 +159,7 @@ fn a_follower_is_no_way_around_the_certificate_that_the_leaders_admin_port_requi
     for (client_auth, status) in [(ClientAuth::Required, 503), (ClientAuth::Requested, 200)] {
         let leader = leader(|config| {
             config.dev_certs = Some(Vec::new());
+            config.admin.auth = AdminAuth::Required;
             config.admin.tls = Some(Tls { client_auth, ..Tls::dev(&config.data_dir) });
         });
         let plain = |config: &mut Config| (config.dev_certs, config.admin.tls) = (None, None);

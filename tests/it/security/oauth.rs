@@ -22,7 +22,6 @@ use super::sasl::{NO_TIMEOUT, assert_closed, await_log, broker, is_served};
 use super::tls::Certs;
 use crate::process::child::{Server, eventually};
 use crate::process::serve_among;
-use crate::raw::http;
 use crate::sign_in::SignIn;
 
 const BEARER: &str = "OAUTHBEARER";
@@ -140,8 +139,7 @@ fn keys_from_a_url_survive_outages_and_follow_rotation() {
     let with = |certs: &Certs| trusting(&url, &[&format!("sasl.oauth.ca_file={}", certs.file("ca.crt").display())]);
     let server = with(&certs);
     await_log(&server, "the server responded with 503");
-    let readiness = || http::request(server.admin().parse().unwrap(), "GET /readyz", &["Host: localhost"], "").bytes();
-    let is_waiting = || String::from_utf8(readiness()).unwrap().contains("not ready for token authentication");
+    let is_waiting = || server.page("/readyz").unwrap().contains("not ready for token authentication");
     for without_keys in [(503, jwks(1)), (200, "{\"keys\":[]}".to_owned()), (302, String::new())] {
         *answer.lock() = without_keys;
         assert!(verdict(&server, &token(1, &[])).is_none() && is_waiting());

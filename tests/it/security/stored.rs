@@ -282,8 +282,8 @@ fn changes_are_audited_and_survive_a_kill_and_a_backup() {
         let is_it = |line: &str| line.contains("User:ANONYMOUS") && words.iter().all(|word| line.contains(word));
         eventually(words[0], || server.log().lines().any(is_it).then_some(()));
     }
-    let admin = server.admin();
-    for words in [&["backup", "copy", "--admin", &admin][..], &["verify", "copy"], &["restore", "copy", "restored"]] {
+    let admin = format!("admin.bind={}", server.admin());
+    for words in [&["backup", "copy", "--set", &admin][..], &["verify", "copy"], &["restore", "copy", "restored"]] {
         let said = run(oncelog(server.dir()).args(words));
         assert_eq!(said.code, Some(0), "{words:?}: {said:?}");
     }

@@ -304,7 +304,11 @@ impl Server {
 
     /// Fetches a page from the admin port. Returns `None` if the port does not respond.
     pub fn page(&self, path: &str) -> Option<String> {
-        page(&self.admin(), path)
+        let admin = self.admin();
+        match std::fs::read_to_string(self.dir().join("data/admin.token")) {
+            Ok(token) => page_with(&admin, path, &format!("Authorization: Bearer {token}\r\n")),
+            Err(_) => page(&admin, path),
+        }
     }
 
     /// Returns all metric series by name and labels, or `None` if the admin port does not respond.
@@ -363,8 +367,12 @@ impl Server {
 
 /// Fetches a page from an admin port. Returns `None` if the response is missing or incomplete.
 pub fn page(admin: &str, path: &str) -> Option<String> {
+    page_with(admin, path, "")
+}
+
+fn page_with(admin: &str, path: &str, headers: &str) -> Option<String> {
     let mut stream = connect(admin).ok()?;
-    write!(stream, "GET {path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n").ok()?;
+    write!(stream, "GET {path} HTTP/1.1\r\nHost: a\r\n{headers}Connection: close\r\n\r\n").ok()?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer).ok()?;
     let (head, body) = answer.split_once("\r\n\r\n")?;

@@ -52,6 +52,8 @@ pub struct HttpClient {
     pub address: SocketAddr,
     /// The principal of its client certificate.
     pub certificate: Option<Principal>,
+    /// Whether it has sent the token of the follower's data directory, which the leader does not know.
+    pub has_local_token: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,9 +74,9 @@ impl Hello {
                 out.u8(1).text(&address.to_string()).text(listener.as_str()).text(principal.as_str());
                 out.optional_text(name).optional_text(version)
             }
-            Self::Http(HttpClient { port, address, certificate }) => {
+            Self::Http(HttpClient { port, address, certificate, has_local_token }) => {
                 out.u8(if *port == HttpPort::Admin { 2 } else { 3 }).text(&address.to_string());
-                out.optional_text(certificate.as_ref().map(Principal::as_str))
+                out.optional_text(certificate.as_ref().map(Principal::as_str)).u8((*has_local_token).into())
             }
         };
         let body = out.finish();
@@ -97,7 +99,8 @@ impl Hello {
             _ => return None,
         };
         let address = from.text()?.parse().ok()?;
-        Some(Self::Http(HttpClient { port, address, certificate: from.optional_text()?.and_then(Principal::parse) }))
+        let certificate = from.optional_text()?.and_then(Principal::parse);
+        Some(Self::Http(HttpClient { port, address, certificate, has_local_token: from.u8() == Some(1) }))
     }
 
     async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {

@@ -15,7 +15,7 @@ use crate::raw::secure::tls_connection;
 const LIST: &str = "GET /v1/transactions";
 
 #[test]
-fn loopback_is_open_and_everything_else_needs_a_credential() {
+fn required_trusts_loopback_and_asks_everybody_else() {
     let (broker, local) = (TestBroker::with(secure), LOCAL[0]);
     let cases: &[(&[&str], u16)] = &[
         (&[local], 200),
@@ -41,7 +41,7 @@ fn loopback_is_open_and_everything_else_needs_a_credential() {
 }
 
 #[test]
-fn probes_and_metrics_stay_open_and_strangers_get_no_reasons() {
+fn probes_and_open_metrics_need_no_credential_and_strangers_get_no_reasons() {
     let broker = TestBroker::with(secure);
     ok(admin(&broker, &[], "POST /v1/faults/disk-full"));
     for line in ["GET /livez", "GET /readyz", "GET /metrics"] {
@@ -65,7 +65,8 @@ fn other_pages_are_refused_while_programs_and_links_work() {
     let (blocked, fence) = ("GET /v1/partitions/blocked", "POST /v1/transactions/a/fence");
     let cases: &[(&str, &[&str], u16)] = &[
         ("GET /metrics", &["Host: oncelog-0.oncelog:9644"], 200),
-        (blocked, &["Host: any", REMOTE, "Authorization: Basic of-a-proxy", "Accept-Language: en"], 200),
+        (blocked, &["Host: any", REMOTE, "Authorization: Basic of-a-proxy"], 200),
+        (blocked, &[rebound[0], rebound[1], REMOTE], 421),
         (blocked, &["Host: any", "Accept-Language: *", "Sec-Fetch-Mode: cors"], 200),
         (blocked, &[local, "Sec-Fetch-Site: same-site", "Sec-Fetch-Dest: document"], 200),
         (blocked, &[local, cross, "Sec-Fetch-Dest: iframe"], 403),

@@ -1,12 +1,13 @@
 //! Authentication and rights on the admin port and in the console.
 
 mod admin;
+mod defaults;
 mod rights;
 mod sessions;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use oncelog_config::{Config, DeclaredUser, Secret};
+use oncelog_config::{AdminAuth, Config, DeclaredUser, Secret};
 use serde_json::{Value, json};
 
 use crate::broker::TestBroker;
@@ -18,8 +19,10 @@ const LOCAL: [&str; 4] =
 const REMOTE: &str = "X-Forwarded-For: 192.0.2.1";
 const TOKEN: &str = "Authorization: Bearer the-admin-token-of-tests";
 
-/// Declares two users without rights. The test's own Kafka client is an anonymous super user.
+/// Declares two users without rights. The test's own Kafka client is an anonymous super user, and its HTTP requests are
+/// trusted unless they have the header [`REMOTE`].
 fn secure(config: &mut Config) {
+    config.admin.auth = AdminAuth::Required;
     config.acl.enabled = true;
     config.acl.super_users = vec!["User:ANONYMOUS".to_owned()];
     config.users = ["alice", "bob"].map(|name| DeclaredUser { name: name.into(), password: Secret::new("p:w") }).into();
