@@ -121,6 +121,32 @@ fn the_state_is_right_where_the_marker_is_beyond_reach() {
 }
 
 #[test]
+fn the_search_for_a_marker_counts_records_over_several_steps_and_stops_at_the_marker() {
+    let (mut broker, mut client) = with_topic(1);
+    let owner = open(&mut client, "spread", 1);
+    // The search reads 16, 32 and 64 headers. The transaction has two records in each of these steps.
+    for sequence in [1, 3, 5] {
+        for _ in 0..sequence * 10 {
+            client.produce("t", 0, None, &Batch::plain(1));
+        }
+        assert_eq!(client.produce("t", 0, Some("spread"), &Batch::transactional(owner, sequence, 2)).code, 0);
+    }
+    client.end_txn_surely("spread", owner, true);
+    assert_eq!(client.add_partitions("spread", owner, &[("t", 0)]), [0]);
+    assert_eq!(client.produce("t", 0, Some("spread"), &Batch::transactional(owner, 7, 1)).code, 0);
+    client.end_txn_surely("spread", owner, false);
+    // A restart drops the timelines, so everything comes from the log and the history.
+    broker.stop();
+    broker.start_again(|_| {});
+    let page = broker.get("topics/t/records?from=oldest&limit=1");
+    let found = fields(&page["transactions"][0], "state records records_exact marker_offset");
+    assert_eq!(found, json!(["committed", 7, true, 97]));
+    let whole = broker.get("transaction-of-record?topic=t&partition=0&offset=0");
+    assert_eq!(whole["state"], "committed");
+    assert_eq!(whole["partitions"][0]["ranges"], json!([[0, 0], [11, 12], [43, 44], [95, 96]]));
+}
+
+#[test]
 fn partitions_are_merged_by_time_and_a_page_starts_where_it_is_told() {
     let (broker, mut client) = with_topic(2);
     for (part, timestamp) in [(0, 10), (0, 30), (1, 20), (1, 40)] {
