@@ -7,6 +7,7 @@
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use rustix::fs::FlockOperation;
@@ -29,7 +30,8 @@ impl DirLock {
     /// `flock` also works within one process. Fails with `WouldBlock` if the lock is taken, and [`holder`] then names
     /// the process.
     pub fn take(root: &Path) -> io::Result<Self> {
-        let mut file = File::options().create(true).truncate(false).read(true).write(true).open(root.join(NAME))?;
+        let mut file =
+            File::options().create(true).truncate(false).read(true).write(true).mode(0o660).open(root.join(NAME))?;
         let is_remote = is_on_network(root);
         if is_remote {
             rustix::fs::fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).map_err(lock_error)?;

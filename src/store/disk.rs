@@ -127,6 +127,15 @@ pub(super) fn write_and_sync(file: &(impl File + ?Sized), bytes: &[u8], pos: u64
     file.sync_data().map_err(io::Error::other)
 }
 
+/// Who must not open a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Outsiders {
+    /// Users who are neither its owner nor in its group.
+    Others,
+    /// Its group too, unless that may write, as on a volume that is shared through a group.
+    OthersAndGroup,
+}
+
 /// A data directory.
 pub trait Disk: Send + Sync {
     /// Opens an existing file for reading and writing.
@@ -170,9 +179,8 @@ pub trait Disk: Send + Sync {
         Ok(None)
     }
 
-    /// Restricts a file that is open to all users to its owner. Its group keeps access if it may write, as on a volume
-    /// that is shared through a group. A file that is already closed to other users keeps the mode that it was given.
-    fn make_private(&self, _path: &Path) -> io::Result<()> {
+    /// Takes all permissions on a file from `outsiders`.
+    fn make_private(&self, _path: &Path, _outsiders: Outsiders) -> io::Result<()> {
         Ok(())
     }
 

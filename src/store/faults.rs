@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use rustix::io::Errno;
 
 use crate::Sizes;
-use crate::disk::{Disk, File};
+use crate::disk::{Disk, File, Outsiders};
 
 /// A kind of disk operation that can be made to fail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -289,8 +289,8 @@ impl Disk for FaultyDisk {
         self.inner.created_ns(path)
     }
 
-    fn make_private(&self, path: &Path) -> io::Result<()> {
-        self.inner.make_private(path)
+    fn make_private(&self, path: &Path, outsiders: Outsiders) -> io::Result<()> {
+        self.inner.make_private(path, outsiders)
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {

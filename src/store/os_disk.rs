@@ -11,7 +11,7 @@ use rustix::io::{Errno, ReadWriteFlags, retry_on_intr};
 use rustix::process::{Resource, getrlimit};
 
 use crate::Sizes;
-use crate::disk::{Disk, File, SyncAll, Users, write_and_sync};
+use crate::disk::{Disk, File, Outsiders, SyncAll, Users, write_and_sync};
 use crate::reclaim::{Reclaimer, is_reclaimed};
 
 /// The limit on slices per system call (`IOV_MAX`).
@@ -172,11 +172,14 @@ impl Disk for OsDisk {
         Ok(is_known.then(|| born.tv_sec.saturating_mul(1_000_000_000).saturating_add(i64::from(born.tv_nsec))))
     }
 
-    fn make_private(&self, path: &Path) -> io::Result<()> {
+    fn make_private(&self, path: &Path, outsiders: Outsiders) -> io::Result<()> {
         let mode = Mode::from_raw_mode(self.stat(path)?.st_mode);
-        if mode.intersects(Mode::RWXO) {
-            let kept = if mode.contains(Mode::WGRP) { Mode::RWXU | Mode::RWXG } else { Mode::RWXU };
-            rustix::fs::chmodat(&self.root_fd, within(path), mode & kept, AtFlags::empty())?;
+        let closed = match outsiders {
+            Outsiders::OthersAndGroup if !mode.contains(Mode::WGRP) => Mode::RWXG | Mode::RWXO,
+            Outsiders::OthersAndGroup | Outsiders::Others => Mode::RWXO,
+        };
+        if mode.intersects(closed) {
+            rustix::fs::chmodat(&self.root_fd, within(path), mode - closed, AtFlags::empty())?;
         }
         Ok(())
     }

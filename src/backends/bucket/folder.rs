@@ -6,8 +6,9 @@ use std::collections::BinaryHeap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::ops::{ControlFlow, Range};
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::Once;
 
 use bytes::Bytes;
 use percent_encoding::percent_decode_str;
@@ -139,6 +140,22 @@ fn first_files(directory: &Path, after: &str, most: usize) -> io::Result<Vec<Lis
     Ok(listed)
 }
 
+/// Earlier releases left their objects readable by all. They lie below the cluster's directory, so its first write closes
+/// them all. Some volumes have no file modes, or belong to another user, so a refusal is only a warning.
+fn close_to_others(directory: &Path) -> io::Result<()> {
+    static WARNING: Once = Once::new();
+    let mode = fs::metadata(directory)?.mode();
+    if mode & 0o007 != 0
+        && let Err(error) = fs::set_permissions(directory, fs::Permissions::from_mode(mode & 0o7770))
+    {
+        let directory = directory.display();
+        WARNING.call_once(
+            || tracing::warn!(%directory, %error, "other users can read cluster.bucket; restrict access to it"),
+        );
+    }
+    Ok(())
+}
+
 impl Folder {
     pub(super) fn new(path: &str) -> Result<Self, String> {
         let path = percent_decode_str(path).decode_utf8().ok().filter(|path| path.starts_with('/'));
@@ -171,13 +188,14 @@ impl Folder {
         let mut directory = self.0.clone();
         for part in Path::new(name).parent().into_iter().flatten() {
             directory.push(part);
-            match fs::create_dir(&directory) {
-                Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(error),
-                Ok(()) | Err(_) => directories.push(directory.clone()),
+            match fs::DirBuilder::new().mode(0o770).create(&directory) {
+                Err(error) if error.kind() == ErrorKind::AlreadyExists => close_to_others(&directory)?,
+                created => created?,
             }
+            directories.push(directory.clone());
         }
         let unfinished = directory.join(format!(".{}", uuid::Uuid::new_v4()));
-        let mut file = File::create_new(&unfinished)?;
+        let mut file = File::options().write(true).create_new(true).mode(0o660).open(&unfinished)?;
         let stored = file.write_all(bytes).and_then(|()| file.sync_all());
         if let Err(error) = stored.and_then(|()| fs::rename(&unfinished, self.0.join(name))) {
             return fs::remove_file(&unfinished).and(Err(error));

@@ -55,13 +55,13 @@ pub(super) fn copy(
     Ok(BackupFile { path: path.display().to_string(), bytes, crc32c: Some(crc) })
 }
 
-/// Creates the file that `source` is going to be copied to, readable by no more users than `source` is: `meta.db` may
-/// hold credentials.
+/// Creates the file that `source` is going to be copied to, closed to other users, and to the group if `source` is:
+/// `meta.db` may hold credentials.
 pub(super) fn create_as_private(source: &Path, copy: &Path) -> Result<(), String> {
     let failed = |error: io::Error| format!("{} cannot be copied: {error}", source.display());
     let mode = std::fs::metadata(source).map_err(failed)?.permissions().mode();
     // The copy must be writable even if a backup was made read-only.
-    let mode = (mode & 0o666) | 0o600;
+    let mode = (mode & 0o660) | 0o600;
     std::fs::File::options().write(true).create(true).truncate(true).mode(mode).open(copy).map(drop).map_err(failed)
 }
 

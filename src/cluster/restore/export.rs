@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use oncelog_store::StoreError;
-use oncelog_store::disk::{Disk, File};
+use oncelog_store::disk::{Disk, File, Outsiders};
 use oncelog_store::meta::Replica;
 use oncelog_store::names::{DAMAGE_DIR, LOSS_NOTES, META};
 
@@ -137,7 +137,7 @@ fn copy_meta(setup: &Setup, to: &dyn Disk) -> io::Result<()> {
     let mut at = 0;
     let from = setup.cache.open(name)?;
     let copy = to.create(name)?;
-    to.make_private(name)?;
+    to.make_private(name, Outsiders::OthersAndGroup)?;
     loop {
         match from.read_at(&mut bytes, at)? {
             0 => return Ok(()),

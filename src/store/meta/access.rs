@@ -18,7 +18,7 @@ use super::load::Tables;
 use super::redo::{Statement, add};
 use super::sql_error;
 use crate::StoreError;
-use crate::disk::Disk;
+use crate::disk::{Disk, Outsiders};
 
 pub(super) const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS acl (resource_type INTEGER, pattern INTEGER, name TEXT, principal TEXT, host TEXT,
@@ -28,12 +28,14 @@ pub(super) const TABLES: &str = "
         stored_key BLOB NOT NULL, server_key BLOB NOT NULL, PRIMARY KEY (user, mechanism)) WITHOUT ROWID;
     CREATE TABLE IF NOT EXISTS salt_secret (one INTEGER PRIMARY KEY CHECK (one = 1), secret BLOB NOT NULL);";
 
-/// A stored credential lets its reader guess the password offline. Some volumes have no file modes, or belong to
-/// another user, so a failure is only a warning.
-pub(super) fn make_private(disk: &dyn Disk) {
-    for file in ["meta.db", "meta.db-wal"] {
-        if let Err(error) = disk.make_private(Path::new(file)) {
-            tracing::warn!(file, %error, "this file holds credentials and its mode cannot be changed; restrict access to data_dir");
+/// SQLite creates its files with the mode 0644, as earlier releases did with the lock. Every other file is closed from
+/// its creation. Some volumes have no file modes, or belong to another user, so a failure is only a warning.
+pub(super) fn make_private(disk: &dyn Disk, files: &[&str], outsiders: Outsiders) {
+    for file in files {
+        if let Err(error) = disk.make_private(Path::new(file), outsiders)
+            && error.kind() != std::io::ErrorKind::NotFound
+        {
+            tracing::warn!(file, %error, "the mode of this file cannot be changed; restrict access to data_dir");
         }
     }
 }

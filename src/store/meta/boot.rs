@@ -15,12 +15,12 @@ use super::failure::write_error;
 use super::journal::BesideJournal;
 use super::recent;
 use super::redo::KnownRows;
-use super::{Erasure, Meta, WalFile, copied, schema, sql_error, truncate_wal};
+use super::{Erasure, Meta, WalFile, access, copied, schema, sql_error, truncate_wal};
 use crate::StoreError;
 use crate::cache::{Eviction, drop_cache, fill_cache, reads_same};
-use crate::disk::Disk;
+use crate::disk::{Disk, Outsiders};
 use crate::log::dirs_with_records;
-use crate::names::{META, META_WAL, NEW_META, UNUSED};
+use crate::names::{LOCK, META, META_WAL, NEW_META, UNUSED};
 use crate::this_boot::BootNotes;
 
 const STARTS: &str = "CREATE TABLE IF NOT EXISTS start (first INTEGER PRIMARY KEY, last INTEGER NOT NULL)";
@@ -89,6 +89,7 @@ impl Meta {
             true => create(&**disk, root, fresh_cluster_id, wall_ms)?,
             false => reopen(disk, root, fresh_cluster_id, wall_ms)?,
         };
+        access::make_private(&**disk, &[META, META_WAL, LOCK], Outsiders::Others);
         db.execute_batch("PRAGMA synchronous = FULL;").map_err(|e| sql_error("configure", &e))?;
         copied::checkpoint_birth(&db, &**disk)?;
         let wal_file = disk.open(Path::new(META_WAL)).map_err(|e| StoreError::from_write("open meta.db-wal", &e))?;

@@ -15,7 +15,7 @@ use super::body::Owed;
 use super::checksum::Checksum;
 use super::journal::BesideJournal;
 use super::redo::KnownRows;
-use super::{Meta, access, body, sql_error};
+use super::{Meta, body, sql_error};
 use crate::StoreError;
 
 impl Meta {
@@ -29,12 +29,7 @@ impl Meta {
                 .fold(&self.db, recent.count(), &mut Checksum::default(), &mut KnownRows::default())
                 .map_err(failed)?;
         }
-        let rows = Tables { db: &self.db }.load()?;
-        if rows.salt_secret.is_some() {
-            // The files may be copies that were made with a wider mode.
-            access::make_private(&*self.disk);
-        }
-        Ok(rows)
+        Tables { db: &self.db }.load()
     }
 }
 

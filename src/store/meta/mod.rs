@@ -42,7 +42,7 @@ use rusqlite::Connection;
 
 use oncelog_engine::coordinator::rows::{RowKey, Rows};
 
-use super::disk::{Disk, File, write_and_sync};
+use super::disk::{Disk, File, Outsiders, write_and_sync};
 use super::space::{Space, SpaceLevel};
 use super::this_boot::ThisBoot;
 use crate::StoreError;
@@ -242,8 +242,9 @@ impl Meta {
 fn prepare_unjournaled(db: &Connection, disk: &dyn Disk, rows: &Rows, checksum: &mut Checksum) -> rusqlite::Result<()> {
     let has = |is_kind: fn(&RowKey) -> bool| rows.changes().any(|(key, _)| is_kind(key));
     let has_secret = has(|key| matches!(key, RowKey::Credential(..) | RowKey::SaltSecret));
-    if has_secret {
-        access::make_private(disk);
+    // The salt secret comes with the first credential, whose reader could guess its password offline.
+    if has(|key| matches!(key, RowKey::SaltSecret)) {
+        access::make_private(disk, &[crate::names::META, crate::names::META_WAL], Outsiders::OthersAndGroup);
     }
     for (is_needed, tables) in [
         (has_secret || has(|key| matches!(key, RowKey::Acl(_))), access::TABLES),

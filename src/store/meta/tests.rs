@@ -639,24 +639,25 @@ fn access_rows() -> [(RowKey, RowValue); 4] {
 }
 
 #[test]
-fn credentials_close_the_files_to_other_users() {
-    for (before, after) in [(0o644, 0o600), (0o664, 0o660), (0o640, 0o640)] {
+fn a_start_closes_the_files_to_other_users_and_the_first_credential_to_a_group_that_only_reads() {
+    for (before, started, with_credential) in [(0o644, 0o640, 0o600), (0o664, 0o660, 0o660), (0o600, 0o600, 0o600)] {
         let root = tempfile::tempdir().unwrap();
         let files = ["meta.db", "meta.db-wal"].map(|name| root.path().join(name));
         let modes = || files.each_ref().map(|file| file.metadata().unwrap().permissions().mode() & 0o777);
-        let widen =
-            || files.iter().for_each(|file| std::fs::set_permissions(file, PermissionsExt::from_mode(before)).unwrap());
-        let (mut meta, _, _) = open(root.path()).unwrap();
-        widen();
+        let restart = |meta: Meta| {
+            drop(meta);
+            for file in &files {
+                std::fs::set_permissions(file, PermissionsExt::from_mode(before)).unwrap();
+            }
+            open(root.path()).unwrap().0
+        };
+        let mut meta = restart(open(root.path()).unwrap().0);
         meta.commit(&put(access_rows().into_iter().take(1))).unwrap();
-        meta.load().unwrap();
-        assert_eq!(modes(), [before; 2], "an ACL is no secret");
+        assert_eq!(modes(), [started; 2], "an ACL is no secret");
         meta.commit(&put(access_rows())).unwrap();
-        assert_eq!(modes(), [after; 2]);
-        drop(meta);
-        widen();
-        open(root.path()).unwrap().0.load().unwrap();
-        assert_eq!(modes(), [after; 2], "after a start");
+        assert_eq!(modes(), [with_credential; 2]);
+        restart(meta);
+        assert_eq!(modes(), [started; 2], "a group that is let in again stays");
     }
 }
 
