@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use oncelog_broker::telemetry;
-use oncelog_config::{BuildFacts, Config, ConfigError, Environment, Flags, HostPort, LoadedConfig};
+use oncelog_config::{BuildFacts, Config, ConfigError, Environment, Flags, HostPort, LoadedConfig, hide_url_secrets};
 use oncelog_http::admin_client::AdminPort;
 use oncelog_http::probe;
 use oncelog_server::Dependencies;
@@ -69,7 +69,7 @@ fn main() -> ExitCode {
         Err(failure) if failure.is_reader_gone() => ExitCode::SUCCESS,
         Err(failure) => {
             // If standard error is closed, only the exit code can report it.
-            let output = writeln!(io::stderr(), "oncelog: {failure}");
+            let output = writeln!(io::stderr(), "oncelog: {}", hide_url_secrets(&failure.to_string()));
             let is_usage = matches!(failure, Failure::Config(_) | Failure::Verify(verify::VerifyError::Denied(_)));
             if is_usage && output.is_ok() { ExitCode::from(2) } else { ExitCode::FAILURE }
         }

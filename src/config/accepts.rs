@@ -107,7 +107,11 @@ impl Accepts {
             Self::AddressOrOff => text(&|text| text == console::OFF || text.parse::<HostPort>().is_ok()),
             Self::Advertised | Self::Directory => text(&|text| !text.is_empty()),
             Self::Level => text(&is_level),
-            Self::Endpoint => text(&|text| Endpoint::read(text).is_some()),
+            // A malformed URL is not quoted, because nothing shows which part of it is the password.
+            Self::Endpoint if !text(&|text| Endpoint::read(text).is_some()) => {
+                return Err(wrong("it is not such a URL".to_owned()));
+            }
+            Self::Endpoint => true,
             Self::Ratio => Ratio::read(value).is_some(),
             Self::Words(words) => text(&|list| are_words(list, words)),
             Self::Hosts => {

@@ -88,7 +88,7 @@ pub use kafka_names::Property;
 pub use listeners::{Listener, ListenerName, Listeners};
 pub use memory::{AvailableMemory, MemorySource};
 pub use registry::{SchemaRegistry, url as registry_url};
-pub use secret::Secret;
+pub use secret::{Secret, hide_url_secrets};
 pub use security::{CERTS_DIR, Jwks, KeyPairFiles, Mechanism, OAuth, Protocol, Source, Store, Tls};
 pub use settings::*;
 pub use sources::{Environment, Origin};
@@ -140,7 +140,11 @@ impl Config {
 
     /// Reads, merges and validates all sources, and stops at the first error.
     pub fn load(flags: &Flags, environment: &Environment) -> Result<LoadedConfig, ConfigError> {
-        load::load(flags, environment)
+        let mut loaded = load::load(flags, environment).map_err(|error| ConfigError(hide_url_secrets(&error.0)))?;
+        for text in loaded.notes.iter_mut().chain(loaded.values.iter_mut().map(|setting| &mut setting.value)) {
+            *text = hide_url_secrets(text);
+        }
+        Ok(loaded)
     }
 
     /// Reads only the settings of the schema registry, so a client needs none of the broker's files.

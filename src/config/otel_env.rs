@@ -28,8 +28,8 @@ pub(super) fn add(vars: &SortedMap<String, String>, sources: &mut SourceEntries)
     // Platforms often set the variable for all containers, so an unusable value must not fail startup.
     if Endpoint::read(&endpoint).is_none() {
         sources.notes.push(format!(
-            "no traces are sent to {name}, {endpoint:?}: it must be an address such as http://localhost:4318; \
-             https is not supported"
+            "no traces are sent to {name}: it must be an address such as http://localhost:4318, without a user, \
+             which belongs in OTEL_EXPORTER_OTLP_HEADERS; https is not supported"
         ));
         return Ok(());
     }

@@ -8,6 +8,31 @@ pub(super) const HIDDEN: &str = "[hidden]";
 /// Editors and shells on Windows put it at the start of a text.
 pub(super) const BYTE_ORDER_MARK: char = '\u{feff}';
 
+/// Hides the user, the password and the query of each URL in a text for people. A URL can be pasted into any setting or
+/// flag, so this is applied to all that is printed about them. The example `USER:PASSWORD` of a message stays.
+pub fn hide_url_secrets(text: &str) -> String {
+    let hide = |word: &str| {
+        let Some((scheme, rest)) = word.split_once("://") else { return word.to_owned() };
+        let (user, place) = match rest.rsplit_once('@') {
+            // The `@` may be in the query, whose end would then pass for the host.
+            Some((user, _)) if user.contains('?') => return format!("{scheme}://{HIDDEN}{}", punctuation(rest)),
+            Some(("USER:PASSWORD", _)) | None => (String::new(), rest),
+            Some((_, place)) => (format!("{HIDDEN}@"), place),
+        };
+        match place.split_once('?') {
+            Some((page, query)) => format!("{scheme}://{user}{page}?{HIDDEN}{}", punctuation(query)),
+            None => format!("{scheme}://{user}{place}"),
+        }
+    };
+    text.split_inclusive(char::is_whitespace).map(hide).collect()
+}
+
+/// Returns the end of a word that belongs to the sentence around it.
+fn punctuation(word: &str) -> &str {
+    let kept = word.trim_end_matches(|c: char| c.is_whitespace() || "\"',:;)".contains(c));
+    word.strip_prefix(kept).unwrap_or_default()
+}
+
 /// A password or a token. `==` does not take constant time, so it must not check what a client sent.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
@@ -70,5 +95,21 @@ impl Secret {
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(HIDDEN)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_url_keeps_only_its_place() {
+        for (text, shown) in [
+            ("http://c:4318/v1 and User:a@b?", "http://c:4318/v1 and User:a@b?"),
+            ("is \"https://a:p@/s@c/x?k=v\": write", "is \"https://[hidden]@c/x?[hidden]\": write"),
+            ("http://c?k=a@b, file:///x?k", "http://[hidden], file:///x?[hidden]"),
+            ("such as postgres://USER:PASSWORD@HOST", "such as postgres://USER:PASSWORD@HOST"),
+        ] {
+            assert_eq!(super::hide_url_secrets(text), shown);
+            assert_eq!(super::hide_url_secrets(shown), shown);
+        }
     }
 }

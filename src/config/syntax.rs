@@ -69,7 +69,7 @@ impl Syntax {
             Self::Mechanisms => mechanisms(value)?.into_iter().map(Mechanism::as_str).collect::<Vec<_>>().join(","),
             Self::Jwks => match jwks(text(value)?)? {
                 Jwks::File(path) => path.display().to_string(),
-                Jwks::Url(url) => url.split_once('?').map_or(url.clone(), |(page, _)| format!("{page}?{HIDDEN}")),
+                Jwks::Url(url) => url,
             },
             Self::Names => list(value, ',')?.join(","),
             Self::CertificateHosts => certificate_hosts(value)?.join(","),
