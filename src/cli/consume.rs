@@ -102,7 +102,7 @@ pub(crate) struct Consume {
     /// Decode Avro, Protobuf and JSON Schema values with this registry (default: console.schema_registry)
     #[arg(long, value_name = "URL", value_parser = oncelog_config::registry_url)]
     schema_registry: Option<String>,
-    /// Print keys and values as they are stored, without decoding or labeling them
+    /// Print keys and values as they are stored, without decoding or labeling them, or escaping them for a terminal
     #[arg(long, conflicts_with = "schema_registry")]
     raw: bool,
     #[command(flatten)]

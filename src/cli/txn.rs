@@ -107,6 +107,9 @@ pub(crate) struct Show {
     /// With --bootstrap: decode the keys and values with this registry (default: console.schema_registry)
     #[arg(long, value_name = "URL", requires = "bootstrap", value_parser = oncelog_config::registry_url)]
     pub schema_registry: Option<String>,
+    /// With --bootstrap: print keys and values as they are stored, without decoding them or escaping them for a terminal
+    #[arg(long, requires = "bootstrap", conflicts_with = "schema_registry")]
+    pub raw: bool,
 }
 
 const STATE: &str = "state";

@@ -113,7 +113,7 @@ pub(in crate::cli) struct Printed {
 /// What is printed for a key or value that has a schema id and is not decoded.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Undecoded {
-    /// A terminal gets a label.
+    /// A terminal gets a label, and control characters are escaped for it.
     Label,
     /// A pipe must lose nothing, so it gets the stored bytes, and standard error the label.
     Bytes,
@@ -297,6 +297,7 @@ impl Output {
         }
         let mut out = io::stdout().lock();
         let text = std::mem::take(&mut self.text);
+        let text = if self.undecoded == Undecoded::Label { without_controls(&text).into_bytes() } else { text };
         out.write_all(&text).and_then(|()| out.flush())
     }
 
@@ -342,6 +343,22 @@ impl Output {
         }
         Ok(())
     }
+}
+
+/// Escapes what a terminal could take for a command, except for line feeds and tabs. A line of JSON keeps its meaning.
+fn without_controls(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        for character in chunk.valid().chars() {
+            if character.is_control() && !matches!(character, '\n' | '\t') {
+                text.push_str(&format!("\\u{:04x}", u32::from(character)));
+            } else {
+                text.push(character);
+            }
+        }
+        text.extend(chunk.invalid().escape_ascii().map(char::from));
+    }
+    text
 }
 
 fn label(Framed { schema_id, meaning }: &Framed, bytes: usize) -> String {

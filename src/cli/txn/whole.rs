@@ -126,8 +126,12 @@ fn offsets(written: &WrittenPartition) -> String {
 
 /// Prints the description and then the records. With `--json`, it prints only the records, as `oncelog consume` does.
 pub(super) fn print_records(args: &Txn, show: &Show, txn: &WholeTransaction, flags: &Flags) -> Result<(), String> {
-    let registry =
-        Registered::find(show.schema_registry.as_deref(), flags.clone()).map_err(|error| error.to_string())?;
+    let registry = if show.raw {
+        Ok(Registered::Unwanted)
+    } else {
+        Registered::find(show.schema_registry.as_deref(), flags.clone())
+    };
+    let registry = registry.map_err(|error| error.to_string())?;
     let form =
         if args.json { Form::Json } else { Form::Text { key_separator: Some("\t".to_owned()), names_topic: false } };
     let broker = BrokerArgs {
