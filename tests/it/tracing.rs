@@ -1,7 +1,7 @@
 //! Every span of a transaction is exported, even right before shutdown. A slow or unreachable collector delays no
 //! client.
 
-mod collector;
+pub(crate) mod collector;
 
 use std::io::{Read, Write};
 

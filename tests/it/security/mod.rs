@@ -5,6 +5,7 @@ mod certificates;
 mod commands;
 mod http;
 mod id_limits;
+mod leaks;
 mod oauth;
 mod rights;
 mod sasl;
