@@ -17,3 +17,6 @@ export const may = (resource, operation) => !resource?.denied?.includes(operatio
 
 /** The attributes of a button whose change needs a right. @param {T.Guarded | null} resource @param {string} operation @param {string | false | null} [obstacle] */
 export const needs = (resource, operation, obstacle) => unless(may(resource, operation) ? obstacle : `You need the ${operation} permission`);
+
+/** Qualifies a noun that a page reports as absent, because ACLs also hide names. @param {T.Broker | null} broker */
+export const thatYouMaySee = (broker) => (broker?.security === 'acls' ? ' that you may see' : '');

@@ -32,6 +32,8 @@ function on({ resource, pattern, name }) {
   return html`${pattern === 'prefixed' ? `every ${resource} that begins with` : resource} <b><${Raw} text=${name} cut=${250} /></b>`;
 }
 const sentence = (/** @type {T.Rule} */ rule) => html`On ${on(rule)}, ${who(rule.principal)} ${what(rule)}${rule.host !== '*' && ` from ${visible(rule.host)}`}.`;
+/** A user's name as it was typed, for a new user and for a rule alike. */
+const nameIn = (/** @type {string} */ typed) => typed.trim().replace(/^User:/, '');
 const pathOf = (/** @type {string} */ user) => `/v1/users/${encodeURIComponent(user)}`;
 
 /** @param {{ query: T.Given }} props */
@@ -74,7 +76,8 @@ const declared = (/** @type {T.User} */ user) => user.declared && html`<p>This u
 
 /** @param {{ user?: T.User, onClose: () => void }} props without `user`, a new one */
 function Password({ user, onClose }) {
-  const [name, setName] = useState(user?.name ?? '');
+  const [typed, setName] = useState('');
+  const name = user?.name ?? nameIn(typed);
   const [password, setPassword] = useState('');
   const save = async () => {
     if (!user && (await ask('/v1/access', { prefix: name, limit: 1 })).users?.[0]?.name === name) throw new Error('A user of this name exists already.');
@@ -82,7 +85,7 @@ function Password({ user, onClose }) {
   };
   return html`<${Confirm} title=${user ? `New password for ${name}` : 'New user'} action=${user ? 'Set password' : 'Create user'} danger=${false} onClose=${onClose} onDo=${save}>
     ${user ? html`<p>The user's console sessions end. Kafka clients need the new password when they next authenticate.</p>${declared(user)}`
-      : html`<label class="field"><span>Name</span><input required autofocus value=${name} onInput=${(/** @type {T.Typed} */ event) => setName(event.target.value)} autocomplete="off" spellcheck="false" /></label>`}
+      : html`<label class="field"><span>Name</span><input required autofocus pattern=${String.raw`.*\S.*`} value=${typed} onInput=${(/** @type {T.Typed} */ event) => setName(event.target.value)} autocomplete="off" spellcheck="false" /></label>`}
     <label class="field"><span>Password</span><input type="password" required autofocus=${!!user} value=${password} onInput=${(/** @type {T.Typed} */ event) => setPassword(event.target.value)} autocomplete="new-password" /></label></${Confirm}>`;
 }
 
@@ -104,7 +107,7 @@ function NewRule({ onClose }) {
   const prefixed = /.\*$/.test(target);
   /** @type {T.Rule} */
   const rule = {
-    principal: `User:${user.trim().replace(/^User:/, '')}`, allow: permission === 'allow', operations: OPERATIONS[resource].filter((each) => operations.includes(each)),
+    principal: `User:${nameIn(user)}`, allow: permission === 'allow', operations: OPERATIONS[resource].filter((each) => operations.includes(each)),
     resource, pattern: prefixed ? 'prefixed' : 'literal', name: prefixed ? target.slice(0, -1) : target, host: host.trim() || '*',
   };
   return html`<${Confirm} title="New rule" action="Add rule" danger=${false} onClose=${onClose} onDo=${() => change('POST', '/v1/rules', rule)}>

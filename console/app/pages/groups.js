@@ -1,7 +1,8 @@
 // Lists the groups with their lag to the last stable offset and to the high watermark.
-import { useList } from '../api.js';
+import { useAsk, useList } from '../api.js';
 import { html, useState } from '../html.js';
 import { focusOn, step, useKeys } from '../keys.js';
+import { thatYouMaySee } from '../rights.js';
 import { adjust, go } from '../router.js';
 import { Empty, Failed, Filter, lagCell, Shortened, Waiting } from '../ui/bits.js';
 import { Confirm } from '../ui/dialog.js';
@@ -33,11 +34,12 @@ const COLUMNS = [
 export function Groups({ query }) {
   const { answer, items, problem, since_ms, again } = useList('/v1/groups', (/** @type {T.Group} */ group) => group.group_id, { filter: query.filter, every_ms: 2000 });
   const [named, name] = useState(/** @type {string | null} */ (null));
+  const broker = useAsk('/v1/broker').answer;
   useKeys({ j: () => step(1), k: () => step(-1), '/': () => focusOn('#filter') });
   return html`<header class="head"><h1>Groups</h1>${answer && html`<p class="dim">${count(answer.total)}</p>`}<span class="push"></span>
       <${Filter} what="groups" value=${query.filter} /><button type="button" onClick=${() => name('')}>Settings of a new group…</button></header>
     <${Failed} ...${{ problem, since_ms, again }} />${!answer && !problem && html`<${Waiting} />`}
-    ${answer && (answer.total === 0 ? html`<${Empty} title="No consumer groups yet"><p>A group appears when a consumer joins it, or commits an offset.</p></${Empty}>`
+    ${answer && (answer.total === 0 ? html`<${Empty} title="No consumer groups${thatYouMaySee(broker) || ' yet'}"><p>A group appears when a consumer joins it, or commits an offset.</p></${Empty}>`
       : items.length === 0 ? html`<${Empty} title="No group matches the filter"><p><button type="button" onClick=${() => adjust({ filter: undefined })}>Clear the filter</button></p></${Empty}>`
       : html`<${Table} stack caption="Consumer groups" columns=${COLUMNS} items=${items} keyOf="group_id" sorted=${{ head: 'Lag to end', down: true }} />
         <p class="scan">“Lag” counts the offsets that the group can read now, including transaction markers and aborted records. “Lag to end” adds the offsets that open transactions hold back.</p>`)}

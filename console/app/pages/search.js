@@ -1,6 +1,6 @@
 // One search over several topics. It reads them in turns with the request of a topic's own page, and lists the records by time.
 import { ask, MOST_ITEMS, now, passing, RETRY_MS, useAsk } from '../api.js';
-import { html, useEffect, useState } from '../html.js';
+import { html, useEffect, useMemo, useState } from '../html.js';
 import { joined } from '../paging.js';
 import { PAGE } from '../reading.js';
 import { may } from '../rights.js';
@@ -29,9 +29,12 @@ function partsOf(topic, logs) {
   return [topic, ...Array.from({ length: log?.scan.partitions_left_out ?? 0 }, (_, n) => `${topic}/${MOST_PARTITIONS + n}`)];
 }
 
-/** Searches until a page of records is found or all is read. @param {string[]} topics @param {T.Filters} filters */
-function useSearch(topics, filters) {
-  const key = JSON.stringify([topics, filters]);
+/**
+ * Searches until a page of records is found or all is read.
+ * @param {string[]} topics @param {T.Filters} filters @param {string[]} closed the search starts again when these change, and so forgets their hits
+ */
+function useSearch(topics, filters, closed) {
+  const key = JSON.stringify([topics, filters, closed]);
   const [found, set] = useState(NOTHING);
   const [run, setRun] = useState({ key: '', before: NOTHING, isStopped: false });
   useEffect(() => {
@@ -68,11 +71,15 @@ function useSearch(topics, filters) {
 
 /** @param {{ query: T.Given }} props */
 export function Search({ query }) {
-  const { answer, problem, again } = useAsk('/v1/topics', { limit: MOST_ITEMS });
+  const hasRules = useAsk('/v1/broker').answer?.security === 'acls';
+  const { answer, problem, again } = useAsk('/v1/topics', { limit: MOST_ITEMS }, { every_ms: hasRules ? 5000 : 0 });
   const filters = filtersOf(query);
   const named = (query.topics ?? '').split(/[\s,]+/).filter(Boolean);
-  const topics = named.length > 0 ? [...new Set(named)] : answer?.items.filter((topic) => !topic.internal && topic.offsets !== 0 && may(topic, 'Read')).map((topic) => topic.name) ?? [];
-  const { logs, problems, busy, more, stop } = useSearch(isFiltered(filters) ? topics : [], filters);
+  const readable = answer?.items.filter((topic) => may(topic, 'Read')) ?? [];
+  // A topic that appears later must not start the search again.
+  const topics = useMemo(() => (named.length > 0 ? [...new Set(named)] : readable.filter((topic) => !topic.internal && topic.offsets !== 0).map((topic) => topic.name)), [!answer, JSON.stringify(query)]);
+  const names = new Set(readable.map((topic) => topic.name));
+  const { logs, problems, busy, more, stop } = useSearch(isFiltered(filters) ? topics : [], filters, answer ? topics.filter((topic) => !names.has(topic)) : []);
   const hits = [...logs].flatMap(([topic, log]) => log.items.filter((item) => item.kind === 'record').map((item) => {
     const bounds = log.partitions.find((each) => each.partition === item.partition) ?? log.partitions[0];
     return { ...item, topic: topic.split('/')[0], standing: standing(item, log.transactions.find((txn) => txn.ref === item.txn), bounds) };

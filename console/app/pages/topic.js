@@ -3,7 +3,7 @@ import { change, MOST_ITEMS, now, useAsk, useTick } from '../api.js';
 import { html, useState } from '../html.js';
 import { useKeys } from '../keys.js';
 import { PAGE } from '../reading.js';
-import { may, needs } from '../rights.js';
+import { may, needs, thatYouMaySee } from '../rights.js';
 import { Link } from '../router.js';
 import { Empty, Failed, lagCell, Shortened, Waiting } from '../ui/bits.js';
 import { Confirm } from '../ui/dialog.js';
@@ -89,9 +89,10 @@ function Partitions({ topic }) {
 /** @param {{ topic: T.Topic }} props */
 function Readers({ topic }) {
   const { answer, problem, again } = useAsk('/v1/groups', { limit: MOST_ITEMS }, { every_ms: 5000 });
+  const broker = useAsk('/v1/broker').answer;
   if (!answer) return problem ? html`<${Failed} problem=${problem} again=${again} />` : html`<${Waiting} />`;
   const groups = answer.items.filter((group) => group.topics.includes(topic.name));
-  if (groups.length === 0) return html`<${Empty} title="No group reads this topic"><p>A group appears here when it has committed an offset. A consumer that never commits cannot be seen.</p></${Empty}>`;
+  if (groups.length === 0) return html`<${Empty} title="No group${thatYouMaySee(broker)} reads this topic"><p>A group appears here when it has committed an offset. A consumer that never commits cannot be seen.</p></${Empty}>`;
   /** @type {T.Column<T.Group>[]} */
   const columns = [
     { head: 'Group', wide: true, cell: (group) => html`<${GroupLink} data-row id=${group.group_id} />` },

@@ -2,7 +2,7 @@
 import { change, now, useAsk, useList, useTick } from '../api.js';
 import { html, useState } from '../html.js';
 import { focusOn, step, useKeys } from '../keys.js';
-import { may, needs, unless } from '../rights.js';
+import { may, needs, thatYouMaySee, unless } from '../rights.js';
 import { adjust, Link } from '../router.js';
 import { Age, Choice, Empty, Failed, Filter, Shortened, State, Waiting } from '../ui/bits.js';
 import { Confirm } from '../ui/dialog.js';
@@ -85,10 +85,11 @@ function Present({ query }) {
   const blocked = useAsk('/v1/partitions/blocked', {}, { every_ms: 1000 });
   const fencings = useAsk('/v1/fencings', NEWEST_FENCINGS, { every_ms: 5000 });
   const lost = useAsk('/v1/lost-commits', {}, { every_ms: 5000 });
+  const broker = useAsk('/v1/broker').answer;
   useTick(1000);
   useKeys({ j: () => step(1), k: () => step(-1), '/': () => focusOn('#filter') });
   if (only !== 'open' && ids.answer?.total === 0 && !ids.problem && !blocked.answer?.total && !lost.answer?.total) {
-    return html`<header class="head"><h1>Transactions</h1></header><${Views} /><${Empty} title="No transactions yet"><p>A producer with a <code>transactional.id</code> appears here after <code>initTransactions</code>. To watch example transactions that commit, abort, hang and are fenced, run:</p><${Command} before="oncelog demo --bootstrap" /></${Empty}>`;
+    return html`<header class="head"><h1>Transactions</h1></header><${Views} /><${Empty} title="No transactions${thatYouMaySee(broker) || ' yet'}"><p>A producer with a <code>transactional.id</code> appears here after <code>initTransactions</code>. To watch example transactions that commit, abort, hang and are fenced, run:</p><${Command} before="oncelog demo --bootstrap" /></${Empty}>`;
   }
   const worst = blocked.answer?.items.filter((each) => isLong(each.held_ms));
   // The list begins with the longest, so what it leaves out counts only if all that it has do.

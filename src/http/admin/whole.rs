@@ -126,8 +126,8 @@ impl Ops {
         };
         self.timelines.as_ref().ok_or_else(off)?.newest(1, wrote).pop().ok_or_else(|| {
             ApiError::unknown(
-                "The history no longer holds this record's transaction: it is too old, lies in a gap that oncelog txn \
-                 history reports, or has been open since before a restart. oncelog consume --by-transaction shows its records in this partition.",
+                "The history holds no transaction of this record that you may see. It may be too old, lie in a gap that oncelog txn \
+                 history reports, or have been open since before a restart. oncelog consume --by-transaction shows its records in this partition.",
             )
         })
     }

@@ -129,6 +129,10 @@ impl Console {
     async fn set_password(self: &Arc<Self>, user: &str, password: String, by: &Author) -> ApiResult {
         if !(1..=MAX_PASSWORD_BYTES).contains(&password.len()) {
             return Err(ApiError::invalid("A password has between 1 and 1,024 bytes."));
+        } else if (user == "*" || user.trim() != user) && self.broker.access().credentials(user).next().is_none() {
+            return Err(ApiError::invalid(
+                "A user's name cannot begin or end with a space, or be *, which means everyone in a rule.",
+            ));
         }
         let user = user.to_owned();
         let changes = ScramMechanism::ALL.iter().map(move |mechanism| CredentialChange {

@@ -1,6 +1,8 @@
 // Signing in, the Access page, and what the pages show a user with few rights.
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { inspect } from '../stage/looks.mjs';
+import { given } from '../stage/processes.mjs';
 import { Broker, broker, profile, scene } from '../stage/stage.mjs';
 
 await broker.endDemo();
@@ -9,8 +11,8 @@ await broker.endDemo();
 
 // The test's own Kafka clients are anonymous.
 const own = await new Broker().start({
-  'acl.enabled': 'true', 'acl.super_users': 'User:admin;User:ANONYMOUS', 'admin.auth': 'always', users: 'admin:admin-pw,alice:alice-pw',
-  acls: 'allow alice Read,Write topic orders; allow alice Describe topic stock; allow alice Describe group shop; allow alice Write transactional-id console-alice-*',
+  'acl.enabled': 'true', 'acl.super_users': 'User:admin;User:ANONYMOUS', 'admin.auth': 'always', users: 'admin:admin-pw,alice:alice-pw,carol:carol-pw',
+  acls: 'allow alice Read,Write topic orders; allow alice Describe topic stock; allow alice Describe group shop; allow alice Write transactional-id console-alice-*; allow carol Read topic public',
 });
 for (const topic of ['orders', 'stock', 'secret']) await own.clients.create(topic, 1);
 await own.clients.begin('secret-id', 'orders', [{ value: 'held', partition: 0 }]);
@@ -68,6 +70,49 @@ scene('every page shows and offers only what the user may', async (tab) => {
   await tab.says('.dock', 'console-alice-1');
   await tab.click('Commit');
   await tab.says('.dock', 'and committed');
+});
+
+scene('what a user may not see is not called absent', async (tab) => {
+  await signIn(tab, 'carol', 'transactions');
+  await tab.says('main', 'No transactions that you may see');
+  await own.clients.create('public', 1);
+  await own.clients.begin('secret-writer', 'public', [{ value: 'done', partition: 0 }]);
+  await own.clients.commit('secret-reader', 'public', 0);
+  await tab.page.goto('about:blank');
+  // After a restart, only the history could tell about the transaction.
+  await own.stop('SIGTERM');
+  await own.start();
+  await signIn(tab, 'carol', 'topics/public/groups');
+  await tab.says('main', 'No group that you may see reads this topic');
+  for (const [address, text] of [['groups', 'No consumer groups that you may see'], ['transactions?of=public&record=0.0', 'no transaction of this record that you may see']]) {
+    await tab.open(address, own);
+    await tab.says('main', text);
+  }
+});
+
+scene('an open search loses its hits with the rule that allowed them', async (tab) => {
+  const rule = (/** @type {string} */ verb) => execFileSync(given('ONCELOG'), ['acl', verb, 'allow', 'carol', 'Read', 'topic', 'orders', '--bootstrap', own.bootstrap], { stdio: 'pipe' });
+  await signIn(tab, 'carol', 'topics');
+  for (const address of ['search?search=held', 'search?search=held&topics=orders', 'topics/orders?search=held']) {
+    rule('add');
+    await tab.open(address, own);
+    await tab.page.reload();
+    await tab.counts('main tr:has-text("held")', 1);
+    rule('remove');
+    await tab.counts('main tr:has-text("held")', 0);
+  }
+});
+
+scene('a new user gets the name that a rule would get, and * is refused', async (tab) => {
+  await signIn(tab, 'admin', 'access');
+  await tab.click('New user');
+  await fill(tab, { Name: '*', Password: 'dave-pw' });
+  await tab.click('Create user');
+  await tab.says('dialog', 'means everyone in a rule');
+  await fill(tab, { Name: 'dave ' });
+  await tab.click('Create user');
+  await tab.says('tr', 'dave');
+  await signIn(tab, 'dave', 'topics');
 });
 
 scene('users and rules are added and removed, and a new password ends the session', async (tab) => {
