@@ -26,6 +26,7 @@ UPDATE = sys.argv[1:] == ["--update"]
 SELECTOR = {"namespaceSelector": {"matchNames": None}, "selector": {"matchLabels": None}}
 ENDPOINT = dict.fromkeys(["port", "path", "scheme", "interval", "scrapeTimeout", "relabelings", "metricRelabelings"])
 ENDPOINT["tlsConfig"] = {"serverName": None, "ca": {"secret": {"name": None, "key": None}}}
+ENDPOINT["authorization"] = {"credentials": {"name": None, "key": None}}
 RULE = dict.fromkeys(["alert", "record", "expr", "for", "keep_firing_for", "labels", "annotations"])
 OPERATOR = {
     "Certificate": dict.fromkeys(["secretName", "issuerRef", "subject", "privateKey", "usages", "dnsNames", "ipAddresses"]),
@@ -222,10 +223,10 @@ def taken(where, env, binary):
     given = {name: value for name, value in env.items() if value is not None}
     given |= {name: "from-a-secret" for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY") if name in env}
     with tempfile.TemporaryDirectory() as secrets:
-        for name in ("passwords/admin", "admin/token", "bucket-keys/id", "bucket-keys/secret", "database-password/password"):
+        for name in ("passwords/admin", "admin/token", "metrics/token", "bucket-keys/id", "bucket-keys/secret", "database-password/password"):
             path = pathlib.Path(secrets, name)
             path.parent.mkdir(exist_ok=True)
-            path.write_text("a-secret-that-is-long-enough-for-both")
+            path.write_text(f"a-secret-that-is-long-enough-for-{path.parent.name}")
         pathlib.Path(secrets, "database").mkdir()
         pathlib.Path(secrets, "database/url").write_text("postgres://oncelog@127.0.0.1/oncelog")
         subprocess.run([binary, "dev-certs", "--data-dir", secrets], env={}, check=True, capture_output=True, timeout=30)
@@ -284,13 +285,13 @@ def commented(notes):
 
 
 def digest(document):
-    """Reduces dashboards and alerts to their names. The observe suite checks their content."""
+    """Reduces dashboards, alerts and random tokens to their names. Other checks read their content."""
     if document["kind"] == "PrometheusRule":
         groups = [group if group["name"] == "own" else group["name"] for group in document["spec"]["groups"]]
         return document | {"spec": {"groups": groups}}
     if document["kind"] == "GrafanaDashboard":
         return document | {"spec": document["spec"] | {"json": json.loads(document["spec"]["json"])["uid"]}}
-    if "grafana_dashboard" in document["metadata"].get("labels", {}):
+    if document["kind"] == "Secret" or "grafana_dashboard" in document["metadata"].get("labels", {}):
         return document | {"data": sorted(document["data"])}
     return document
 
@@ -518,6 +519,7 @@ SECURED = [
     ({"security": {"tls": ISSUER | {"admin": True}}}, "SSL", "get secret orders-oncelog-tls"),
     ({"security": CLIENT_CA} | MUTUAL, "SSL", "ssl.keystore.location"),
     ({"security": {"adminToken": {"existingSecret": "token"}}}, "PLAINTEXT", "as User:ANONYMOUS"),
+    ({"security": TLS | USERS, "console": PUBLISHED}, "SASL_SSL", "config.admin.tls_proxy"),
 ]
 
 
@@ -529,7 +531,54 @@ def security_case(chart: helm.Chart, given: dict[str, object], protocol: str | N
             wrong(f"{given}: the listener {name} is not {protocol}")
     if words not in notes:
         wrong(f"the notes of {given} do not say {words}")
-    return objects, notes
+    return [digest(document) for document in flat(objects)], notes
+
+
+OWN_TOKEN = {"metricsToken": {"existingSecret": "own", "key": "bearer"}}
+GENERATED = {"name": "orders-oncelog-metrics", "key": "token"}
+# Values, the Secret with which Prometheus scrapes, and the namespaces in which the chart makes it.
+SCRAPES: list[tuple[dict[str, Any], dict[str, str] | None, list[str]]] = [
+    ({}, None, []),
+    ({"security": TLS}, None, []),
+    ({"security": USERS}, GENERATED, ["shop", "monitoring"]),
+    ({"config": {"admin": {"auth": "always"}}}, GENERATED, ["shop", "monitoring"]),
+    ({"security": USERS, "config": {"admin": {"open_metrics": True}}}, None, []),
+    ({"security": USERS | OWN_TOKEN}, {"name": "own", "key": "bearer"}, []),
+    ({"security": OWN_TOKEN}, {"name": "own", "key": "bearer"}, []),
+]
+
+
+def scrapes(chart: helm.Chart) -> None:
+    """The broker and the monitors have the same token. It is random, and a command needs none."""
+    monitors = {"serviceMonitor": {"enabled": True, "namespace": "monitoring"}, "podMonitor": {"enabled": True}}
+    common = {"metrics": monitors, "test": {"user": "shop"}, "job": {"args": ["leave"]}} | clustered()
+    for given, secret, namespaces in SCRAPES:
+        objects, again = (render(chart, common | given)[0] for _ in range(2))
+        endpoints = objects["servicemonitor.yaml"][0]["spec"]["endpoints"] + objects["podmonitor.yaml"][0]["spec"]["podMetricsEndpoints"]
+        if [it.get("authorization") for it in endpoints] != [secret and {"credentials": secret}] * 2:
+            wrong(f"{given}: the monitors must scrape with {secret}")
+        volumes = objects["statefulset.yaml"][0]["spec"]["template"]["spec"]["volumes"]
+        mounted = [{"name": it["secret"]["secretName"], "key": it["secret"]["items"][0]["key"]} for it in volumes if it["name"] == "oncelog-metrics"]
+        is_read = "ONCELOG_ADMIN__METRICS_TOKEN_FILE" in together(given, objects)
+        if mounted != ([secret] if secret else []) or is_read != bool(secret):
+            wrong(f"{given}: the broker must read {secret}")
+        made = objects["metrics-token.yaml"]
+        tokens, others = ({it["data"]["token"] for it in each["metrics-token.yaml"]} for each in (objects, again))
+        if [it["metadata"]["namespace"] for it in made] != namespaces or len(tokens) > 1 or tokens & others:
+            wrong(f"{given}: the chart must make one random token in {namespaces}")
+        if "metrics" in json.dumps(objects["job.yaml"]):
+            wrong(f"{given}: the Job would wait for a Secret that no release has made yet")
+    shown("tokens for Prometheus", len(SCRAPES))
+
+
+def admin_port(chart: helm.Chart) -> None:
+    clients = {"podSelector": {"matchLabels": {"orders-oncelog-client": "true"}}}
+    for listed in ([], [{"namespaceSelector": {"matchLabels": {"name": "monitoring"}}}]):
+        objects, notes = render(chart, {"networkPolicy": {"enabled": True, "admin": listed}, "metrics": {"podMonitor": {"enabled": True}}})
+        peers = [rule["from"] for rule in objects["networkpolicy.yaml"][0]["spec"]["ingress"] if rule["ports"][0]["port"] == "admin"]
+        if peers != [[clients, *listed]] or ("Prometheus cannot scrape" in notes) == bool(listed):
+            wrong(f"with networkPolicy.admin {listed}, the admin port is open to {peers}")
+    shown("policies for the admin port", 2)
 
 
 ROLE = {"serviceAccount": {"annotations": {"eks.amazonaws.com/role-arn": "arn"}}}
@@ -780,6 +829,8 @@ def main():
         upgrade(chart)
         from_a_registry()
         reuse_values(chart)
+        scrapes(chart)
+        admin_port(chart)
         overrides(chart)
         racks(chart)
         disks(chart)

@@ -9,6 +9,7 @@ SOURCE = pathlib.Path("conformance/chart/settings.tsv")
 OWN = ("data_dir", "listeners.*", "admin.bind", "console.bind", "console.read_only", "console.hosts")
 # Settings that the `security` values manage.
 OWN += ("users", "users_file", "acls", "acl.enabled", "acl.super_users", "admin.token*", "admin.tls", "console.tls")
+OWN += ("admin.metrics_token*",)
 OWN += ("tls.cert_file", "tls.key_file", "tls.client_ca_file", "tls.client_auth", "tls.dev_*")
 # Settings that the `cluster` values manage.
 OWN += ("cluster.database", "cluster.database*_file", "cluster.database_replication", "cluster.cache_bytes")

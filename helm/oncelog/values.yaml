@@ -101,7 +101,7 @@ admin:
   # /metrics, /livez, /readyz and /v1/…
   port: 9644
 
-# The web page that shows records, groups and transactions. Other Pods must sign in if the broker is secured.
+# The web page that shows records, groups and transactions. Its users must sign in if the broker is secured.
 console:
   enabled: true
   # The container's port. If another value uses 9645, the console is disabled until you change this port.
@@ -168,6 +168,12 @@ security:
     rules: []
   adminToken:
     # The Secret and key that hold a bearer token for the admin port. The token is read at startup.
+    existingSecret: ""
+    key: token
+  metricsToken:
+    # The Secret and key that hold the bearer token with which Prometheus scrapes a secured broker. It has at least 16
+    # characters, can only read /metrics, and is read at startup. By default the chart generates the Secret …-metrics.
+    # Name your own with Argo CD or `helm template`, which would generate another token each time.
     existingSecret: ""
     key: token
 
@@ -339,7 +345,7 @@ networkPolicy:
   clients: []
   # Sources for the external listener. An empty list allows all.
   externalClients: []
-  # Sources for the admin port, usually Prometheus. An empty list allows this namespace.
+  # Sources for the admin port, usually Prometheus, in addition to Pods of this namespace that have the client label.
   admin: []
   # Sources for the console's Service. An empty list allows Pods of this namespace that have the client label.
   console: []

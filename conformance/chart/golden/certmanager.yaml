@@ -87,7 +87,11 @@ spec:
     matchNames:
     - shop
   podMetricsEndpoints:
-  - interval: 15s
+  - authorization:
+      credentials:
+        key: token
+        name: broker-metrics
+    interval: 15s
     path: /metrics
     port: admin
     relabelings:
@@ -310,6 +314,8 @@ spec:
           value: 'false'
         - name: ONCELOG_CONSOLE__HOSTS
           value: orders-oncelog-console,orders-oncelog-console.shop,orders-oncelog-console.shop.svc,orders-oncelog-console.shop.svc.cluster.local
+        - name: ONCELOG_ADMIN__METRICS_TOKEN_FILE
+          value: /run/oncelog/metrics/token
         - name: ONCELOG_ADMIN__TLS
           value: 'true'
         - name: ONCELOG_CONSOLE__TLS
@@ -384,6 +390,9 @@ spec:
         - mountPath: /run/oncelog/client-ca
           name: oncelog-client-ca
           readOnly: true
+        - mountPath: /run/oncelog/metrics
+          name: oncelog-metrics
+          readOnly: true
         - mountPath: /run/oncelog/passwords
           name: oncelog-passwords
           readOnly: true
@@ -411,6 +420,12 @@ spec:
           - key: ca.crt
             path: ca.crt
           secretName: clients-ca
+      - name: oncelog-metrics
+        secret:
+          items:
+          - key: token
+            path: token
+          secretName: broker-metrics
       - name: oncelog-passwords
         secret:
           secretName: broker-users
@@ -615,7 +630,7 @@ spec:
 #   kubectl --namespace shop get secret broker-users -o jsonpath='{.data.USER}' | base64 -d
 #
 # ACLs are off, so every client that can connect may read, write and delete.
-# From other Pods, the admin port and the console need a credential. Metrics and health do not.
+# The admin port and the console need a credential, also through `kubectl port-forward`. Commands under `kubectl exec` find their own.
 #
 # Who can reach the broker:
 # - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled restricts this.
@@ -635,5 +650,9 @@ spec:
 # Metrics and health:
 #
 #   kubectl --namespace shop port-forward service/orders-oncelog-admin 9644
+#
+# Get the bearer token for /metrics, which can do nothing else:
+#
+#   kubectl --namespace shop get secret broker-metrics -o jsonpath='{.data.token}' | base64 -d
 #
 # The PersistentVolumeClaim data-orders-oncelog-0 stays when the release is uninstalled, and a release of the same name reuses it.

@@ -53,7 +53,9 @@ spec:
     - port: kafka
       protocol: TCP
   - from:
-    - podSelector: {}
+    - podSelector:
+        matchLabels:
+          orders-oncelog-client: 'true'
     ports:
     - port: admin
       protocol: TCP
@@ -586,7 +588,8 @@ spec:
 #
 # Who can reach the broker: there is no authentication, so anyone who reaches a port may read, write and delete.
 # - Clients in this cluster: Pods of this namespace with the label orders-oncelog-client: "true".
-# - Port 9644, metrics and the administration of transactions: Pods of this namespace.
+# - Port 9644, metrics and the administration of transactions: Pods of this namespace with that label.
+#   WARNING: Prometheus cannot scrape the broker until it has that label, or networkPolicy.admin lists it.
 #
 # Test the advertised address and a transaction from another Pod:
 #

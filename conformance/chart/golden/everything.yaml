@@ -47,6 +47,9 @@ spec:
     - port: kafka-external
       protocol: TCP
   - from:
+    - podSelector:
+        matchLabels:
+          payments-log-client: 'true'
     - namespaceSelector:
         matchLabels:
           kubernetes.io/metadata.name: monitoring
@@ -514,7 +517,7 @@ spec:
 #
 # Who can reach the broker: there is no authentication, so anyone who reaches a port may read, write and delete.
 # - Clients in this cluster: Pods of this namespace with the label payments-log-client: "true", and networkPolicy.clients.
-# - Port 8080, metrics and the administration of transactions: networkPolicy.admin.
+# - Port 8080, metrics and the administration of transactions: Pods of this namespace with that label, and networkPolicy.admin.
 # - The console, which shows every record: Pods of this namespace with the label payments-log-client: "true".
 # - Clients outside: networkPolicy.externalClients.
 #

@@ -36,6 +36,9 @@ spec:
     - port: kafka-external
       protocol: TCP
   - from:
+    - podSelector:
+        matchLabels:
+          orders-oncelog-client: 'true'
     - namespaceSelector:
         matchLabels:
           kubernetes.io/metadata.name: monitoring
@@ -393,7 +396,7 @@ spec:
 #
 # Who can reach the broker: there is no authentication, so anyone who reaches a port may read, write and delete.
 # - Clients in this cluster: Pods of this namespace with the label orders-oncelog-client: "true", and networkPolicy.clients.
-# - Port 9644, metrics and the administration of transactions: networkPolicy.admin.
+# - Port 9644, metrics and the administration of transactions: Pods of this namespace with that label, and networkPolicy.admin.
 # - Clients outside: 10.20.0.0/16, and of these networkPolicy.externalClients.
 #
 # Test the advertised address and a transaction from another Pod:

@@ -48,7 +48,9 @@ spec:
     - port: kafka
       protocol: TCP
   - from:
-    - podSelector: {}
+    - podSelector:
+        matchLabels:
+          orders-oncelog-client: 'true'
     ports:
     - port: admin
       protocol: TCP
@@ -719,7 +721,7 @@ spec:
 #
 # Who can reach the broker: there is no authentication, so anyone who reaches a port may read, write and delete.
 # - Clients in this cluster: Pods of this namespace with the label orders-oncelog-client: "true".
-# - Port 9644, metrics and the administration of transactions: Pods of this namespace.
+# - Port 9644, metrics and the administration of transactions: Pods of this namespace with that label.
 #
 # Test the advertised address and a transaction from another Pod:
 #

@@ -43,6 +43,21 @@ spec:
   usages:
   - digital signature
   - server auth
+# metrics-token.yaml
+apiVersion: v1
+data:
+- token
+kind: Secret
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
+  name: orders-oncelog-metrics
+  namespace: shop
 # poddisruptionbudget.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -82,7 +97,11 @@ spec:
     matchNames:
     - shop
   podMetricsEndpoints:
-  - interval: 15s
+  - authorization:
+      credentials:
+        key: token
+        name: orders-oncelog-metrics
+    interval: 15s
     path: /metrics
     port: admin
     relabelings:
@@ -458,6 +477,8 @@ spec:
           value: 0.0.0.0:9644
         - name: ONCELOG_CONSOLE__BIND
           value: ''
+        - name: ONCELOG_ADMIN__METRICS_TOKEN_FILE
+          value: /run/oncelog/metrics/token
         - name: ONCELOG_LISTENERS__EXTERNAL__PROTOCOL
           value: SASL_SSL
         - name: ONCELOG_LISTENERS__INTERNAL__PROTOCOL
@@ -559,6 +580,9 @@ spec:
         - mountPath: /run/oncelog/database
           name: oncelog-database
           readOnly: true
+        - mountPath: /run/oncelog/metrics
+          name: oncelog-metrics
+          readOnly: true
         - mountPath: /run/oncelog/passwords
           name: oncelog-passwords
           readOnly: true
@@ -606,6 +630,12 @@ spec:
           - key: url
             path: url
           secretName: orders-db
+      - name: oncelog-metrics
+        secret:
+          items:
+          - key: token
+            path: token
+          secretName: orders-oncelog-metrics
       - name: oncelog-passwords
         secret:
           secretName: broker-users
@@ -741,7 +771,7 @@ spec:
 #   kubectl --namespace shop get secret broker-users -o jsonpath='{.data.USER}' | base64 -d
 #
 # ACLs are off, so every client that can connect may read, write and delete.
-# From other Pods, the admin port and the console need a credential. Metrics and health do not.
+# The admin port and the console need a credential, also through `kubectl port-forward`. Commands under `kubectl exec` find their own.
 #
 # Who can reach the broker:
 # - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled restricts this.
@@ -758,6 +788,10 @@ spec:
 # Metrics and health:
 #
 #   kubectl --namespace shop port-forward service/orders-oncelog-admin 9644
+#
+# Get the bearer token for /metrics, which can do nothing else:
+#
+#   kubectl --namespace shop get secret orders-oncelog-metrics -o jsonpath='{.data.token}' | base64 -d
 #
 # The database and the bucket keep the data when the release is uninstalled, and a release with the same values reuses the data.
 # The Service orders-oncelog-0 stays too, because clients need it after a return to one replica.

@@ -1,3 +1,18 @@
+# metrics-token.yaml
+apiVersion: v1
+data:
+- token
+kind: Secret
+metadata:
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: oncelog
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: oncelog-VERSION
+  name: orders-oncelog-metrics
+  namespace: shop
 # poddisruptionbudget.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -48,7 +63,11 @@ metadata:
   namespace: shop
 spec:
   endpoints:
-  - interval: 15s
+  - authorization:
+      credentials:
+        key: token
+        name: orders-oncelog-metrics
+    interval: 15s
     path: /metrics
     port: admin
     relabelings:
@@ -208,6 +227,8 @@ spec:
           value: User:admin
         - name: ONCELOG_ACLS
           value: allow shop Read,Write topic orders-*; allow shop Write transactional-id shop-*
+        - name: ONCELOG_ADMIN__METRICS_TOKEN_FILE
+          value: /run/oncelog/metrics/token
         - name: ONCELOG_ADMIN__TOKEN_FILE
           value: /run/oncelog/admin/token
         - name: ONCELOG_LISTENERS__EXTERNAL__PROTOCOL
@@ -269,6 +290,9 @@ spec:
         - mountPath: /run/oncelog/admin
           name: oncelog-admin
           readOnly: true
+        - mountPath: /run/oncelog/metrics
+          name: oncelog-metrics
+          readOnly: true
         - mountPath: /run/oncelog/passwords
           name: oncelog-passwords
           readOnly: true
@@ -296,6 +320,12 @@ spec:
           - key: token
             path: token
           secretName: broker-admin
+      - name: oncelog-metrics
+        secret:
+          items:
+          - key: token
+            path: token
+          secretName: orders-oncelog-metrics
       - name: oncelog-passwords
         secret:
           secretName: broker-users
@@ -417,7 +447,7 @@ spec:
 #   kubectl --namespace shop get secret broker-users -o jsonpath='{.data.USER}' | base64 -d
 #
 # ACLs decide what each client may do.
-# From other Pods, the admin port and the console need a credential. Metrics and health do not.
+# The admin port and the console need a credential, also through `kubectl port-forward`. Commands under `kubectl exec` find their own.
 #
 # Who can reach the broker:
 # - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled restricts this.
@@ -433,5 +463,9 @@ spec:
 # Metrics and health:
 #
 #   kubectl --namespace shop port-forward service/orders-oncelog-admin 9644
+#
+# Get the bearer token for /metrics, which can do nothing else:
+#
+#   kubectl --namespace shop get secret orders-oncelog-metrics -o jsonpath='{.data.token}' | base64 -d
 #
 # The PersistentVolumeClaim data-orders-oncelog-0 stays when the release is uninstalled, and a release of the same name reuses it.

@@ -9,6 +9,9 @@ security:
     console: true
   users:
     existingSecret: broker-users
+  # Argo CD needs this, because it cannot keep a token that the chart generates.
+  metricsToken:
+    existingSecret: broker-metrics
 listeners:
   external:
     enabled: true

@@ -1,4 +1,5 @@
-# SASL_SSL with a certificate, users and an admin token from Secrets that exist, and ACLs.
+# SASL_SSL with a certificate, users and an admin token from Secrets that exist, and ACLs. The chart generates the token
+# for Prometheus.
 security:
   tls:
     existingSecret: broker-tls

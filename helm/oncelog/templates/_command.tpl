@@ -3,7 +3,7 @@ The template of a Pod that runs `oncelog cluster ARGS`. It is made from the brok
 It takes `root`, `component`, `args`, and perhaps a `claim`.
 */}}
 {{- define "oncelog.commandPod" -}}
-{{- $root := .root }}
+{{- $root := set (omit .root "isCommand") "isCommand" true }}
 {{- $pod := mustMergeOverwrite (include "oncelog.podSpec" $root | fromYaml) (deepCopy ($root.Values.podSpec | default dict)) }}
 {{- $container := omit (first $pod.containers) "ports" "startupProbe" "readinessProbe" "livenessProbe" }}
 {{- $_ := set $container "args" (concat (list "cluster") .args ($root.Values.extraArgs | default list)) }}

@@ -50,7 +50,18 @@ listeners:
 {{- if and $acl.rules (not $acl.enabled) }}
   {{- fail "security.acl.rules would not be enforced: set security.acl.enabled" }}
 {{- end }}
-secured: {{ not (empty (or $authenticates $acl.enabled $token)) }}
+{{- $auth := dig "admin" "auth" "auto" $config }}
+{{- $secured := not (empty (or $authenticates $acl.enabled $token (has $auth (list "required" "always")))) }}
+{{- $guardsMetrics := and $secured (ne $auth "off") (not (dig "admin" "open_metrics" false $config)) }}
+{{- $ownMetricsToken := dig "metricsToken" "existingSecret" "" $given }}
+secured: {{ $secured }}
+{{- /* A command serves no metrics, and may run before the release has made the Secret. */}}
+{{- if and (or $ownMetricsToken $guardsMetrics) (not .isCommand) }}
+metricsToken:
+  generated: {{ empty $ownMetricsToken }}
+  name: {{ $ownMetricsToken | default (printf "%s-metrics" (include "oncelog.fullname" .)) | quote }}
+  key: {{ dig "metricsToken" "key" "token" $given | quote }}
+{{- end }}
 tlsSecret: {{ $secret | quote }}
 caKey: {{ dig "caKey" "ca.crt" $tls | quote }}
 clientCaSecret: {{ $tls.clientCaSecret | default "" | quote }}
@@ -77,6 +88,9 @@ passwords: {secretName: {{ quote . }}}
 {{- with $s.tokenSecret }}
 admin: {secretName: {{ quote . }}, items: [{key: {{ quote $s.tokenKey }}, path: token}]}
 {{- end }}
+{{- with $s.metricsToken }}
+metrics: {secretName: {{ quote .name }}, items: [{key: {{ quote .key }}, path: token}]}
+{{- end }}
 {{- end }}
 
 {{/* The broker's settings as YAML. There are none without security values, so such a Pod is not restarted by an upgrade. */}}
@@ -101,6 +115,7 @@ tls:
 users_file: {{ if $s.usersSecret }}/run/oncelog/passwords{{ end }}
 admin:
   token_file: {{ if $s.tokenSecret }}/run/oncelog/admin/token{{ end }}
+  metrics_token_file: {{ if $s.metricsToken }}/run/oncelog/metrics/token{{ end }}
   tls: {{ if eq $s.adminScheme "https" }}true{{ end }}
 console:
   tls: {{ if eq $s.consoleScheme "https" }}true{{ end }}
@@ -113,9 +128,13 @@ acls: {{ with $s.acl.rules }}{{ join "; " . | quote }}{{ end }}
 {{- end }}
 
 {{/* How Prometheus connects to the admin port. */}}
-{{- define "oncelog.scrapeScheme" -}}
+{{- define "oncelog.scrapeAccess" -}}
 {{- $s := include "oncelog.security" . | fromYaml -}}
 scheme: {{ $s.adminScheme }}
+{{- with $s.metricsToken }}
+authorization:
+  credentials: {name: {{ quote .name }}, key: {{ quote .key }}}
+{{- end }}
 {{- if eq $s.adminScheme "https" }}
 tlsConfig:
   serverName: {{ include "oncelog.fqdn" (dict "name" (printf "%s-admin" (include "oncelog.fullname" .)) "root" .) }}

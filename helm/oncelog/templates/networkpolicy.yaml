@@ -39,10 +39,11 @@ spec:
     - ports:
         - {port: admin, protocol: TCP}
       from:
-        {{- if .admin }}
-        {{- toYaml .admin | nindent 8 }}
-        {{- else }}
-        - podSelector: {}
+        - podSelector:
+            matchLabels:
+              {{ include "oncelog.clientLabel" $ }}: "true"
+        {{- with .admin }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
     {{- if (include "oncelog.console" $ | fromYaml).service.enabled }}
     - ports:
@@ -51,7 +52,6 @@ spec:
         {{- if .console }}
         {{- toYaml .console | nindent 8 }}
         {{- else }}
-        {{- /* The console shows records, so unlike the admin port it is not open to the whole namespace. */}}
         - podSelector:
             matchLabels:
               {{ include "oncelog.clientLabel" $ }}: "true"

@@ -27,7 +27,7 @@ spec:
   podMetricsEndpoints:
     - port: admin
       path: /metrics
-      {{- include "oncelog.scrapeScheme" $ | nindent 6 }}
+      {{- include "oncelog.scrapeAccess" $ | nindent 6 }}
       interval: {{ .interval }}
       scrapeTimeout: {{ .scrapeTimeout }}
       relabelings:

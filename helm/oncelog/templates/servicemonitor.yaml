@@ -24,7 +24,7 @@ spec:
   endpoints:
     - port: admin
       path: /metrics
-      {{- include "oncelog.scrapeScheme" $ | nindent 6 }}
+      {{- include "oncelog.scrapeAccess" $ | nindent 6 }}
       interval: {{ .interval }}
       scrapeTimeout: {{ .scrapeTimeout }}
       relabelings:
