@@ -54,7 +54,7 @@ services:
     restart: unless-stopped
 
   prometheus:
-    image: prom/prometheus:v3.16.0
+    image: &prometheus-image prom/prometheus:v3.16.0
     command:
       - --config.file=/etc/prometheus/prometheus.yml
       - --storage.tsdb.path=/prometheus
@@ -66,7 +66,8 @@ services:
       - ./compose/prometheus.yml:/etc/prometheus/prometheus.yml:ro,z
       - ./helm/oncelog/files/alerts:/etc/prometheus/alerts:ro,z
       - prometheus:/prometheus
-    # Prometheus looks up the brokers of the profile `cluster`. Without it, it must not find machines of your domain instead.
+      - metrics-token:/run/metrics:ro
+    # Prometheus looks up the brokers of the profiles `cluster` and `secure`. Without them, it must not find machines of your domain instead.
     dns_search: .
     healthcheck:
       test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:9090/-/ready"]
@@ -160,6 +161,10 @@ services:
         allow app Create,Read,Write topic app-*
         allow app Read group app-*
         allow app Write transactional-id app-*
+      ONCELOG_ADMIN__METRICS_TOKEN_FILE: /run/metrics/token
+      # The console and the admin port take passwords over plain HTTP, because they are published on loopback only. Before
+      # you publish them further, put a proxy with TLS in front, or replace this with admin.tls and console.tls.
+      ONCELOG_ADMIN__TLS_PROXY: "true"
       # For commands in the container, such as `docker compose exec secure /oncelog acl list --bootstrap secure:29092`.
       ONCELOG_CLIENT_CA_FILE: /var/lib/oncelog/certs/ca.crt
       ONCELOG_CLIENT_USER: admin
@@ -170,11 +175,40 @@ services:
       - 127.0.0.1:${ONCELOG_SECURE_CONSOLE_PORT:-9647}:9645
     volumes:
       - secure:/var/lib/oncelog
+      - metrics-token:/run/metrics:ro
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
+    depends_on:
+      metrics-token:
+        condition: service_completed_successfully
     stop_grace_period: 30s
     restart: unless-stopped
+
+  # Generates the token with which Prometheus scrapes `secure`, once. Only the broker's user and Prometheus's group can read
+  # it. This image is here anyway, and has a shell.
+  metrics-token:
+    profiles: [secure]
+    image: *prometheus-image
+    user: root
+    entrypoint:
+      - /bin/sh
+      - -ec
+      - |
+        cd /run/metrics
+        if [ -s token ]; then exit; fi
+        umask 337
+        rm -f new
+        head -c 24 /dev/urandom | base64 >new
+        chown 65532:65534 new
+        mv new token
+    volumes:
+      - metrics-token:/run/metrics
+    network_mode: none
+    read_only: true
+    cap_drop: [ALL]
+    cap_add: [CHOWN]
+    security_opt: ["no-new-privileges:true"]
 
   # Three brokers in cluster mode, which reach each other at their host names. They have no volumes: their records are in the
   # services postgres and seaweedfs. This is a trial, because both have one copy of their data, on this machine. The default
@@ -309,6 +343,7 @@ volumes:
   data:
   backup:
   secure:
+  metrics-token:
   postgres:
   seaweedfs:
   prometheus:

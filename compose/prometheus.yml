@@ -21,6 +21,19 @@ scrape_configs:
         regex: (.+)
         target_label: instance
         replacement: $1:9644
+  # The broker of the profile `secure`, which also generates the token.
+  - job_name: oncelog-secure
+    authorization:
+      credentials_file: /run/metrics/token
+    dns_sd_configs:
+      - names: [secure]
+        type: A
+        port: 9644
+        refresh_interval: 5s
+    relabel_configs:
+      - {target_label: instance, replacement: "secure:9644"}
+      # The alerts and the dashboards select this job.
+      - {target_label: job, replacement: oncelog}
   - job_name: prometheus
     static_configs:
       - targets: ["localhost:9090"]
