@@ -149,21 +149,6 @@ impl Cluster {
         result
     }
 
-    /// See [`Connection::call_undecoded`].
-    pub(super) async fn call_undecoded<R: Request>(
-        &mut self,
-        recipient: &Recipient,
-        versions: RangeInclusive<i16>,
-        request: &R,
-    ) -> Result<(i16, bytes::Bytes), ClientError> {
-        let node = self.find(recipient).await?;
-        self.connection(node)
-            .await?
-            .call_undecoded(versions, request)
-            .await
-            .inspect_err(|_| drop(self.open.remove(&node)))
-    }
-
     /// See [`Connection::mute`].
     pub(super) fn mute(&mut self, node: i32, throttle_time_ms: i32) {
         if let Some(connection) = self.open.get_mut(&node) {

@@ -144,32 +144,19 @@ impl Connection {
         Ok(version)
     }
 
-    /// Like [`Self::call`], for a response that the codec lacks. Every version of the request must be encoded like the first.
-    /// Returns the version that was used, and the body of the response.
-    pub(super) async fn call_undecoded<R: Request>(
-        &mut self,
-        versions: RangeInclusive<i16>,
-        request: &R,
-    ) -> Result<(i16, Bytes), ClientError> {
-        self.renew_session().await?;
-        let like = *versions.start();
-        let version = self.version_of(R::KEY, named::<R>(), versions)?;
-        Ok((version, self.send(version, like, request)?.await?))
-    }
-
     async fn exchange<R: Request>(&mut self, version: i16, request: &R) -> Result<R::Response, ClientError> {
-        let mut body = self.send(version, version, request)?.await?;
+        let mut body = self.send(version, request)?.await?;
         R::Response::decode(&mut body, version).map_err(|error| unreadable(named::<R>(), &error))
     }
 
-    fn send<R: Request>(&mut self, version: i16, like: i16, request: &R) -> Result<Boxed<'_, Bytes>, ClientError> {
+    fn send<R: Request>(&mut self, version: i16, request: &R) -> Result<Boxed<'_, Bytes>, ClientError> {
         let what = named::<R>();
         let id = self.next_id;
-        let frame = framed(&self.next_header(R::KEY, version), R::header_version(like), &|bytes| {
-            request.encode(bytes, like).map_err(|error| error.to_string())
+        let frame = framed(&self.next_header(R::KEY, version), R::header_version(version), &|bytes| {
+            request.encode(bytes, version).map_err(|error| error.to_string())
         });
         let frame = frame.map_err(|why| ClientError::protocol(what, why))?;
-        Ok(self.round_trip(what, frame, id, R::Response::header_version(like)))
+        Ok(self.round_trip(what, frame, id, R::Response::header_version(version)))
     }
 
     fn next_header(&mut self, key: i16, version: i16) -> RequestHeader {

@@ -202,7 +202,7 @@ impl Producer {
             .with_group_id(text(group).into())
             .with_producer_id(ProducerId(id))
             .with_producer_epoch(epoch)
-            .with_generation_id(generation)
+            .with_generation_id_or_member_epoch(generation)
             .with_member_id(text(member))
             .with_topics(offsets.iter().map(topic).collect());
         let code = |response: &TxnOffsetCommitResponse| {

@@ -11,11 +11,9 @@ use kafka_protocol::messages::{
 
 use oncelog_engine::SortedMap;
 use oncelog_engine::group::GroupType;
-use oncelog_wire::share::read_start_offsets;
 
 use super::cluster::{Recipient, text};
 use super::codes::{GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION};
-use super::connection::unreadable;
 use super::groups::{GroupDetails, MemberDetails};
 use super::{ClientError, Cluster, PartitionName};
 
@@ -88,18 +86,19 @@ impl Cluster {
         const API: &str = "DescribeShareGroupOffsets";
         let group = DescribeShareGroupOffsetsRequestGroup::default().with_group_id(text(name).into()).with_topics(None);
         let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
-        let (version, body) = self.call_undecoded(&Recipient::Group(name.to_owned()), 0..=1, &request).await?;
-        let groups = read_start_offsets(version, &body).map_err(|error| unreadable(API, &error))?;
+        let groups = self.call(&Recipient::Group(name.to_owned()), 0..=1, &request).await?.groups;
         if groups.is_empty() {
             return Err(ClientError::protocol(API, "the response omits the group"));
         }
         let mut starts = SortedMap::new();
         for group in groups {
             ClientError::check_code(API, group.error_code, None)?;
-            for (topic, one) in group.topics.iter().flat_map(|(name, _, all)| all.iter().map(move |one| (name, one))) {
+            for (topic, one) in
+                group.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
+            {
                 ClientError::check_code(API, one.error_code, None)?;
-                let start = ShareStart { offset: one.start, lag: Some(one.lag).filter(|lag| *lag >= 0) };
-                starts.insert(PartitionName::new(topic, one.index), start);
+                let start = ShareStart { offset: one.start_offset, lag: Some(one.lag).filter(|lag| *lag >= 0) };
+                starts.insert(PartitionName::new(&topic.topic_name, one.partition_index), start);
             }
         }
         starts.retain(|_, start| start.offset >= 0);

@@ -1,10 +1,13 @@
 //! Describes streams groups.
 
+use kafka_protocol::messages::StreamsGroupDescribeRequest;
+use kafka_protocol::messages::streams_group_describe_response::{Member, Subtopology, TaskOffset};
+
 use oncelog_engine::SortedSet;
 use oncelog_engine::group::GroupType;
 use oncelog_engine::group::streams::{ASSIGNOR, Role, changelog_lag};
-use oncelog_wire::streams::{DescribedMember, DescribedSubtopology, StreamsGroupDescribeRequest, TaskOffset};
 
+use super::cluster::text;
 use super::codes::{GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION};
 use super::{ClientError, Cluster, GroupDetails, MemberDetails, PartitionName, Recipient, Topic};
 
@@ -36,14 +39,13 @@ impl Cluster {
         if !self.serves::<StreamsGroupDescribeRequest>(&recipient).await? {
             return Ok(None);
         }
-        let request = StreamsGroupDescribeRequest { group_ids: vec![name.to_owned()], ..Default::default() };
+        let request = StreamsGroupDescribeRequest::default().with_group_ids(vec![text(name).into()]);
         let found = self.call(&recipient, 0..=0, &request).await?.groups.pop();
         let Some(group) = found.filter(|group| ![GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION].contains(&group.error_code))
         else {
             return Ok(None);
         };
-        let message = group.error_message.clone().map(Into::into);
-        ClientError::check_code("StreamsGroupDescribe", group.error_code, message.as_ref())?;
+        ClientError::check_code("StreamsGroupDescribe", group.error_code, group.error_message.as_ref())?;
         let existing: SortedSet<PartitionName> = self.topics().await?.iter().flat_map(Topic::parts).collect();
         let subtopologies = group.topology.and_then(|topology| topology.subtopologies).unwrap_or_default();
         let mut members = Vec::new();
@@ -53,47 +55,46 @@ impl Cluster {
             let active = own.iter().filter(|task| task.role == Role::Active);
             let assigned = active.flat_map(|task| task.inputs.iter().cloned()).collect();
             members.push(MemberDetails {
-                id: member.member_id,
+                id: member.member_id.to_string(),
                 instance_id: member.instance_id.as_deref().map(str::to_owned),
-                client: member.client_id,
-                host: member.client_host,
+                client: member.client_id.to_string(),
+                host: member.client_host.to_string(),
                 assigned,
             });
             tasks.extend(own);
         }
         Ok(Some(GroupDetails {
-            state: group.state,
+            state: group.group_state.to_string(),
             assignor: ASSIGNOR.to_owned(),
             members,
             kind: GroupType::Streams,
-            streams: Some(StreamsDetails { not_ready: group.error_message, tasks }),
+            streams: Some(StreamsDetails { not_ready: group.error_message.as_deref().map(str::to_owned), tasks }),
         }))
     }
 }
 
-fn held_tasks(
-    member: &DescribedMember,
-    subtopologies: &[DescribedSubtopology],
-    existing: &SortedSet<PartitionName>,
-) -> Vec<HeldTask> {
+fn held_tasks(member: &Member, subtopologies: &[Subtopology], existing: &SortedSet<PartitionName>) -> Vec<HeldTask> {
     let mut all = Vec::new();
-    for (role, lists) in [(Role::Active, &member.assignment.active), (Role::Standby, &member.assignment.standby)] {
+    for (role, lists) in
+        [(Role::Active, &member.assignment.active_tasks), (Role::Standby, &member.assignment.standby_tasks)]
+    {
         for list in lists {
-            let own = subtopologies.iter().filter(|subtopology| subtopology.id == list.subtopology);
-            let topics =
-                own.flat_map(|it| it.sources.iter().chain(it.repartition_sources.iter().map(|topic| &topic.name)));
-            let topics: Vec<&String> = topics.collect();
+            let own = subtopologies.iter().filter(|subtopology| subtopology.subtopology_id == list.subtopology_id);
+            let topics = own.flat_map(|it| {
+                it.source_topics.iter().chain(it.repartition_source_topics.iter().map(|topic| &topic.name))
+            });
+            let topics: Vec<_> = topics.collect();
             all.extend(list.partitions.iter().map(|&partition| {
-                let is_own = |it: &&TaskOffset| it.partition == partition && it.subtopology == list.subtopology;
+                let is_own = |it: &&TaskOffset| it.partition == partition && it.subtopology_id == list.subtopology_id;
                 let [offset, end] =
                     [&member.task_offsets, &member.task_end_offsets].map(|all| Some(all.iter().find(is_own)?.offset));
                 let inputs = topics.iter().map(|topic| PartitionName::new(topic, partition));
                 HeldTask {
-                    subtopology: list.subtopology.clone(),
+                    subtopology: list.subtopology_id.to_string(),
                     partition,
                     role,
-                    member: member.member_id.clone(),
-                    client: member.client_id.clone(),
+                    member: member.member_id.to_string(),
+                    client: member.client_id.to_string(),
                     inputs: inputs.filter(|part| existing.contains(part)).collect(),
                     changelog_lag: changelog_lag(offset, end),
                 }

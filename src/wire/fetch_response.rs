@@ -118,7 +118,7 @@ impl<P: Payload> Writer<P> {
         self.tags();
     }
 
-    pub(super) fn name(&mut self, name: &str) {
+    fn name(&mut self, name: &str) {
         if self.flexible {
             self.count(Some(name.len()));
         } else {

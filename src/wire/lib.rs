@@ -19,8 +19,6 @@ pub mod produce;
 pub mod sasl;
 pub mod share;
 pub mod skim;
-pub mod staged_offsets;
-pub mod streams;
 pub mod transactions;
 
 pub use apis::{Api, Order};

@@ -1,12 +1,12 @@
-//! The messages of share groups in versions that the codec lacks: ShareFetch 2, ShareAcknowledge 2 and
-//! DescribeShareGroupOffsets 1. The versions before them differ only by a field or two, and take the same path.
+//! One form for ShareFetch and ShareAcknowledge, which one handler serves. The response is written here, because the codec
+//! would copy its records.
 
 use bytes::{BufMut, Bytes};
+use kafka_protocol::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
 
 use oncelog_engine::group::share::{AckBatch, Acquired};
-use oncelog_engine::{Offset, Refusal, TopicId};
+use oncelog_engine::{Refusal, TopicId};
 
-use super::cursor::{Cursor, Malformed, Width};
 use super::fetch_response::Writer;
 use super::{Api, codes};
 
@@ -40,58 +40,48 @@ pub struct SharePartition {
     pub acks: Vec<AckBatch>,
 }
 
-impl ShareRequest {
-    /// Reads a body that has passed the guard, which has bounded its counts.
-    pub fn read(api: Api, version: i16, body: &Bytes) -> Result<Self, Malformed> {
-        let from = &mut Cursor::new(body);
-        let mut request = Self { group: text(from)?, member: text(from)?, epoch: from.i32()?, ..Self::default() };
-        if api == Api::ShareFetch {
-            let max_wait_ms = from.i32()?;
-            let min_bytes = from.i32()?;
-            let max_bytes = from.i32()?;
-            let max_records = from.i32()?;
-            // The preferred size of a range of acquired records, which is only a hint.
-            from.i32()?;
-            let is_strict = version >= 2 && from.take(1)? != [0];
-            request.limits = ShareLimits { max_wait_ms, min_bytes, max_bytes, max_records, is_strict };
+/// Converts the fields that both requests have, for which the codec has different types.
+macro_rules! shared_fields {
+    ($request:ident) => {{
+        let topics = $request.topics.into_iter().map(|topic| {
+            let partitions = topic.partitions.into_iter().map(|partition| {
+                let acks = partition.acknowledgement_batches.into_iter().map(|batch| AckBatch {
+                    first: batch.first_offset,
+                    last: batch.last_offset,
+                    codes: batch.acknowledge_types.into_iter().map(i8::cast_unsigned).collect(),
+                });
+                SharePartition { index: partition.partition_index, acks: acks.collect() }
+            });
+            (TopicId(topic.topic_id.into_bytes()), partitions.collect())
+        });
+        ShareRequest {
+            group: $request.group_id.unwrap_or_default().to_string(),
+            member: $request.member_id.unwrap_or_default().to_string(),
+            epoch: $request.share_session_epoch,
+            is_renewal: $request.is_renew_ack,
+            topics: topics.collect(),
+            ..ShareRequest::default()
         }
-        request.is_renewal = version >= 2 && from.take(1)? != [0];
-        let batch = |from: &mut Cursor<'_>| {
-            let first = Offset::from_be_bytes(from.exactly()?);
-            let last = Offset::from_be_bytes(from.exactly()?);
-            Ok(AckBatch { first, last, codes: body.slice_ref(blob(from)?) })
-        };
-        let partition = |from: &mut Cursor<'_>| Ok(SharePartition { index: from.i32()?, acks: structs(from, batch)? });
-        request.topics = structs(from, |from| Ok((TopicId(from.exactly()?), structs(from, partition)?)))?;
-        if api == Api::ShareFetch {
-            request.forgotten = structs(from, |from| Ok((TopicId(from.exactly()?), list(from, Cursor::i32)?)))?;
-        }
-        Ok(request)
+    }};
+}
+
+impl From<ShareAcknowledgeRequest> for ShareRequest {
+    fn from(request: ShareAcknowledgeRequest) -> Self {
+        shared_fields!(request)
     }
 }
 
-type Read<T> = Result<T, Malformed>;
-
-fn blob<'a>(from: &mut Cursor<'a>) -> Read<&'a [u8]> {
-    let length = from.length(Width::Compact)?;
-    from.take(length.unwrap_or(0))
-}
-
-fn text(from: &mut Cursor<'_>) -> Read<String> {
-    std::str::from_utf8(blob(from)?).map(str::to_owned).map_err(|_| Malformed::NotUtf8)
-}
-
-fn list<'a, T>(from: &mut Cursor<'a>, item: impl Fn(&mut Cursor<'a>) -> Read<T>) -> Read<Vec<T>> {
-    let count = from.length(Width::Compact)?.ok_or(Malformed::ForbiddenNull)?;
-    (0..count).map(|_| item(from)).collect()
-}
-
-/// Reads a list whose items end with tagged fields.
-fn structs<'a, T>(from: &mut Cursor<'a>, item: impl Fn(&mut Cursor<'a>) -> Read<T>) -> Read<Vec<T>> {
-    list(from, |from| {
-        let item = item(from)?;
-        from.skip_tags(&mut { u32::MAX }).map(|()| item)
-    })
+impl From<ShareFetchRequest> for ShareRequest {
+    /// The batch size is only a hint, and is left out.
+    fn from(request: ShareFetchRequest) -> Self {
+        let ShareFetchRequest { max_wait_ms, min_bytes, max_bytes, max_records, share_acquire_mode, .. } = request;
+        let forgotten = request.forgotten_topics_data.into_iter();
+        Self {
+            limits: ShareLimits { max_wait_ms, min_bytes, max_bytes, max_records, is_strict: share_acquire_mode != 0 },
+            forgotten: forgotten.map(|topic| (TopicId(topic.topic_id.into_bytes()), topic.partitions)).collect(),
+            ..shared_fields!(request)
+        }
+    }
 }
 
 /// A ShareFetch or ShareAcknowledge response.
@@ -156,70 +146,6 @@ impl SharedRecords {
             });
         }
     }
-}
-
-/// One group of a DescribeShareGroupOffsets response.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupStarts {
-    pub group: String,
-    pub error_code: i16,
-    pub topics: Vec<(String, TopicId, Vec<StartOffset>)>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StartOffset {
-    pub index: i32,
-    /// This and `lag` are -1 if they are not known.
-    pub start: Offset,
-    pub lag: i64,
-    pub error_code: i16,
-}
-
-/// Returns the pieces of a DescribeShareGroupOffsets response.
-pub fn write_start_offsets(version: i16, groups: Vec<GroupStarts>) -> Vec<Bytes> {
-    let put_partition = |out: &mut Writer<Bytes>, partition: StartOffset| {
-        out.head.put_i32(partition.index);
-        out.head.put_i64(partition.start);
-        // The leader epoch, which Kafka does not keep for share groups either.
-        out.head.put_i32(0);
-        if version >= 1 {
-            out.head.put_i64(partition.lag);
-        }
-        put_error(out, partition.error_code);
-    };
-    let mut out = Writer::flexible();
-    out.head.put_i32(0);
-    out.structs(groups, |out, group| {
-        out.name(&group.group);
-        out.structs(group.topics, |out, (name, id, partitions)| {
-            out.name(&name);
-            out.head.put_slice(&id.0);
-            out.structs(partitions, put_partition);
-        });
-        put_error(out, group.error_code);
-    });
-    out.end()
-}
-
-/// Reads the body of a DescribeShareGroupOffsets response.
-pub fn read_start_offsets(version: i16, body: &[u8]) -> Result<Vec<GroupStarts>, Malformed> {
-    let error = |from: &mut Cursor<'_>| {
-        let code = i16::from_be_bytes(from.exactly()?);
-        blob(from).map(|_message| code)
-    };
-    let partition = |from: &mut Cursor<'_>| {
-        let index = from.i32()?;
-        let start = Offset::from_be_bytes(from.exactly()?);
-        let _leader_epoch = from.i32()?;
-        let lag = if version >= 1 { i64::from_be_bytes(from.exactly()?) } else { -1 };
-        Ok(StartOffset { index, start, lag, error_code: error(from)? })
-    };
-    let topic = |from: &mut Cursor<'_>| Ok((text(from)?, TopicId(from.exactly()?), structs(from, partition)?));
-    let from = &mut Cursor::new(body);
-    let _throttle_ms = from.i32()?;
-    structs(from, |from| {
-        Ok(GroupStarts { group: text(from)?, topics: structs(from, topic)?, error_code: error(from)? })
-    })
 }
 
 /// Writes a code and a null message.

@@ -1,4 +1,4 @@
-//! Reads AddPartitionsToTxn, AddOffsetsToTxn and EndTxn in place, and writes their responses.
+//! Reads InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn and EndTxn in place, and writes the responses of the last three.
 
 use smallvec::SmallVec;
 
@@ -8,6 +8,30 @@ use super::fields::{FieldReader, FieldWriter};
 use super::{Api, Malformed};
 
 type EncodedIndex = [u8; 4];
+
+/// The codec lacks version 6 of this request, which has the flags of two-phase commit (KIP-939).
+#[derive(Debug, PartialEq, Eq)]
+pub struct InitProducerId<'a> {
+    pub transactional_id: Option<&'a str>,
+    pub timeout_ms: i32,
+    /// Its id and epoch are -1 if the client has none yet.
+    pub producer: Producer,
+    pub enables_two_phases: bool,
+    pub keeps_prepared: bool,
+}
+
+impl<'a> InitProducerId<'a> {
+    pub fn read(version: i16, body: &'a [u8]) -> Result<Self, Malformed> {
+        let mut from = FieldReader::new(Api::InitProducerId, version, body);
+        Ok(Self {
+            transactional_id: from.nullable_text()?,
+            timeout_ms: from.cursor.i32()?,
+            producer: if version >= 3 { from.producer()? } else { Producer { id: -1, epoch: -1 } },
+            enables_two_phases: version >= 6 && from.cursor.exactly()? != [0],
+            keeps_prepared: version >= 6 && from.cursor.exactly()? != [0],
+        })
+    }
+}
 
 /// AddPartitionsToTxn up to version 3, which are the versions that producers send.
 pub struct AddPartitions<'a> {

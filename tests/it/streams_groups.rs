@@ -2,14 +2,14 @@
 
 mod topologies;
 
-use kafka_protocol::messages::CreateAclsRequest;
 use kafka_protocol::messages::create_acls_request::AclCreation;
+use kafka_protocol::messages::streams_group_heartbeat_request::{TaskIds, TaskOffset};
+use kafka_protocol::messages::{CreateAclsRequest, StreamsGroupDescribeRequest};
 use oncelog_engine::access::{Operation, PatternType, Permission, ResourceType};
 use oncelog_test_support::error_codes::{
     GROUP_AUTHORIZATION_FAILED, GROUP_ID_NOT_FOUND, ILLEGAL_GENERATION, INCONSISTENT_GROUP_PROTOCOL, INVALID_REQUEST,
     TOPIC_AUTHORIZATION_FAILED, UNSUPPORTED_VERSION,
 };
-use oncelog_wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, TaskIds, TaskOffset};
 use serde_json::json;
 
 use crate::broker::TestBroker;
@@ -67,8 +67,8 @@ fn reported_tasks_are_refused_only_where_kafka_refuses_them() {
         (epoch, "1", -1, INVALID_REQUEST),
         (-1, "1", -1, 0),
     ] {
-        let warmup_tasks = Some(vec![TaskIds { subtopology: subtopology.to_owned(), partitions: vec![partition] }]);
-        let request = StreamsGroupHeartbeatRequest { member_epoch, warmup_tasks, ..first.request.clone() };
+        let warmup = TaskIds::default().with_subtopology_id(text(subtopology)).with_partitions(vec![partition]);
+        let request = first.request.clone().with_member_epoch(member_epoch).with_warmup_tasks(Some(vec![warmup]));
         assert_eq!(client.call(1, &request).error_code, code, "G-802: {subtopology}_{partition} at {member_epoch}");
     }
 }
@@ -100,7 +100,7 @@ fn an_empty_group_changes_between_classic_and_streams_with_its_offsets() {
     assert_eq!(client.leave("g", &classic), 0);
     let first = thread(&mut client, "a");
     assert_eq!(client.call(3, &Client::join_request("g", &Member::default())).error_code, INCONSISTENT_GROUP_PROTOCOL);
-    assert_eq!(client.call(1, &StreamsGroupHeartbeatRequest { member_epoch: -1, ..first.request }).error_code, 0);
+    assert_eq!(client.call(1, &first.request.with_member_epoch(-1)).error_code, 0);
     assert!(client.join("g", "consumer", &reads("t")).generation > classic.generation);
     assert_eq!(client.offset_fetch("g", "t", 0, true), (0, 7));
 }
@@ -109,7 +109,8 @@ fn an_empty_group_changes_between_classic_and_streams_with_its_offsets() {
 fn operators_see_tasks_standbys_and_lag() {
     let (broker, mut client, [mut first, _]) = running();
     assert_eq!(client.produce("t", 0, None, &Batch::plain(3)).code, 0);
-    let position = |offset| Some(vec![TaskOffset { subtopology: "1".to_owned(), partition: 1, offset }]);
+    let position =
+        |offset| Some(vec![TaskOffset::default().with_subtopology_id(text("1")).with_partition(1).with_offset(offset)]);
     first.request.task_offsets = position(5);
     first.request.task_end_offsets = position(9);
     first.beat(&mut client);
@@ -145,7 +146,7 @@ fn operators_see_why_a_group_is_not_ready() {
 
 #[test]
 fn a_member_needs_its_group_and_topics_and_creates_with_its_own_rights() {
-    let describe = StreamsGroupDescribeRequest { group_ids: vec!["g".to_owned()], ..Default::default() };
+    let describe = StreamsGroupDescribeRequest::default().with_group_ids(vec![text("g").into()]);
     for (rules, code, status) in [
         ("All topic *", GROUP_AUTHORIZATION_FAILED, None),
         ("Read group g, All topic t, All topic repartition", TOPIC_AUTHORIZATION_FAILED, None),
@@ -160,7 +161,7 @@ fn a_member_needs_its_group_and_topics_and_creates_with_its_own_rights() {
         let mut client = broker.connect();
         assert_eq!(client.create_topic("t", 1), 0);
         let response = client.call(0, &join("g", "a", counting("t")));
-        let detail = response.statuses.unwrap().pop().map(|status| status.detail);
+        let detail = response.status.unwrap().pop().map(|status| status.status_detail);
         assert_eq!((response.error_code, detail.is_some()), (code, status.is_some()), "{rules}: {detail:?}");
         assert!(detail.unwrap_or_default().contains(status.unwrap_or_default()), "{rules}");
         assert_eq!(client.call(1, &describe).groups[0].error_code == 0, code == 0, "{rules}");
@@ -180,7 +181,9 @@ fn the_heartbeat_after_a_missing_right_is_granted_creates_all_topics() {
     let mut member = StreamThread { request: join("g", "a", counting("t")) };
     for _ in 0..2 {
         assert!(
-            member.beat(&mut client).statuses.unwrap()[0].detail.contains("lacks the Create permission on changelog")
+            member.beat(&mut client).status.unwrap()[0]
+                .status_detail
+                .contains("lacks the Create permission on changelog")
         );
     }
     let right = AclCreation::default()

@@ -1,5 +1,6 @@
 //! Offsets, and the members of all types of group.
 
+use kafka_protocol::messages::streams_group_heartbeat_request::Endpoint;
 use kafka_protocol::messages::*;
 
 use super::{POLICY_VIOLATION, first_error, name, topics, until_refused};
@@ -121,7 +122,7 @@ pub(super) fn stream_threads(host: &Host) {
     let (topic, ..) = &topics(host, 100)[0];
     until_refused(host, 1, |client, number| {
         let mut join = streams::join(&name(0, 0), &name(number, 0), vec![streams::reading("0", topic)]);
-        join.endpoint = Some(oncelog_wire::streams::Endpoint { host: name(number, 8_000), port: 1 });
+        join.user_endpoint = Some(Endpoint::default().with_host(name(number, 8_000).into()).with_port(1));
         client.call(1, &join).error_code
     });
 }

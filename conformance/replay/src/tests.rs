@@ -72,8 +72,7 @@ macro_rules! check_all {
             check::<$response>(&api.response, api.flexible, concat!($name, " response"));
             left.retain(|name| name != $name);
         )+
-        // The other codec lacks these. Recording checks them, because Kafka reads the requests and writes the responses.
-        assert_eq!(left, ["StreamsGroupDescribe", "StreamsGroupHeartbeat"], "APIs that nobody checks");
+        assert!(left.is_empty(), "APIs that nobody checks: {left:?}");
     }};
 }
 
@@ -142,6 +141,8 @@ fn the_schema_is_what_another_codec_says() {
         "DescribeShareGroupOffsets", DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse;
         "AlterShareGroupOffsets", AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse;
         "DeleteShareGroupOffsets", DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsResponse;
+        "StreamsGroupHeartbeat", StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse;
+        "StreamsGroupDescribe", StreamsGroupDescribeRequest, StreamsGroupDescribeResponse;
         "UnregisterBroker", UnregisterBrokerRequest, UnregisterBrokerResponse;
         "UpdateFeatures", UpdateFeaturesRequest, UpdateFeaturesResponse;
         "OffsetDelete", OffsetDeleteRequest, OffsetDeleteResponse;

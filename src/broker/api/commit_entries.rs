@@ -13,7 +13,7 @@ use super::topic_keys::Named;
 
 /// One partition of the request.
 pub(super) struct CommitEntry<'a> {
-    pub(super) topic: &'a str,
+    pub(super) topic: Named<'a>,
     pub(super) index: i32,
     /// The next offset to read.
     pub(super) offset: i64,
@@ -43,7 +43,7 @@ impl CommitEntries {
     /// Validates the partitions of a request against the catalog and the client's rights.
     pub(super) fn check<'a>(ctx: &Ctx, call: &Call, named: impl Iterator<Item = CommitEntry<'a>>) -> Self {
         let catalog = ctx.broker.catalog();
-        let find = |name| Named::of_offsets(call, name).find(&catalog, call.rights(ctx), Operation::Read);
+        let find = |topic: Named<'_>| topic.find(&catalog, call.rights(ctx), Operation::Read);
         Self::of(named, ctx.config.groups.offset_metadata_max_bytes, find)
     }
 
@@ -52,12 +52,12 @@ impl CommitEntries {
     fn of<'a, 'c>(
         named: impl Iterator<Item = CommitEntry<'a>>,
         max_units: usize,
-        find: impl Fn(&'a str) -> Result<&'c Arc<Topic>, Refusal>,
+        find: impl Fn(Named<'a>) -> Result<&'c Arc<Topic>, Refusal>,
     ) -> Self {
         let mut entries = Self { statuses: Vec::new(), offsets: Vec::new() };
         let mut last = None;
         for named in named {
-            let known = last.filter(|(name, _): &(&str, _)| std::ptr::eq(*name, named.topic) || *name == named.topic);
+            let known = last.filter(|(topic, _)| is_same(*topic, named.topic));
             let (_, topic) = *last.insert(known.unwrap_or_else(|| (named.topic, find(named.topic))));
             let status = topic.map_or_else(EntryStatus::Refused, |topic| entries.take(topic, &named, max_units));
             entries.statuses.push(status);
@@ -96,6 +96,11 @@ impl CommitEntries {
             (EntryStatus::MetadataTooLong, Ok(())) => Some(Refusal::OffsetMetadataTooLarge),
         })
     }
+}
+
+/// A long name is not compared again for each of its partitions.
+fn is_same(one: Named<'_>, other: Named<'_>) -> bool {
+    matches!((one, other), (Named::ByName(one), Named::ByName(other)) if std::ptr::eq(one, other)) || one == other
 }
 
 #[cfg(test)]

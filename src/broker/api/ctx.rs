@@ -18,7 +18,6 @@ use oncelog_runtime::audit::Author;
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::reading::log_reads::Reserved;
 use oncelog_wire::fields::USUAL_RESPONSE_BYTES;
-use oncelog_wire::guard::earlier::{Earlier, is_rewritten, rewrite};
 use oncelog_wire::{Api, codes};
 
 use super::refusal_log::Subject;
@@ -218,21 +217,7 @@ impl Call {
 
     /// Decodes the body, which has passed the guard.
     pub fn decode<M: Decodable>(&self) -> Result<M, Close> {
-        if is_rewritten(self.api, self.version) {
-            return self.decode_rewritten().map(|(message, _)| message);
-        }
-        self.decode_as(self.version)
-    }
-
-    /// Decodes a version that the codec lacks as the one before it. Also returns the flags that the version has added.
-    pub(super) fn decode_rewritten<M: Decodable>(&self) -> Result<(M, Vec<u8>), Close> {
-        let Earlier { mut body, flags } = rewrite(self.api, self.version, &self.body()).map_err(undecodable)?;
-        Ok((M::decode(&mut body, self.version - 1).map_err(undecodable)?, flags))
-    }
-
-    /// Decodes the body as an earlier version that has the same fields.
-    pub(super) fn decode_as<M: Decodable>(&self, version: i16) -> Result<M, Close> {
-        M::decode(&mut self.body(), version).map_err(undecodable)
+        M::decode(&mut self.body(), self.version).map_err(undecodable)
     }
 
     pub(super) fn encode<M: Encodable>(&self, message: &M) -> HandlerResult {

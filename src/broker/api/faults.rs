@@ -1,8 +1,8 @@
 //! Fault injection (`faults.enabled`): fails a request with a chosen error, or drops its response.
 
 use kafka_protocol::messages::{
-    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, EndTxnResponse, InitProducerIdRequest,
-    ProduceRequest, ProduceResponse, TxnOffsetCommitRequest,
+    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, EndTxnResponse, ProduceRequest, ProduceResponse,
+    TxnOffsetCommitRequest,
 };
 use kafka_protocol::protocol::Decodable;
 
@@ -10,6 +10,7 @@ use super::produce::report_all;
 pub use super::refused::can_be_refused as can_inject_error;
 use oncelog_runtime::owners::faults::{Faults, RequestPattern};
 use oncelog_wire::Api;
+use oncelog_wire::transactions::InitProducerId;
 
 use super::refused::refused;
 use super::service::Handled;
@@ -60,7 +61,7 @@ fn transactional_id(call: &Call) -> Option<String> {
     let id = if call.api == Api::Produce {
         call.decode::<ProduceRequest>().ok()?.transactional_id?
     } else if call.api == Api::InitProducerId {
-        call.decode::<InitProducerIdRequest>().ok()?.transactional_id?
+        return InitProducerId::read(call.version, &call.body()).ok()?.transactional_id.map(str::to_owned);
     } else if call.api == Api::AddPartitionsToTxn {
         let request = call.decode::<AddPartitionsToTxnRequest>().ok()?;
         let first = request.transactions.into_iter().next();

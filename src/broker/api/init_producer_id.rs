@@ -1,32 +1,30 @@
 //! InitProducerId (T-101 to T-149).
 
-use kafka_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
+use kafka_protocol::messages::InitProducerIdResponse;
 
 use oncelog_engine::txn::init::expected_producer;
 use oncelog_engine::txn::late::Fingerprint;
 use oncelog_engine::{Producer, Refusal, TransactionalId};
+use oncelog_wire::transactions::InitProducerId;
 
-use super::ctx::{Call, Codes, Ctx, HandlerResult};
+use super::ctx::{Call, Codes, Ctx, HandlerResult, undecodable};
 use super::late::{self, Prints};
 use super::traces::TraceFact;
 
-/// The first version with the flags `Enable2Pc` and `KeepPreparedTxn`.
-const TWO_PHASES_SINCE: i16 = 6;
-
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
-    let (request, flags): (InitProducerIdRequest, _) =
-        if call.version >= TWO_PHASES_SINCE { call.decode_rewritten()? } else { (call.decode()?, Vec::new()) };
-    let id = request.transactional_id.as_ref().map(|id| call.transactional_id(id));
+    let body = call.body();
+    let request = InitProducerId::read(call.version, &body).map_err(undecodable)?;
+    let id = request.transactional_id.map(|id| call.transactional_id(id));
     if let Some(id) = &id {
         call.trace(TraceFact::Transaction(id.as_str()));
     }
     let name = id.as_ref().map_or("", TransactionalId::as_str);
-    let prints = || vec![Fingerprint::of((call.api.key(), name), [request.producer_epoch])];
+    let prints = || vec![Fingerprint::of((call.api.key(), name), [request.producer.epoch])];
     // Two-phase commit (KIP-939) is refused as by a Kafka broker that has not enabled it (T-107, T-108).
-    let outcome = match (&id, flags.as_slice()) {
-        (Some(_), [1..=u8::MAX, _]) => Err(Refusal::TransactionalIdAuthorizationFailed),
-        (Some(_), [_, 1..=u8::MAX]) => Err(Refusal::UnsupportedVersion),
-        (_, _) => init(ctx, call, &request, id.as_ref(), &prints).await,
+    let outcome = match &id {
+        Some(_) if request.enables_two_phases => Err(Refusal::TransactionalIdAuthorizationFailed),
+        Some(_) if request.keeps_prepared => Err(Refusal::UnsupportedVersion),
+        Some(_) | None => init(ctx, call, &request, id.as_ref(), &prints).await,
     };
     late::note(ctx, call, name, outcome.err().filter(|_| id.is_some()), &prints)?;
     if let Ok(producer) = outcome {
@@ -45,12 +43,12 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 async fn init(
     ctx: &Ctx,
     call: &Call,
-    request: &InitProducerIdRequest,
+    request: &InitProducerId<'_>,
     id: Option<&TransactionalId>,
     prints: Prints<'_>,
 ) -> Result<Producer, Refusal> {
-    let pair = expected_producer(request.producer_id.0, request.producer_epoch)?;
-    let timeout_ms = request.transaction_timeout_ms;
+    let pair = expected_producer(request.producer.id, request.producer.epoch)?;
+    let timeout_ms = request.timeout_ms;
     match id {
         None => ctx.broker.init_producer(None, timeout_ms, None, None).await.map_err(without_coordinator),
         Some(id) if id.is_empty() => Err(Refusal::InvalidRequest),

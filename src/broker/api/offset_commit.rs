@@ -14,7 +14,7 @@ use oncelog_runtime::messages::CommitOffsets;
 use super::commit_entries::{CommitEntries, CommitEntry};
 use super::convert;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
-use super::topic_keys::echoed;
+use super::topic_keys::Named;
 
 /// This value selects the broker's retention time. Only versions 2 to 4 can send another (O-617).
 const NO_RETENTION: i64 = -1;
@@ -24,7 +24,7 @@ const MEMBER_EPOCHS_SINCE: i16 = 9;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: OffsetCommitRequest = call.decode()?;
-    let mut entries = CommitEntries::check(ctx, call, named(&request.topics));
+    let mut entries = CommitEntries::check(ctx, call, named(call, &request.topics));
     let verdict = match entries.take_accepted() {
         None => Ok(()),
         Some(offsets) => {
@@ -60,16 +60,16 @@ pub(super) fn respond(
     let results = topics.into_iter().map(|topic| {
         let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
         let partitions = indexes.zip(&mut *codes).map(result).collect();
-        let (name, id) = echoed(call, topic.name);
-        TopicResult::default().with_name(name).with_topic_id(id).with_partitions(partitions)
+        TopicResult::default().with_name(topic.name).with_topic_id(topic.topic_id).with_partitions(partitions)
     });
     call.encode(&OffsetCommitResponse::default().with_topics(results.collect()))
 }
 
-fn named(topics: &[OffsetCommitRequestTopic]) -> impl Iterator<Item = CommitEntry<'_>> {
+fn named<'a>(call: &Call, topics: &'a [OffsetCommitRequestTopic]) -> impl Iterator<Item = CommitEntry<'a>> {
     topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|partition| CommitEntry {
-            topic: topic.name.as_str(),
+        let named = Named::of(call, &topic.name, topic.topic_id);
+        topic.partitions.iter().map(move |partition| CommitEntry {
+            topic: named,
             index: partition.partition_index,
             offset: partition.committed_offset,
             leader_epoch: partition.committed_leader_epoch,

@@ -4,21 +4,23 @@ mod response;
 
 use std::sync::Arc;
 
-use super::rights::Rights;
-use kafka_protocol::messages::{OffsetFetchRequest, TopicName};
+use kafka_protocol::messages::OffsetFetchRequest;
+use kafka_protocol::messages::offset_fetch_request::{
+    OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
+};
 use kafka_protocol::protocol::StrBytes;
 
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::diagnosis::GroupStatus;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
-use oncelog_engine::{GroupId, MemberClaim, PartitionId, Refusal, SortedMap, SortedSet};
-use oncelog_wire::guard::earlier::id_to_name;
+use oncelog_engine::{GroupId, MemberClaim, PartitionId, Refusal, SortedMap, SortedSet, TopicId, TopicKey};
+use oncelog_wire::Api;
 
 use super::convert;
 use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
 use super::large_responses::ListResponse;
-use super::rights::{Verdict, split};
+use super::rights::{Rights, Verdict, split};
 use super::topic_keys::Named;
 
 /// The first version that fetches several groups at once (O-631).
@@ -48,7 +50,7 @@ struct RefusedGroup {
 /// A topic with a query or a result for each partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Topic<T> {
-    name: TopicName,
+    key: TopicKey,
     parts: Vec<T>,
 }
 
@@ -81,7 +83,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
             }
             return call.encode(&response);
         }
-        list.push(&response::batched_group(call, found, &mut codes))?;
+        list.push(&response::batched_group(found, &mut codes))?;
     }
     Ok(list.finish())
 }
@@ -99,12 +101,11 @@ pub(super) fn response_bytes(ctx: &Ctx, call: &Call) -> Result<usize, Close> {
 pub(super) fn authorize_all(
     catalog: &Catalog,
     rights: Rights<'_>,
-    call: &Call,
+    version: i16,
     request: OffsetFetchRequest,
 ) -> Verdict {
-    let authorize =
-        |topic: &Topic<i32>| Named::of_offsets(call, &topic.name).authorize(catalog, rights, Operation::Describe);
-    queries(call.version, request).iter().try_for_each(|query| {
+    let authorize = |topic: &Topic<i32>| Named::from(&topic.key).authorize(catalog, rights, Operation::Describe);
+    queries(version, request).iter().try_for_each(|query| {
         rights.group(Operation::Describe, &query.group)?;
         query.topics.iter().flatten().try_for_each(authorize)
     })
@@ -117,18 +118,21 @@ fn refused(query: GroupQuery, refusal: Refusal) -> GroupLookup {
 
 fn queries(version: i16, request: OffsetFetchRequest) -> Vec<GroupQuery> {
     if version < BATCHED {
-        let topic = |topic: kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic| Topic {
-            name: topic.name,
+        let topic = |topic: OffsetFetchRequestTopic| Topic {
+            key: TopicKey::Name(topic.name.as_str().into()),
             parts: topic.partition_indexes,
         };
         let topics = request.topics.map(|topics| distinct(topics.into_iter().map(topic)));
         return vec![GroupQuery { group: request.group_id.0, member: None, topics }];
     }
-    let topic = |topic: kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopics| Topic {
-        name: topic.name,
+    let topic = |topic: OffsetFetchRequestTopics| Topic {
+        key: match Api::OffsetFetch.names_topics_by_id(version) {
+            true => TopicKey::Id(TopicId(topic.topic_id.into_bytes())),
+            false => TopicKey::Name(topic.name.as_str().into()),
+        },
         parts: topic.partition_indexes,
     };
-    let group = |group: kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup| GroupQuery {
+    let group = |group: OffsetFetchRequestGroup| GroupQuery {
         group: group.group_id.0,
         member: member(group.member_id.unwrap_or_default(), group.member_epoch),
         topics: group.topics.map(|topics| distinct(topics.into_iter().map(topic))),
@@ -145,7 +149,7 @@ fn member(id: StrBytes, epoch: i32) -> Option<MemberClaim> {
 fn distinct(topics: impl Iterator<Item = Topic<i32>>) -> Vec<Topic<i32>> {
     let mut seen = SortedSet::new();
     let once = |mut topic: Topic<i32>| {
-        topic.parts.retain(|index| seen.insert((topic.name.clone(), *index)));
+        topic.parts.retain(|index| seen.insert((topic.key.clone(), *index)));
         topic
     };
     topics.map(once).collect()
@@ -159,25 +163,23 @@ async fn look_up(ctx: &Ctx, call: &Call, query: GroupQuery, require_stable: bool
     let topics = match topics {
         None => {
             let seen = fetch(ctx, id, member, None, require_stable).await;
-            let is_visible = |topic: &Topic<_>| rights.may_describe(ResourceType::Topic, &topic.name);
             let catalog = ctx.broker.catalog();
-            let as_requested = |topic: Topic<_>| match catalog.topic(&topic.name) {
-                Some(known) if call.api.names_topics_by_id(call.version) => {
-                    Topic { name: convert::text(&id_to_name(known.id)).into(), ..topic }
-                }
-                Some(_) | None => topic,
+            let visible = |topic: Topic<_>| {
+                let known = Named::from(&topic.key).lookup(&catalog)?;
+                let key = if call.api.names_topics_by_id(call.version) { TopicKey::Id(known.id) } else { topic.key };
+                rights.may_describe(ResourceType::Topic, known.name.as_str()).then_some(Topic { key, ..topic })
             };
-            seen.map(|seen| all(&catalog, seen).into_iter().filter(is_visible).map(as_requested).collect())
+            seen.map(|seen| all(&catalog, seen).into_iter().filter_map(visible).collect())
                 .map_err(|refusal| RefusedGroup { refusal, requested: Vec::new() })
         }
         Some(mut requested) => {
             let catalog = ctx.broker.catalog();
             // An unknown name has no offsets, but an unknown id is an error (O-622, O-624).
-            (requested, denied) = split(requested, |topic| match Named::of_offsets(call, &topic.name) {
+            (requested, denied) = split(requested, |topic| match Named::from(&topic.key) {
                 Named::ByName(name) => rights.topic(Operation::Describe, name),
                 id @ Named::ById(_) => id.find(&catalog, rights, Operation::Describe).map(drop),
             });
-            let ids = resolve(&requested, |name, index| Named::of_offsets(call, name).lookup(&catalog)?.part(index));
+            let ids = resolve(&catalog, &requested);
             let known = ids.iter().flat_map(|topic| topic.parts.iter().filter_map(|(_, part)| *part)).collect();
             match fetch(ctx, id, member, Some(known), require_stable).await {
                 Ok(seen) => Ok(in_request_order(ids, seen)),
@@ -207,17 +209,15 @@ async fn fetch(
 fn all(catalog: &Catalog, seen: Vec<(PartitionId, OffsetLookup)>) -> Vec<Topic<(i32, OffsetLookup)>> {
     let seen = seen.into_iter().filter(|(_, seen)| *seen != OffsetLookup::Absent);
     let topics = convert::by_topic(catalog, seen).into_iter();
-    topics.map(|(name, parts)| Topic { name: convert::topic(&name), parts: parts.into_iter().collect() }).collect()
+    topics.map(|(name, parts)| Topic { key: TopicKey::Name(name), parts: parts.into_iter().collect() }).collect()
 }
 
 /// Looks up the id of each partition, which is `None` if it does not exist.
-fn resolve(
-    requested: &[Topic<i32>],
-    part_id: impl Fn(&str, i32) -> Option<PartitionId>,
-) -> Vec<Topic<(i32, Option<PartitionId>)>> {
+fn resolve(catalog: &Catalog, requested: &[Topic<i32>]) -> Vec<Topic<(i32, Option<PartitionId>)>> {
     let topic = |topic: &Topic<i32>| {
-        let find = |index: &i32| (*index, part_id(&topic.name, *index));
-        Topic { name: topic.name.clone(), parts: topic.parts.iter().map(find).collect() }
+        let known = Named::from(&topic.key).lookup(catalog);
+        let find = |index: &i32| (*index, known.and_then(|known| known.part(*index)));
+        Topic { key: topic.key.clone(), parts: topic.parts.iter().map(find).collect() }
     };
     requested.iter().map(topic).collect()
 }
@@ -232,7 +232,7 @@ fn in_request_order(
         let mut known =
             |part: Option<PartitionId>| part.and_then(|part| seen.remove(&part)).unwrap_or(OffsetLookup::Absent);
         let parts = topic.parts.into_iter().map(|(index, part)| (index, known(part))).collect();
-        Topic { name: topic.name, parts }
+        Topic { key: topic.key, parts }
     };
     requested.into_iter().map(&mut topic).collect()
 }

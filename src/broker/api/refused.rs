@@ -11,12 +11,11 @@ use kafka_protocol::messages::{
     AddOffsetsToTxnResponse, AlterShareGroupOffsetsResponse, ApiVersionsResponse, ConsumerGroupHeartbeatResponse,
     DeleteShareGroupOffsetsResponse, DescribeClusterResponse, EndTxnResponse, HeartbeatResponse,
     InitProducerIdResponse, ListGroupsResponse, ListTransactionsResponse, OffsetDeleteResponse,
-    ShareGroupHeartbeatResponse, SyncGroupResponse,
+    ShareGroupHeartbeatResponse, StreamsGroupHeartbeatResponse, SyncGroupResponse,
 };
 
 use oncelog_wire::Api;
 use oncelog_wire::share::ShareResponse;
-use oncelog_wire::streams::StreamsGroupHeartbeatResponse;
 
 use super::service::Handled;
 use super::{Call, Close, Ctx, HandlerResult};
@@ -76,9 +75,7 @@ fn builder(api: Api) -> Option<BuildResponse> {
         Api::DescribeGroups => groups::describe_groups,
         Api::ConsumerGroupDescribe => groups::consumer_group_describe,
         Api::ConsumerGroupHeartbeat => top_level!(ConsumerGroupHeartbeatResponse::default()),
-        Api::StreamsGroupHeartbeat => {
-            |call, code| call.encode(&StreamsGroupHeartbeatResponse::refused(code, None)).map(Some)
-        }
+        Api::StreamsGroupHeartbeat => top_level!(StreamsGroupHeartbeatResponse::default()),
         Api::StreamsGroupDescribe => groups::streams_group_describe,
         Api::ShareGroupHeartbeat => top_level!(ShareGroupHeartbeatResponse::default()),
         Api::ShareFetch | Api::ShareAcknowledge => |call, error_code| {

@@ -7,11 +7,11 @@ use oncelog_engine::Refusal;
 use oncelog_engine::fetch::replicas::REPLICA_VERSION;
 use oncelog_runtime::cluster::ClientRules;
 use oncelog_wire::fetch_response::Writer;
-use oncelog_wire::share::{SharePartition, ShareRequest, ShareResponse, SharedRecords};
+use oncelog_wire::share::{SharePartition, ShareResponse, SharedRecords};
 use oncelog_wire::{Api, codes};
 
 use super::api_versions::LeaderFacts;
-use super::ctx::{Call, Close, undecodable};
+use super::ctx::{Call, Close};
 use super::refused::refused_without_broker;
 use super::service::Handled;
 use super::{api_versions, sasl};
@@ -166,7 +166,7 @@ fn fetch(call: &Call) -> Result<Option<Handled>, Close> {
 
 /// Java refreshes its metadata only for the error of a partition.
 fn share(call: &Call) -> Result<Handled, Close> {
-    let request = ShareRequest::read(call.api, call.version, &call.body()).map_err(undecodable)?;
+    let request = super::share_fetch::decode(call)?;
     let error_code = call.code(Refusal::NotLeaderOrFollower);
     let partition = |SharePartition { index, .. }| SharedRecords { index, error_code, ..SharedRecords::default() };
     let response = if call.api == Api::ShareFetch && request.epoch == 0 {

@@ -11,6 +11,8 @@
 
 mod take;
 
+use kafka_protocol::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
+
 use oncelog_engine::access::Operation;
 use oncelog_engine::coordinator::share_fetches::{Begun, SessionRequest};
 use oncelog_engine::group::share::SessionKey;
@@ -19,7 +21,7 @@ use oncelog_engine::{PartitionId, Refusal, SortedMap, TopicId};
 use oncelog_wire::Api;
 use oncelog_wire::share::{ShareLimits, ShareRequest, ShareResponse, SharedRecords};
 
-use super::ctx::{Call, Close, Codes, Ctx, HandlerResult, undecodable};
+use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
 use super::service::Handled;
 use super::throttle::FetchQuota;
 use super::topic_keys::Named;
@@ -46,7 +48,11 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 }
 
 pub(super) fn decode(call: &Call) -> Result<ShareRequest, Close> {
-    ShareRequest::read(call.api, call.version, &call.body()).map_err(undecodable)
+    if call.api == Api::ShareFetch {
+        call.decode::<ShareFetchRequest>().map(Into::into)
+    } else {
+        call.decode::<ShareAcknowledgeRequest>().map(Into::into)
+    }
 }
 
 async fn serve(ctx: &Ctx, call: &Call, request: ShareRequest) -> Result<ShareResponse, Refusal> {

@@ -7,34 +7,33 @@ use kafka_protocol::messages::alter_share_group_offsets_response::{
 };
 use kafka_protocol::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic;
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
+use kafka_protocol::messages::describe_share_group_offsets_response::{
+    DescribeShareGroupOffsetsResponseGroup as DescribedGroup,
+    DescribeShareGroupOffsetsResponsePartition as DescribedPartition,
+    DescribeShareGroupOffsetsResponseTopic as DescribedTopic,
+};
 use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsRequest,
-    DeleteShareGroupOffsetsResponse, DescribeShareGroupOffsetsRequest,
+    DeleteShareGroupOffsetsResponse, DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse,
 };
 use uuid::Uuid;
 
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::{Catalog, Topic};
 use oncelog_engine::coordinator::share_groups::ShareProgress;
-use oncelog_engine::{PartitionId, Refusal, SortedMap, SortedSet, TopicId};
+use oncelog_engine::{PartitionId, Refusal, SortedMap, SortedSet};
 use oncelog_runtime::owners::partition::readable::whole_bounds;
 use oncelog_runtime::waiting::futures::join_all;
-use oncelog_wire::share::{GroupStarts, StartOffset, write_start_offsets};
 
-use super::ctx::{Call, Close, Codes, Ctx, HandlerResult};
-use super::service::Handled;
+use super::convert;
+use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::topic_keys::Named;
 
 /// The most partitions that a request may list. Each costs ten times its size in the response.
 const MAX_LISTED: usize = 100_000;
 
-/// Version 1 changed only the response, and the codec lacks it.
-pub(super) fn decode_describe(call: &Call) -> Result<DescribeShareGroupOffsetsRequest, Close> {
-    call.decode_as(0)
-}
-
 pub(super) async fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
-    let request = decode_describe(call)?;
+    let request: DescribeShareGroupOffsetsRequest = call.decode()?;
     let mut codes = Codes::new(ctx, call);
     let mut seen = SortedSet::new();
     let mut groups = Vec::new();
@@ -48,9 +47,10 @@ pub(super) async fn describe(ctx: &Ctx, call: &Call) -> HandlerResult {
             Ok(topics) => (None, topics),
             Err(refusal) => (Some(refusal), Vec::new()),
         };
-        groups.push(GroupStarts { group: group.group_id.to_string(), error_code: codes.of(refusal), topics });
+        let described = DescribedGroup::default().with_group_id(group.group_id.clone()).with_topics(topics);
+        groups.push(described.with_error_code(codes.of(refusal)));
     }
-    Ok(Handled::Response(write_start_offsets(call.version, groups)))
+    call.encode(&DescribeShareGroupOffsetsResponse::default().with_groups(groups))
 }
 
 async fn describe_group(
@@ -58,7 +58,7 @@ async fn describe_group(
     call: &Call,
     group: &DescribeShareGroupOffsetsRequestGroup,
     codes: &mut Codes<'_>,
-) -> Result<Vec<(String, TopicId, Vec<StartOffset>)>, Refusal> {
+) -> Result<Vec<DescribedTopic>, Refusal> {
     let rights = call.rights(ctx);
     rights.group(Operation::Describe, &group.group_id)?;
     let progress = SortedMap::from_iter(ctx.broker.share_progress(group.group_id.as_str().into()).await?);
@@ -89,9 +89,12 @@ async fn describe_group(
                 Some((start, lag)) => (*start, lag.unwrap_or(-1)),
                 None => (-1, -1),
             };
-            partitions.push(StartOffset { index, start, lag, error_code: codes.of(denial) });
+            let described = DescribedPartition::default().with_partition_index(index).with_start_offset(start);
+            partitions.push(described.with_lag(lag).with_error_code(codes.of(denial)));
         }
-        topics.push((name.to_owned(), topic.map_or(TopicId([0; 16]), |topic| topic.id), partitions));
+        let id = topic.map_or(Uuid::nil(), |topic| Uuid::from_bytes(topic.id.0));
+        let described = DescribedTopic::default().with_topic_name(convert::text(name).into()).with_topic_id(id);
+        topics.push(described.with_partitions(partitions));
     }
     Ok(topics)
 }

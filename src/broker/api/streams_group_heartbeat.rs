@@ -2,6 +2,11 @@
 
 use std::sync::Arc;
 
+use kafka_protocol::messages::{
+    self, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, streams_group_heartbeat_request as request,
+    streams_group_heartbeat_response as response,
+};
+
 use oncelog_engine::access::Operation;
 use oncelog_engine::group::GroupType;
 use oncelog_engine::group::epochs::{HeartbeatError, Sender};
@@ -10,8 +15,8 @@ use oncelog_engine::group::streams::{
     StreamsRequest, Subtopology, TaskIds, TaskOffset, Topology,
 };
 use oncelog_engine::{GroupId, Refusal, SortedMap, SortedSet, TopicName};
-use oncelog_wire::streams::{self as wire, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 
+use super::convert::{self, text};
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::{Rights, Verdict};
 
@@ -23,7 +28,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let group = request.group_id.clone();
     let response = respond(ctx, call, request).await.unwrap_or_else(|error| {
         let code = Codes::new(ctx, call).in_group(&group).because(error.refusal, error.message.as_deref());
-        StreamsGroupHeartbeatResponse::refused(code, error.message)
+        StreamsGroupHeartbeatResponse::default().with_error_code(code).with_error_message(error.message.map(Into::into))
     });
     call.encode(&response)
 }
@@ -32,8 +37,9 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
 pub(super) fn authorize(rights: Rights<'_>, request: &StreamsGroupHeartbeatRequest) -> Verdict {
     rights.group(Operation::Read, &request.group_id)?;
     for subtopology in request.topology.iter().flat_map(|topology| &topology.subtopologies) {
-        let internal = subtopology.repartition_sources.iter().chain(&subtopology.changelogs).map(|topic| &topic.name);
-        let mut names = subtopology.sources.iter().chain(&subtopology.repartition_sinks).chain(internal);
+        let internal = subtopology.repartition_source_topics.iter().chain(&subtopology.state_changelog_topics);
+        let internal = internal.map(|topic| &topic.name);
+        let mut names = subtopology.source_topics.iter().chain(&subtopology.repartition_sink_topics).chain(internal);
         names.try_for_each(|name| rights.topic(Operation::Describe, name))?;
     }
     Ok(())
@@ -53,7 +59,7 @@ async fn respond(
     let member_id = request.member_id.clone();
     let may_create = |name: &str| call.rights(ctx).cluster_or_topic(Operation::Create, name).is_ok();
     let reply = ctx.broker.streams_heartbeat(group, heartbeat(call, request)?, &call.author(), may_create).await?;
-    Ok(to_response(member_id, reply))
+    Ok(to_response(reply).with_member_id(member_id))
 }
 
 fn invalid(message: &str) -> HeartbeatError {
@@ -61,9 +67,9 @@ fn invalid(message: &str) -> HeartbeatError {
 }
 
 fn heartbeat(call: &Call, request: StreamsGroupHeartbeatRequest) -> Result<StreamsRequest, HeartbeatError> {
-    let tasks = |all: Vec<wire::TaskIds>| {
-        all.into_iter().map(|wire::TaskIds { subtopology, partitions }| TaskIds { subtopology, partitions }).collect()
-    };
+    let task_ids =
+        |ids: request::TaskIds| TaskIds { subtopology: ids.subtopology_id.to_string(), partitions: ids.partitions };
+    let tasks = |all: Vec<request::TaskIds>| all.into_iter().map(task_ids).collect();
     let owned = match (request.active_tasks, request.standby_tasks, request.warmup_tasks) {
         (None, None, None) => None,
         (Some(active), Some(mut standby), Some(warmup)) => {
@@ -72,83 +78,87 @@ fn heartbeat(call: &Call, request: StreamsGroupHeartbeatRequest) -> Result<Strea
         }
         (_, _, _) => return Err(invalid("A heartbeat must have all three lists of tasks, or none.")),
     };
-    let offset = |wire::TaskOffset { subtopology, partition, offset }| TaskOffset { subtopology, partition, offset };
-    let offsets = |all: Vec<wire::TaskOffset>| all.into_iter().map(offset).collect();
+    let offset = |request::TaskOffset { subtopology_id, partition, offset, .. }| TaskOffset {
+        subtopology: subtopology_id.to_string(),
+        partition,
+        offset,
+    };
+    let offsets = |all: Vec<request::TaskOffset>| all.into_iter().map(offset).collect();
     Ok(StreamsRequest {
         sender: Sender {
-            member: request.member_id.into(),
+            member: convert::member(&request.member_id),
             epoch: request.member_epoch,
-            instance: request.instance_id.map(Into::into),
-            rack: request.rack_id,
+            instance: convert::instance(request.instance_id.as_ref()),
+            rack: request.rack_id.as_deref().map(str::to_owned),
             client_id: call.client_id.as_deref().unwrap_or_default().to_owned(),
             client_host: format!("/{}", call.peer.address.ip().to_canonical()),
             rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|ms| *ms != UNCHANGED),
         },
         topology: request.topology.map(topology).transpose()?.map(Arc::new),
         owned,
-        process: request.process_id.map(Arc::from),
-        endpoint: request.endpoint.map(|wire::Endpoint { host, port }| Endpoint { host, port }),
-        tags: request.client_tags.map(|tags| pairs(tags).into()),
+        process: request.process_id.as_deref().map(Arc::from),
+        endpoint: request.user_endpoint.map(|own| Endpoint { host: own.host.to_string(), port: own.port }),
+        tags: request.client_tags.map(|tags| pairs(&tags).into()),
         offsets: request.task_offsets.map(offsets),
         end_offsets: request.task_end_offsets.map(offsets),
-        endpoint_epoch: request.endpoint_epoch,
-        shuts_down: request.shuts_down,
+        endpoint_epoch: request.endpoint_information_epoch,
+        shuts_down: request.shutdown_application,
         creation: Creation::NotTried,
     })
 }
 
-fn pairs(all: Vec<wire::KeyValue>) -> Vec<(String, String)> {
-    all.into_iter().map(|pair| (pair.key, pair.value)).collect()
+fn pairs(all: &[request::KeyValue]) -> Vec<(String, String)> {
+    all.iter().map(|pair| (pair.key.to_string(), pair.value.to_string())).collect()
 }
 
-fn topology(wire::Topology { epoch, subtopologies }: wire::Topology) -> Result<Topology, HeartbeatError> {
-    if subtopologies.iter().any(|subtopology| !subtopology.source_patterns.is_empty()) {
+fn topology(request::Topology { epoch, subtopologies, .. }: request::Topology) -> Result<Topology, HeartbeatError> {
+    if subtopologies.iter().any(|subtopology| !subtopology.source_topic_regex.is_empty()) {
         return Err(invalid("A streams group cannot read topics by pattern. Use group.protocol=classic."));
     }
-    let names = |all: Vec<String>| all.into_iter().map(TopicName::from).collect();
-    let internal = |topic: wire::InternalTopic| InternalTopic {
-        name: topic.name.into(),
+    let names = |all: &[messages::TopicName]| all.iter().map(|name| name.as_str().into()).collect();
+    let internal = |topic: &request::TopicInfo| InternalTopic {
+        name: topic.name.as_str().into(),
         partitions: topic.partitions,
         replication_factor: topic.replication_factor,
-        configs: pairs(topic.configs),
+        configs: pairs(&topic.topic_configs),
     };
-    let group =
-        |wire::Copartitioned { sources, repartition_sources, .. }| Copartitioned { sources, repartition_sources };
-    let subtopology = |stated: wire::Subtopology| Subtopology {
-        id: stated.id,
-        sources: names(stated.sources),
-        repartition_sources: stated.repartition_sources.into_iter().map(internal).collect(),
-        repartition_sinks: names(stated.repartition_sinks),
-        changelogs: stated.changelogs.into_iter().map(internal).collect(),
-        copartitioned: stated.copartitioned.into_iter().map(group).collect(),
+    let group = |group: request::CopartitionGroup| Copartitioned {
+        sources: group.source_topics,
+        repartition_sources: group.repartition_source_topics,
+    };
+    let subtopology = |stated: request::Subtopology| Subtopology {
+        id: stated.subtopology_id.to_string(),
+        sources: names(&stated.source_topics),
+        repartition_sources: stated.repartition_source_topics.iter().map(internal).collect(),
+        repartition_sinks: names(&stated.repartition_sink_topics),
+        changelogs: stated.state_changelog_topics.iter().map(internal).collect(),
+        copartitioned: stated.copartition_groups.into_iter().map(group).collect(),
     };
     let stated = StatedTopology { epoch, subtopologies: subtopologies.into_iter().map(subtopology).collect() };
     Topology::checked(stated).map_err(|why| HeartbeatError::new(Refusal::StreamsInvalidTopology, why))
 }
 
-pub(super) fn task_ids(all: Vec<TaskIds>) -> Vec<wire::TaskIds> {
-    all.into_iter().map(|TaskIds { subtopology, partitions }| wire::TaskIds { subtopology, partitions }).collect()
-}
-
-pub(super) fn endpoint(Endpoint { host, port }: &Endpoint) -> wire::Endpoint {
-    wire::Endpoint { host: host.clone(), port: *port }
+fn task_ids(all: Vec<TaskIds>) -> Vec<response::TaskIds> {
+    let each = all.into_iter().map(|TaskIds { subtopology, partitions }| {
+        response::TaskIds::default().with_subtopology_id(subtopology.into()).with_partitions(partitions)
+    });
+    each.collect()
 }
 
 /// The list of statuses is never null, because a client would then keep its last one.
-fn to_response(member_id: String, reply: StreamsReply) -> StreamsGroupHeartbeatResponse {
-    let statuses = reply.statuses.into_iter().map(|status| wire::Status { code: status.code, detail: status.detail });
-    let mut response = StreamsGroupHeartbeatResponse {
-        member_id,
-        member_epoch: reply.epoch,
-        statuses: Some(statuses.collect()),
-        endpoint_epoch: reply.endpoint_epoch,
-        endpoints: reply.endpoints_of.as_deref().map(endpoints),
-        ..StreamsGroupHeartbeatResponse::refused(0, None)
-    };
+fn to_response(reply: StreamsReply) -> StreamsGroupHeartbeatResponse {
+    let statuses = reply.statuses.into_iter().map(|status| {
+        response::Status::default().with_status_code(status.code).with_status_detail(status.detail.into())
+    });
+    let mut response = StreamsGroupHeartbeatResponse::default()
+        .with_member_epoch(reply.epoch)
+        .with_status(Some(statuses.collect()))
+        .with_endpoint_information_epoch(reply.endpoint_epoch)
+        .with_partitions_by_user_endpoint(reply.endpoints_of.as_deref().map(endpoints));
     if let Some(settings) = reply.settings {
         response.heartbeat_interval_ms = settings.heartbeat_interval_ms;
         response.task_offset_interval_ms = settings.task_offset_interval_ms;
-        response.recovery_lag = settings.recovery_lag;
+        response.acceptable_recovery_lag = settings.recovery_lag;
     }
     if let Some(tasks) = reply.tasks {
         response.active_tasks = Some(task_ids(tasks.active));
@@ -158,18 +168,19 @@ fn to_response(member_id: String, reply: StreamsReply) -> StreamsGroupHeartbeatR
     response
 }
 
-fn endpoints(group: &StreamsGroup) -> Vec<wire::EndpointPartitions> {
+fn endpoints(group: &StreamsGroup) -> Vec<response::EndpointToPartitions> {
     let topics = |all: SortedMap<TopicName, SortedSet<i32>>| {
-        let each = all.into_iter().map(|(topic, partitions)| wire::TopicPartitions {
-            topic: topic.to_string(),
-            partitions: partitions.into_iter().collect(),
+        let each = all.into_iter().map(|(topic, partitions)| {
+            let partitions = partitions.into_iter().collect();
+            response::TopicPartition::default().with_topic(convert::topic(&topic)).with_partitions(partitions)
         });
         each.collect()
     };
-    let each = group.endpoints().into_iter().map(|(own, served)| wire::EndpointPartitions {
-        endpoint: endpoint(own),
-        active: topics(served.active),
-        standby: topics(served.standby),
+    let each = group.endpoints().into_iter().map(|(own, served)| {
+        response::EndpointToPartitions::default()
+            .with_user_endpoint(response::Endpoint::default().with_host(text(&own.host)).with_port(own.port))
+            .with_active_partitions(topics(served.active))
+            .with_standby_partitions(topics(served.standby))
     });
     each.collect()
 }

@@ -2,19 +2,17 @@
 
 use std::sync::Arc;
 
-use kafka_protocol::messages::TopicName as WireName;
 use uuid::Uuid;
 
 use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::{Catalog, Topic};
 use oncelog_engine::{Refusal, TopicId, TopicKey, TopicName};
-use oncelog_wire::guard::earlier::name_to_id;
 
 use super::ctx::Call;
 use super::rights::{Rights, Verdict};
 
 /// A topic as a request names it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Named<'a> {
     ByName(&'a str),
     ById(TopicId),
@@ -28,12 +26,6 @@ impl<'a> Named<'a> {
         } else {
             Self::ByName(name)
         }
-    }
-
-    /// Reads the name field of an OffsetCommit, OffsetFetch or TxnOffsetCommit. The codec lacks their versions with topic
-    /// ids, so `wire::guard::earlier` decodes those as the version before, with each id as hex digits in the name field.
-    pub(super) fn of_offsets(call: &Call, name: &'a str) -> Self {
-        if call.api.names_topics_by_id(call.version) { Self::ById(name_to_id(name)) } else { Self::ByName(name) }
     }
 
     pub(super) fn to_key(self) -> TopicKey {
@@ -86,15 +78,6 @@ impl<'a> Named<'a> {
             Ok(_) | Err(Refusal::UnknownTopicOrPartition | Refusal::UnknownTopicId) => Ok(()),
             Err(denial) => Err(denial),
         }
-    }
-}
-
-/// Returns the name and the id for a response, given a name field that [`Named::of_offsets`] reads. The one that the
-/// version lacks is empty.
-pub(super) fn echoed(call: &Call, name: WireName) -> (WireName, Uuid) {
-    match Named::of_offsets(call, &name) {
-        Named::ByName(_) => (name, Uuid::nil()),
-        Named::ById(id) => (WireName::default(), Uuid::from_bytes(id.0)),
     }
 }
 

@@ -11,12 +11,9 @@ use oncelog_engine::txn::ConsumerOffset;
 use oncelog_engine::txn::late::Fingerprint;
 use oncelog_engine::{GroupId, Outcome, PartitionId, Refusal};
 use oncelog_runtime::messages::{StageOffsets, TxnSender};
-use oncelog_wire::guard::earlier::name_to_id;
-use oncelog_wire::staged_offsets::write_staged_offsets;
 
 use super::commit_entries::{CommitEntries, CommitEntry};
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
-use super::service::Handled;
 use super::topic_keys::Named;
 use super::traces::TraceFact;
 use super::{convert, late};
@@ -26,12 +23,10 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let catalog = ctx.broker.catalog();
     call.trace(TraceFact::Transaction(&request.transactional_id));
     call.trace(TraceFact::Producer(convert::producer(request.producer_id, request.producer_epoch)));
-    call.trace_partitions(
-        named(&request.topics).map(|one| (Named::of_offsets(call, one.topic).name(&catalog), one.index)),
-    );
-    let mut entries = CommitEntries::check(ctx, call, named(&request.topics));
+    call.trace_partitions(named(call, &request.topics).map(|one| (one.topic.name(&catalog), one.index)));
+    let mut entries = CommitEntries::check(ctx, call, named(call, &request.topics));
     let prints = || {
-        let offsets = named(&request.topics).map(|one| (one.topic, one.index, one.offset));
+        let offsets = named(call, &request.topics).map(|one| (one.topic, one.index, one.offset));
         vec![Fingerprint::of((call.api.key(), request.transactional_id.as_str()), offsets)]
     };
     let sender = late::sender(ctx, call, &prints);
@@ -63,22 +58,16 @@ pub(super) fn respond(
     let results = topics.into_iter().map(|topic| {
         let indexes = topic.partitions.iter().map(|partition| partition.partition_index);
         let partitions = indexes.zip(&mut *codes).map(result).collect();
-        TopicResult::default().with_name(topic.name).with_partitions(partitions)
+        TopicResult::default().with_name(topic.name).with_topic_id(topic.topic_id).with_partitions(partitions)
     });
-    if !call.api.names_topics_by_id(call.version) {
-        return call.encode(&TxnOffsetCommitResponse::default().with_topics(results.collect()));
-    }
-    // The codec lacks the version with topic ids.
-    let codes =
-        |topic: &TopicResult| topic.partitions.iter().map(|one| (one.partition_index, one.error_code)).collect();
-    let by_id = results.map(|topic| (name_to_id(&topic.name), codes(&topic)));
-    Ok(Handled::Response(write_staged_offsets(by_id.collect())))
+    call.encode(&TxnOffsetCommitResponse::default().with_topics(results.collect()))
 }
 
-fn named(topics: &[TxnOffsetCommitRequestTopic]) -> impl Iterator<Item = CommitEntry<'_>> {
+fn named<'a>(call: &Call, topics: &'a [TxnOffsetCommitRequestTopic]) -> impl Iterator<Item = CommitEntry<'a>> {
     topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|partition| CommitEntry {
-            topic: topic.name.as_str(),
+        let named = Named::of(call, &topic.name, topic.topic_id);
+        topic.partitions.iter().map(move |partition| CommitEntry {
+            topic: named,
             index: partition.partition_index,
             offset: partition.committed_offset,
             leader_epoch: partition.committed_leader_epoch,
@@ -98,7 +87,11 @@ fn stage(
         id: call.transactional_id(&request.transactional_id),
         producer: convert::producer(request.producer_id, request.producer_epoch),
         group: GroupId::from(request.group_id.as_str()),
-        claim: convert::claim(request.generation_id, &request.member_id, request.group_instance_id.as_ref()),
+        claim: convert::claim(
+            request.generation_id_or_member_epoch,
+            &request.member_id,
+            request.group_instance_id.as_ref(),
+        ),
         offsets,
         protocol: call.api.txn_protocol(call.version),
         client,

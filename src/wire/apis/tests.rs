@@ -4,15 +4,13 @@ use kafka_protocol::messages::ApiKey;
 /// Header versions and names match an independent codec for every API and version (V-102, V-103).
 #[test]
 fn the_table_agrees_with_the_codec() {
-    // The codec lacks streams groups, which `conformance/replay` compares with Kafka's responses.
-    for &api in Api::ALL.iter().filter(|api| !api.name().starts_with("Streams")) {
+    for &api in Api::ALL {
         let key = ApiKey::try_from(api.key()).expect("a key the codec knows");
         assert_eq!(format!("{key:?}"), api.name());
         assert_eq!(Api::from_key(api.key()), Some(api));
         let (range, ours) = (key.valid_versions(), api.versions());
-        // `wire::share` has the last version of these.
-        let own = i16::from([Api::ShareFetch, Api::ShareAcknowledge, Api::DescribeShareGroupOffsets].contains(&api));
-        let own = own + i16::from(crate::guard::earlier::is_rewritten(api, ours.highest));
+        // `wire::transactions` reads the last version of this request.
+        let own = i16::from(api == Api::InitProducerId);
         assert!(range.min <= ours.lowest && ours.highest - own <= range.max, "{api}: the codec decodes {range}");
         for version in ours.lowest..=ours.highest {
             let (request, response) = (key.request_header_version(version), key.response_header_version(version));

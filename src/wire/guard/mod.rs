@@ -9,7 +9,6 @@
 //! The guard also refuses input that the codec would accept: null where the version allows none (V-108), strings above
 //! 32767 bytes (V-105) and varints above 32 bits. Trailing bytes are ignored, as in Kafka (V-105).
 
-pub mod earlier;
 #[cfg(any(test, feature = "testing"))]
 pub mod samples;
 pub mod shapes;
@@ -24,7 +23,8 @@ pub(crate) const MAX_UNKNOWN_TAGS: u32 = 64;
 /// The memory limit for the decoded arrays of one request. It allows a quarter of a million partitions.
 pub const MAX_DECODED_BYTES: usize = 32 << 20;
 
-/// An upper bound for the size of a decoded array element. A test checks it against the codec's structs.
+/// An upper bound for the size of a decoded array element. A test checks it against the codec's structs. Only a
+/// subtopology of a streams group is larger, by far less than [`ELEMENT_WORK_BYTES`].
 const STRUCT_BYTES: usize = 128;
 const TEXT_BYTES: usize = 32;
 
@@ -59,11 +59,22 @@ pub fn work_bytes_of(elements: usize) -> usize {
 
 /// Checks the body of a request in a supported version. After an error the caller closes the connection (V-104).
 pub fn check(api: Api, version: i16, body: &[u8]) -> Result<BodySize, Malformed> {
-    Walk::through(api, version, body, &mut |_, _| {})
+    let mut walk = Walk {
+        cursor: Cursor::new(body),
+        version,
+        flexible: api.is_flexible(version),
+        tags_left: MAX_UNKNOWN_TAGS,
+        decoded_bytes: 0,
+        work_bytes: 0,
+        blob_copies: if api == Api::Produce { 0 } else { BLOB_COPIES },
+    };
+    walk.shape(shapes::of(api))?;
+    Ok(BodySize {
+        consumed: body.len().saturating_sub(walk.cursor.remaining()),
+        decoded_bytes: walk.decoded_bytes,
+        work_bytes: walk.work_bytes.max(walk.decoded_bytes),
+    })
 }
-
-/// Is given each field of fixed size that the version has added, and the number of bytes after it.
-type OnNewField<'a> = &'a mut dyn FnMut(&[u8], usize);
 
 struct Walk<'a> {
     cursor: Cursor<'a>,
@@ -73,37 +84,9 @@ struct Walk<'a> {
     decoded_bytes: usize,
     work_bytes: usize,
     blob_copies: usize,
-    on_new_field: OnNewField<'a>,
 }
 
-impl<'a> Walk<'a> {
-    fn through(api: Api, version: i16, body: &'a [u8], on_new_field: OnNewField<'a>) -> Result<BodySize, Malformed> {
-        let cursor = Cursor::new(body);
-        let flexible = api.is_flexible(version);
-        let blob_copies = if api == Api::Produce { 0 } else { BLOB_COPIES };
-        let mut walk = Self {
-            cursor,
-            version,
-            flexible,
-            tags_left: MAX_UNKNOWN_TAGS,
-            decoded_bytes: 0,
-            work_bytes: 0,
-            blob_copies,
-            on_new_field,
-        };
-        walk.shape(shapes::of(api))?;
-        let consumed = body.len().saturating_sub(walk.cursor.remaining());
-        if earlier::is_rewritten(api, version) {
-            // An id doubles in length.
-            walk.charge(consumed.saturating_mul(2))?;
-        }
-        Ok(BodySize {
-            consumed,
-            decoded_bytes: walk.decoded_bytes,
-            work_bytes: walk.work_bytes.max(walk.decoded_bytes),
-        })
-    }
-
+impl Walk<'_> {
     #[inline(never)]
     fn shape(&mut self, shape: &'static Shape) -> Result<(), Malformed> {
         for field in shape.fields_in(self.version) {
@@ -120,13 +103,7 @@ impl<'a> Walk<'a> {
     #[inline(always)]
     fn field(&mut self, field: &'static Field) -> Result<(), Malformed> {
         let width = match field.kind {
-            Kind::Fixed(width) => {
-                let value = self.cursor.take(width)?;
-                if field.since == self.version {
-                    (self.on_new_field)(value, self.cursor.remaining());
-                }
-                return Ok(());
-            }
+            Kind::Fixed(width) => return self.cursor.take(width).map(drop),
             // The codec reads any byte other than 1 as null.
             Kind::Maybe(shape) if self.cursor.take(1)? == [1] => return self.shape(shape),
             Kind::Maybe(_) => return Ok(()),

@@ -1,9 +1,8 @@
 use super::samples::Writer;
 use super::shapes::{Kind, Shape, of};
-use super::{BodySize, MAX_DECODED_BYTES, Malformed, STRUCT_BYTES, TEXT_BYTES, check, earlier};
+use super::{BodySize, MAX_DECODED_BYTES, Malformed, STRUCT_BYTES, TEXT_BYTES, check};
 use crate::Api;
 use crate::cursor::{Cursor, Width};
-use crate::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
@@ -26,13 +25,6 @@ fn decode_as<T: Decodable + Encodable>(version: i16, body: &Bytes) -> Result<Dec
 
 /// The independent codec that `api` decodes with.
 fn codec(api: Api, version: i16, body: &Bytes) -> Result<Decoded, String> {
-    if earlier::is_rewritten(api, version) {
-        // The codec must read all of the rewritten body, which then stands for the original one.
-        let rewritten = earlier::rewrite(api, version, body).map_err(|error| error.to_string())?;
-        assert_eq!(codec(api, version - 1, &rewritten.body)?.consumed, rewritten.body.len(), "{api} {version}");
-        let consumed = check(api, version, body).unwrap().consumed;
-        return Ok(Decoded { consumed, again: body.slice(..consumed) });
-    }
     match api {
         Api::Produce => decode_as::<ProduceRequest>(version, body),
         Api::Fetch => decode_as::<FetchRequest>(version, body),
@@ -52,6 +44,7 @@ fn codec(api: Api, version: i16, body: &Bytes) -> Result<Decoded, String> {
         Api::CreateTopics => decode_as::<CreateTopicsRequest>(version, body),
         Api::DeleteTopics => decode_as::<DeleteTopicsRequest>(version, body),
         Api::DeleteRecords => decode_as::<DeleteRecordsRequest>(version, body),
+        Api::InitProducerId if version == 6 => decode_init_producer_id_6(body),
         Api::InitProducerId => decode_as::<InitProducerIdRequest>(version, body),
         Api::OffsetForLeaderEpoch => decode_as::<OffsetForLeaderEpochRequest>(version, body),
         Api::AddPartitionsToTxn => decode_as::<AddPartitionsToTxnRequest>(version, body),
@@ -97,30 +90,27 @@ fn codec(api: Api, version: i16, body: &Bytes) -> Result<Decoded, String> {
         Api::DescribeTopicPartitions => decode_as::<DescribeTopicPartitionsRequest>(version, body),
         Api::ShareGroupHeartbeat => decode_as::<ShareGroupHeartbeatRequest>(version, body),
         Api::ShareGroupDescribe => decode_as::<ShareGroupDescribeRequest>(version, body),
-        Api::ShareFetch => decode_share::<ShareFetchRequest>(body, 24, if version == 2 { 2 } else { 0 }),
-        Api::ShareAcknowledge => decode_share::<ShareAcknowledgeRequest>(body, 4, usize::from(version == 2)),
+        Api::ShareFetch => decode_as::<ShareFetchRequest>(version, body),
+        Api::ShareAcknowledge => decode_as::<ShareAcknowledgeRequest>(version, body),
         Api::StreamsGroupHeartbeat => decode_as::<StreamsGroupHeartbeatRequest>(version, body),
         Api::StreamsGroupDescribe => decode_as::<StreamsGroupDescribeRequest>(version, body),
-        Api::DescribeShareGroupOffsets => decode_as::<DescribeShareGroupOffsetsRequest>(0, body),
+        Api::DescribeShareGroupOffsets => decode_as::<DescribeShareGroupOffsetsRequest>(version, body),
         Api::AlterShareGroupOffsets => decode_as::<AlterShareGroupOffsetsRequest>(version, body),
         Api::DeleteShareGroupOffsets => decode_as::<DeleteShareGroupOffsetsRequest>(version, body),
     }
 }
 
-/// The codec has only version 1. Version 2 has `added` more bytes after the two ids and `fixed` bytes of numbers.
-fn decode_share<T: Decodable + Encodable>(body: &Bytes, fixed: usize, added: usize) -> Result<Decoded, String> {
+/// The codec ends at version 5. Version 6 has two more bytes after the id and 14 bytes of numbers.
+fn decode_init_producer_id_6(body: &Bytes) -> Result<Decoded, String> {
     let position = |bytes: &[u8]| {
         let mut cursor = Cursor::new(bytes);
-        for _ in 0..2 {
-            let length = cursor.length(Width::Compact)?;
-            cursor.take(length.unwrap_or(0))?;
-        }
-        cursor.take(fixed).map(|_| bytes.len() - cursor.remaining())
+        let length = cursor.length(Width::Compact)?;
+        cursor.take(length.unwrap_or(0) + 14).map(|_| bytes.len() - cursor.remaining())
     };
     let at = position(body).map_err(|error| error.to_string())?;
-    let new = body.get(at..at + added).ok_or("it ends early")?;
-    let Decoded { consumed, again } = decode_as::<T>(1, &replace(body, at, added, &[]))?;
-    Ok(Decoded { consumed: consumed + added, again: replace(&again, position(&again).unwrap(), 0, new) })
+    let new = body.get(at..at + 2).ok_or("it ends early")?;
+    let Decoded { consumed, again } = decode_as::<InitProducerIdRequest>(5, &replace(body, at, 2, &[]))?;
+    Ok(Decoded { consumed: consumed + 2, again: replace(&again, position(&again).unwrap(), 0, new) })
 }
 
 fn every_version() -> impl Iterator<Item = (Api, i16)> {
@@ -405,6 +395,13 @@ fn decoded_elements_take_no_more_than_they_are_charged() {
         consumer_group_heartbeat_request::TopicPartitions,
         describe_topic_partitions_request::TopicRequest,
         delete_topics_request::DeleteTopicState,
+        share_fetch_request::FetchTopic,
+        share_fetch_request::FetchPartition,
+        share_fetch_request::AcknowledgementBatch,
+        streams_group_heartbeat_request::TopicInfo,
+        streams_group_heartbeat_request::CopartitionGroup,
+        streams_group_heartbeat_request::KeyValue,
+        streams_group_heartbeat_request::TaskIds,
     );
     assert!(std::mem::size_of::<StrBytes>() <= TEXT_BYTES);
 }

@@ -22,11 +22,7 @@ fn headers_of_an_independent_codec_are_taken_off() {
                     .with_correlation_id(-7)
                     .with_client_id(client.map(StrBytes::from_static_str));
                 let mut frame = BytesMut::new();
-                match ApiKey::try_from(api.key()) {
-                    Ok(_) => encode_request_header_into_buffer(&mut frame, &theirs).unwrap(),
-                    // The APIs that this codec does not know yet are flexible in all versions.
-                    Err(_) => theirs.encode(&mut frame, 2).unwrap(),
-                }
+                encode_request_header_into_buffer(&mut frame, &theirs).unwrap();
                 let header_bytes = frame.len();
                 frame.put_slice(b"body");
                 let whole = frame.freeze();
@@ -70,7 +66,7 @@ fn unknown_tags_of_a_header_are_skipped() {
 
 #[test]
 fn response_headers_are_read_by_an_independent_codec() {
-    for &api in Api::ALL.iter().filter(|api| !api.name().starts_with("Streams")) {
+    for &api in Api::ALL {
         let range = api.versions();
         for version in range.lowest..=range.highest {
             let mut bytes = response(api, version, 77, 3).unwrap();

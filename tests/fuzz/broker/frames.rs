@@ -1,14 +1,13 @@
 //! Fuzzes framing, the guard and the codec for every API and version.
 
 use bytes::Bytes;
-use kafka_protocol::messages::ProduceRequest;
+use kafka_protocol::messages::{self, ProduceRequest};
 use kafka_protocol::protocol::{Decodable, Message, Request};
 use oncelog_broker::api::service::Incoming;
 use oncelog_wire::Malformed;
 use oncelog_wire::frame::{self, FrameKind, FrameLimits};
-use oncelog_wire::share::ShareRequest;
 use oncelog_wire::skim::Skim;
-use oncelog_wire::transactions::{AddPartitions, EndTxn};
+use oncelog_wire::transactions::{AddPartitions, EndTxn, InitProducerId};
 use oncelog_wire::{Api, guard, header};
 
 use super::Seeds;
@@ -30,17 +29,14 @@ pub(crate) fn check(input: &[u8]) {
         Ok(consumed) => assert_eq!(consumed, passed.consumed, "{api} {version}: guard and codec disagree"),
         Err(_) if version > codec(api).highest => {}
         Err(why) => {
-            let is_bad_text = why.contains("utf-8") || why == Malformed::NotUtf8.to_string();
-            assert!(is_bad_text || why.contains("is not valid for version"), "{api} {version}: {why}")
+            assert!(why.contains("utf-8") || why.contains("is not valid for version"), "{api} {version}: {why}")
         }
     }
-    if matches!(api, Api::ShareFetch | Api::ShareAcknowledge) {
-        let read = ShareRequest::read(api, version, &body).map(drop);
-        assert!(matches!(read, Ok(()) | Err(Malformed::NotUtf8)), "{api} {version}: {read:?}");
-    }
     if let Some(read) = read_in_place(api, version, &body) {
+        assert!(matches!(read, Ok(()) | Err(Malformed::NotUtf8)), "{api} {version}: {read:?}");
         let decoded = (codec(api).request)(version, body.clone());
-        assert_eq!(read.is_ok(), decoded.is_ok(), "{api} {version}: {read:?}, but the codec has {decoded:?}");
+        let agrees = read.is_ok() == decoded.is_ok() || version > codec(api).highest;
+        assert!(agrees, "{api} {version}: {read:?}, but the codec has {decoded:?}");
     }
     if let Some(shorter) = passed.consumed.checked_sub(1) {
         assert!(guard::check(api, version, &body[..shorter]).is_err(), "{api} {version}: a truncated body passes");
@@ -51,6 +47,7 @@ fn read_in_place(api: Api, version: i16, body: &Bytes) -> Option<Result<(), Malf
     match (api, version) {
         (Api::Produce, _) => Some(oncelog_wire::produce::ProduceRequest::read(version, body).map(drop)),
         (Api::AddPartitionsToTxn, ..=3) => Some(AddPartitions::read(version, body).map(drop)),
+        (Api::InitProducerId, _) => Some(InitProducerId::read(version, body).map(drop)),
         (Api::EndTxn, _) => Some(EndTxn::read(version, body).map(drop)),
         _ => None,
     }
@@ -86,8 +83,8 @@ fn check_skim(version: i16, frame: &[u8]) {
 type Decode = fn(i16, Bytes) -> Result<usize, String>;
 
 pub(crate) struct Codec {
-    /// The broker reads and writes later versions itself.
-    pub(crate) highest: i16,
+    /// The broker reads later versions of the request itself.
+    highest: i16,
     request: Decode,
     pub(crate) response: Decode,
 }
@@ -95,12 +92,6 @@ pub(crate) struct Codec {
 fn decode<M: Decodable>(version: i16, mut body: Bytes) -> Result<usize, String> {
     let length = body.len();
     M::decode(&mut body, version).map(|_| length - body.len()).map_err(|error| error.to_string())
-}
-
-/// The codec's messages, and our own.
-mod messages {
-    pub(super) use kafka_protocol::messages::*;
-    pub(super) use oncelog_wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
 }
 
 pub(crate) fn codec(api: Api) -> Codec {

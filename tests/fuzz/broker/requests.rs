@@ -88,7 +88,6 @@ impl Broker {
             pending.await
         };
         match reply {
-            Handled::Response(_) | Handled::Short(_) if version > frames::codec(api).highest => {}
             Handled::Response(_) | Handled::Short(_) => {
                 let body = reply.to_body().unwrap();
                 assert_eq!(Ok(body.len()), (frames::codec(api).response)(version, body), "{api} {version}");

@@ -20,8 +20,7 @@ use kafka_protocol::messages::{
     TxnOffsetCommitRequest, UnregisterBrokerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
 };
 use kafka_protocol::protocol::Encodable;
-use oncelog_wire::guard::earlier::is_rewritten;
-use oncelog_wire::{Api, streams};
+use oncelog_wire::Api;
 
 /// The kind of a request's first count or length, with the valid body bytes that precede it.
 pub(super) enum Weak {
@@ -37,8 +36,6 @@ pub(super) enum Weak {
 pub(super) fn default_body(api: Api, version: i16) -> Vec<u8> {
     match api {
         Api::InitProducerId if version == 6 => [default_body(api, 5).as_slice(), &[0, 0]].concat(),
-        // Without topics, these are the same as the version before.
-        _ if is_rewritten(api, version) => default_body(api, version - 1),
         Api::Produce => encoded::<ProduceRequest>(version),
         Api::Fetch => encoded::<FetchRequest>(version),
         Api::ListOffsets => encoded::<ListOffsetsRequest>(version),
@@ -106,15 +103,15 @@ pub(super) fn default_body(api: Api, version: i16) -> Vec<u8> {
         Api::ShareGroupDescribe => encoded::<ShareGroupDescribeRequest>(version),
         Api::ShareFetch => [share_front(api, version), &[1, 1, 0]].concat(),
         Api::ShareAcknowledge => [share_front(api, version), &[1, 0]].concat(),
-        Api::StreamsGroupHeartbeat => encoded::<streams::StreamsGroupHeartbeatRequest>(version),
-        Api::StreamsGroupDescribe => encoded::<streams::StreamsGroupDescribeRequest>(version),
-        Api::DescribeShareGroupOffsets => encoded::<DescribeShareGroupOffsetsRequest>(0),
+        Api::StreamsGroupHeartbeat => encoded::<kafka_protocol::messages::StreamsGroupHeartbeatRequest>(version),
+        Api::StreamsGroupDescribe => encoded::<kafka_protocol::messages::StreamsGroupDescribeRequest>(version),
+        Api::DescribeShareGroupOffsets => encoded::<DescribeShareGroupOffsetsRequest>(version),
         Api::AlterShareGroupOffsets => encoded::<AlterShareGroupOffsetsRequest>(version),
         Api::DeleteShareGroupOffsets => encoded::<DeleteShareGroupOffsetsRequest>(version),
     }
 }
 
-/// The fields before the topics of a ShareFetch or ShareAcknowledge, all null or zero. The codec lacks version 2.
+/// The fields before the topics of a ShareFetch or ShareAcknowledge, all null or zero.
 fn share_front(api: Api, version: i16) -> &'static [u8] {
     match (api == Api::ShareFetch, version) {
         (true, 1) => &[0; 26],

@@ -11,46 +11,46 @@
 
 use std::collections::BTreeMap;
 
-use oncelog_wire::streams::{Copartitioned, InternalTopic, KeyValue, StreamsGroupHeartbeatResponse, Subtopology};
+use kafka_protocol::messages::streams_group_heartbeat_request::{CopartitionGroup, Subtopology};
+use kafka_protocol::messages::{StreamsGroupHeartbeatResponse, TopicName};
 
 use crate::broker::TestBroker;
-use crate::raw::Client;
-use crate::raw::streams::join;
+use crate::raw::streams::{internal_topic, join};
+use crate::raw::{Client, text};
 
 const RECORDING: &str = include_str!("topologies.txt");
 
-fn configs_of(topic: &str) -> Vec<KeyValue> {
+fn configs_of(topic: &str) -> impl Iterator<Item = (&str, &str)> {
     let line = RECORDING.lines().find_map(|line| line.strip_prefix(&topic[..1]));
-    let pairs = line.unwrap_or_default().split_whitespace().map(|pair| pair.split_once('=').unwrap());
-    pairs.map(|(key, value)| KeyValue { key: key.to_owned(), value: value.to_owned() }).collect()
+    line.unwrap_or_default().split_whitespace().map(|pair| pair.split_once('=').unwrap())
 }
 
-fn subtopology(group: &str, text: &str) -> Subtopology {
-    let name = |word: &str| if word.starts_with("in") { word.to_owned() } else { format!("{group}-{word}") };
+fn subtopology(group: &str, line: &str) -> Subtopology {
+    let name =
+        |word: &str| TopicName(if word.starts_with("in") { text(word) } else { format!("{group}-{word}").into() });
     let internal = |word: &str| {
         let (word, partitions) = word.split_once(':').unwrap_or((word, "0"));
-        let partitions = partitions.parse().unwrap();
-        InternalTopic { name: name(word), partitions, replication_factor: -1, configs: configs_of(word) }
+        internal_topic(&name(word), configs_of(word)).with_partitions(partitions.parse().unwrap())
     };
-    let mut words = text.split_whitespace();
-    let mut built = Subtopology { id: words.next().unwrap().to_owned(), ..Subtopology::default() };
+    let mut words = line.split_whitespace();
+    let mut built = Subtopology::default().with_subtopology_id(text(words.next().unwrap()));
     for word in words {
         match word.split_at(1) {
-            ("<", topic) => built.repartition_sources.push(internal(topic)),
-            (">", topic) => built.repartition_sinks.push(name(topic)),
-            ("+", topic) => built.changelogs.push(internal(topic)),
+            ("<", topic) => built.repartition_source_topics.push(internal(topic)),
+            (">", topic) => built.repartition_sink_topics.push(name(topic)),
+            ("+", topic) => built.state_changelog_topics.push(internal(topic)),
             ("=", topics) => {
-                let joined: Vec<String> = topics.split(',').map(name).collect();
-                let indexes = |names: Vec<&String>| {
+                let joined: Vec<TopicName> = topics.split(',').map(name).collect();
+                let indexes = |names: Vec<&TopicName>| {
                     (0..).zip(names).filter(|(_, name)| joined.contains(name)).map(|(index, _)| index).collect()
                 };
-                built.copartitioned.push(Copartitioned {
-                    sources: indexes(built.sources.iter().collect()),
-                    repartition_sources: indexes(built.repartition_sources.iter().map(|topic| &topic.name).collect()),
-                    ..Copartitioned::default()
-                });
+                let repartitioned = built.repartition_source_topics.iter().map(|topic| &topic.name);
+                let copartitioned = CopartitionGroup::default()
+                    .with_source_topics(indexes(built.source_topics.iter().collect()))
+                    .with_repartition_source_topics(indexes(repartitioned.collect()));
+                built.copartition_groups.push(copartitioned);
             }
-            _ => built.sources.push(word.to_owned()),
+            _ => built.source_topics.push(text(word).into()),
         }
     }
     built
@@ -64,13 +64,13 @@ fn verdict(response: StreamsGroupHeartbeatResponse) -> String {
     if response.error_code != 0 {
         return format!("error {}", response.error_code);
     }
-    if let Some(status) = response.statuses.unwrap().first() {
-        return format!("status {}", status.code);
+    if let Some(status) = response.status.unwrap().first() {
+        return format!("status {}", status.status_code);
     }
     let mut tasks = BTreeMap::new();
     for ids in response.active_tasks.unwrap() {
         assert!(ids.partitions.iter().zip(0..).all(|(partition, index)| *partition == index), "{ids:?}");
-        tasks.insert(ids.subtopology, ids.partitions.len());
+        tasks.insert(ids.subtopology_id.to_string(), ids.partitions.len());
     }
     counts("tasks", tasks)
 }

@@ -1,11 +1,11 @@
 use oncelog_engine::Refusal as R;
 
-use super::{CommitEntries, CommitEntry};
+use super::{CommitEntries, CommitEntry, Named};
 use crate::api::convert::tests::catalog;
 
 fn entries_of<'a>(named: impl Iterator<Item = CommitEntry<'a>>) -> CommitEntries {
     let catalog = catalog();
-    CommitEntries::of(named, 4096, |name| catalog.topic(name).ok_or(R::UnknownTopicOrPartition))
+    CommitEntries::of(named, 4096, |topic| topic.lookup(&catalog).ok_or(R::UnknownTopicOrPartition))
 }
 
 /// Checks the partition ids sent to the coordinator (`None` if it is skipped), and each partition's error.
@@ -17,7 +17,7 @@ fn check(
     rule: &str,
 ) {
     let named = named.iter().map(|(topic, index, metadata)| CommitEntry {
-        topic,
+        topic: Named::ByName(topic),
         index: *index,
         offset: 5,
         leader_epoch: -1,
@@ -55,7 +55,7 @@ fn each_partition_gets_its_own_error() {
 
 #[test]
 fn absent_metadata_is_the_empty_text() {
-    let named = CommitEntry { topic: "a", index: 0, offset: -9, leader_epoch: 3, metadata: None };
+    let named = CommitEntry { topic: Named::ByName("a"), index: 0, offset: -9, leader_epoch: 3, metadata: None };
     let offsets = entries_of([named].into_iter()).take_accepted().unwrap();
     let (_, position) = &offsets[0];
     assert_eq!((position.offset, position.leader_epoch, position.metadata.as_str()), (-9, 3, ""), "O-617");

@@ -5,15 +5,16 @@ use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponsePartitions as PartitionOfMany, OffsetFetchResponseTopic as OneTopic,
     OffsetFetchResponseTopics as TopicOfMany,
 };
-use kafka_protocol::messages::{GroupId, OffsetFetchResponse};
+use kafka_protocol::messages::{GroupId, OffsetFetchResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use uuid::Uuid;
 
-use oncelog_engine::Refusal;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::{Refusal, TopicKey};
 
 use super::{BATCHED, GroupLookup, RefusedGroup, Topic};
-use crate::api::ctx::{Call, Codes};
-use crate::api::topic_keys::echoed;
+use crate::api::convert;
+use crate::api::ctx::Codes;
 
 /// The entry for one partition, independent of the version.
 #[derive(Debug, PartialEq, Eq)]
@@ -57,13 +58,14 @@ pub(super) fn single_group(version: i16, found: GroupLookup, codes: &mut Codes<'
                 .with_metadata(Some(StrBytes::from_string(entry.metadata)))
                 .with_error_code(codes.of(entry.refusal))
         };
-        OneTopic::default().with_name(topic.name).with_partitions(topic.parts.into_iter().map(entry).collect())
+        let (name, _) = name_and_id(&topic.key);
+        OneTopic::default().with_name(name).with_partitions(topic.parts.into_iter().map(entry).collect())
     });
     let response = OffsetFetchResponse::default().with_topics(topics.collect());
     response.with_error_code(codes.of(refusal))
 }
 
-pub(super) fn batched_group(call: &Call, found: GroupLookup, codes: &mut Codes<'_>) -> GroupResult {
+pub(super) fn batched_group(found: GroupLookup, codes: &mut Codes<'_>) -> GroupResult {
     let (topics, refusal) = entries(BATCHED, found.topics);
     let topics = topics.into_iter().chain(denied(found.denied)).map(|topic| {
         let entry = |entry: PartitionEntry| {
@@ -74,7 +76,7 @@ pub(super) fn batched_group(call: &Call, found: GroupLookup, codes: &mut Codes<'
                 .with_metadata(Some(StrBytes::from_string(entry.metadata)))
                 .with_error_code(codes.of(entry.refusal))
         };
-        let (name, id) = echoed(call, topic.name);
+        let (name, id) = name_and_id(&topic.key);
         TopicOfMany::default()
             .with_name(name)
             .with_topic_id(id)
@@ -82,6 +84,14 @@ pub(super) fn batched_group(call: &Call, found: GroupLookup, codes: &mut Codes<'
     });
     let result = GroupResult::default().with_group_id(GroupId(found.group)).with_topics(topics.collect());
     result.with_error_code(codes.of(refusal))
+}
+
+/// The field that the request's version lacks is empty.
+fn name_and_id(key: &TopicKey) -> (TopicName, Uuid) {
+    match key {
+        TopicKey::Name(name) => (convert::topic(name), Uuid::nil()),
+        TopicKey::Id(id) => (TopicName::default(), Uuid::from_bytes(id.0)),
+    }
 }
 
 /// Returns a group's entries and its group-level error. Version 1 repeats that error on each partition, while later
@@ -100,7 +110,7 @@ pub(super) fn entries(
 }
 
 fn each<T>(topics: Vec<Topic<T>>, entry: impl Fn(T) -> PartitionEntry) -> Vec<Topic<PartitionEntry>> {
-    let topic = |topic: Topic<T>| Topic { name: topic.name, parts: topic.parts.into_iter().map(&entry).collect() };
+    let topic = |topic: Topic<T>| Topic { key: topic.key, parts: topic.parts.into_iter().map(&entry).collect() };
     topics.into_iter().map(topic).collect()
 }
 

@@ -7,7 +7,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::txn::ConsumerOffset;
-use oncelog_engine::{PartitionId, Refusal as R};
+use oncelog_engine::{PartitionId, Refusal as R, TopicKey};
 
 use super::response::{PartitionEntry, entries};
 use super::{RefusedGroup, Topic, all, distinct, in_request_order, queries, resolve};
@@ -18,7 +18,7 @@ fn name(text: &'static str) -> TopicName {
 }
 
 fn topic<T: Clone>(text: &'static str, parts: &[T]) -> Topic<T> {
-    Topic { name: name(text), parts: parts.to_vec() }
+    Topic { key: TopicKey::Name(text.into()), parts: parts.to_vec() }
 }
 
 fn at(offset: i64) -> OffsetLookup {
@@ -28,7 +28,7 @@ fn at(offset: i64) -> OffsetLookup {
 #[test]
 fn the_named_form_keeps_the_order_of_the_request() {
     let requested = [topic("b", &[0]), topic("gone", &[0]), topic("a", &[1, 5, 0])];
-    let ids = resolve(&requested, |name, index| catalog().part_id(name, index));
+    let ids = resolve(&catalog(), &requested);
     let known: Vec<PartitionId> =
         ids.iter().flat_map(|topic| topic.parts.iter().filter_map(|(_, part)| *part)).collect();
     assert_eq!(known, [7, 2, 1].map(PartitionId));

@@ -13,11 +13,10 @@ use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DeleteGroupsRequest, DeleteGroupsResponse,
     DescribeGroupsRequest, DescribeGroupsResponse, FindCoordinatorRequest, FindCoordinatorResponse, JoinGroupRequest,
     JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse, OffsetCommitRequest, OffsetFetchRequest,
-    OffsetFetchResponse, TxnOffsetCommitRequest, consumer_group_describe_response,
+    OffsetFetchResponse, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, TxnOffsetCommitRequest,
+    consumer_group_describe_response, streams_group_describe_response,
 };
 use kafka_protocol::protocol::StrBytes;
-
-use oncelog_wire::streams;
 
 use super::{ErrorResponse, unless_empty};
 use crate::api::{Call, find_coordinator, offset_commit, offset_fetch, txn_offset_commit};
@@ -114,9 +113,10 @@ pub(super) fn consumer_group_describe(call: &Call, code: i16) -> ErrorResponse {
 }
 
 pub(super) fn streams_group_describe(call: &Call, code: i16) -> ErrorResponse {
-    let request: streams::StreamsGroupDescribeRequest = call.decode()?;
-    let groups = request.group_ids.into_iter().map(|id| streams::DescribedGroup::refused(id, code, None)).collect();
-    unless_empty(groups, |groups| call.encode(&streams::StreamsGroupDescribeResponse { throttle_ms: 0, groups }))
+    let request: StreamsGroupDescribeRequest = call.decode()?;
+    let group = |id| streams_group_describe_response::DescribedGroup::default().with_group_id(id).with_error_code(code);
+    let groups = request.group_ids.into_iter().map(group).collect();
+    unless_empty(groups, |groups| call.encode(&StreamsGroupDescribeResponse::default().with_groups(groups)))
 }
 
 pub(super) fn delete_groups(call: &Call, code: i16) -> ErrorResponse {

@@ -6,7 +6,6 @@ use kafka_protocol::protocol::{Decodable, Request};
 use oncelog_engine::SortedSet;
 use oncelog_wire::Api;
 use oncelog_wire::guard::samples::sample;
-use oncelog_wire::streams::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
 
 use super::{can_be_refused, refused};
 use crate::api::Close;
@@ -15,14 +14,14 @@ use crate::api::data_tests::Bench;
 /// A value that occurs nowhere else in a response.
 const CODE: i16 = 77;
 
-/// Checks in each version of the codec that the response carries the code, for a request with one element in every array.
+/// Checks in each version that the response carries the code, for a request with one element in every array.
 fn check<R: Request>(bench: &Bench, checked: &mut SortedSet<Api>)
 where
     R::Response: Debug + Decodable,
 {
     let api = Api::from_key(R::KEY).unwrap();
     checked.insert(api);
-    for version in api.versions().lowest..=api.versions().highest.min(R::VERSIONS.max) {
+    for version in api.versions().lowest..=api.versions().highest {
         let call = bench.call(api, version, sample(api, version));
         let reply = refused(&bench.ctx(), &call, CODE);
         let Ok(Some(reply)) = reply else { panic!("{api} {version}: {reply:?}") };

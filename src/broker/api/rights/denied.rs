@@ -44,11 +44,6 @@ pub(super) fn as_usual<Response: Encodable + Default>(ctx: &Ctx, call: &Call, co
     refused(ctx, call, code)?.map_or_else(|| call.encode(&Response::default()), Ok)
 }
 
-pub(super) fn txn_offset_commit(ctx: &Ctx, call: &Call, code: i16) -> HandlerResult {
-    refused(ctx, call, code)?
-        .map_or_else(|| crate::api::txn_offset_commit::respond(call, Vec::new(), &mut std::iter::empty()), Ok)
-}
-
 pub(super) fn join_group(_: &Ctx, call: &Call, code: i16) -> HandlerResult {
     call.decode::<JoinGroupRequest>()?;
     // Before version 7 the name of the protocol cannot be null.

@@ -7,13 +7,15 @@ use oncelog_engine::access::Operation::{
     Alter, AlterConfigs, ClusterAction, Create, Delete, Describe, DescribeConfigs, IdempotentWrite, Read, Write,
 };
 use oncelog_engine::access::ResourceType;
-use oncelog_wire::{Api, streams};
+use oncelog_wire::Api;
+use oncelog_wire::transactions::InitProducerId;
 
 use super::{Rights, Verdict, denied};
+use crate::api::ctx::undecodable;
 use crate::api::topic_keys::Named;
 use crate::api::{
     Call, Close, Ctx, HandlerResult, add_partitions_to_txn, delete_topics, find_coordinator, offset_fetch,
-    offset_for_leader_epoch, produce, share_fetch, share_offsets, streams_group_heartbeat, sync_group,
+    offset_for_leader_epoch, produce, share_fetch, streams_group_heartbeat, sync_group,
 };
 
 /// Decodes a request and checks it.
@@ -151,10 +153,10 @@ pub(super) fn needs(api: Api) -> RequiredRights {
             denied::as_usual::<kafka::OffsetCommitResponse>,
         )
         .and_each(all!(OffsetCommitRequest.topics, |may, topic| {
-            Named::of_offsets(may.call, &topic.name).authorize(&may.reader.catalog(), may, Read)
+            Named::of(may.call, &topic.name, topic.topic_id).authorize(&may.reader.catalog(), may, Read)
         })),
         Api::OffsetFetch => each(of!(OffsetFetchRequest, |may, request| {
-            offset_fetch::authorize_all(&may.reader.catalog(), may, may.call, request)
+            offset_fetch::authorize_all(&may.reader.catalog(), may, may.call.version, request)
         })),
         Api::OffsetDelete => whole(
             of!(OffsetDeleteRequest, |may, request| may.group(Delete, &request.group_id)),
@@ -165,13 +167,12 @@ pub(super) fn needs(api: Api) -> RequiredRights {
         Api::DeleteGroups => each(all!(DeleteGroupsRequest.groups_names, |may, group| may.group(Delete, group))),
 
         Api::StreamsGroupHeartbeat => whole(
-            |may| may.call.decode().map(|request| streams_group_heartbeat::authorize(may, &request)),
-            denied::as_usual::<streams::StreamsGroupHeartbeatResponse>,
+            of!(StreamsGroupHeartbeatRequest, |may, request| streams_group_heartbeat::authorize(may, &request)),
+            denied::as_usual::<kafka::StreamsGroupHeartbeatResponse>,
         ),
-        Api::StreamsGroupDescribe => each(|may| {
-            let request: streams::StreamsGroupDescribeRequest = may.call.decode()?;
-            Ok(request.group_ids.iter().try_for_each(|group| may.group(Describe, group)))
-        }),
+        Api::StreamsGroupDescribe => {
+            each(all!(StreamsGroupDescribeRequest.group_ids, |may, group| may.group(Describe, group)))
+        }
 
         Api::ShareGroupHeartbeat => whole(
             of!(ShareGroupHeartbeatRequest, |may, request| {
@@ -192,12 +193,10 @@ pub(super) fn needs(api: Api) -> RequiredRights {
             let catalog = may.reader.catalog();
             Ok(topics.iter().try_for_each(|(id, _)| Named::ById(*id).authorize(&catalog, may, Read)))
         }),
-        Api::DescribeShareGroupOffsets => each(|may| {
-            Ok(share_offsets::decode_describe(may.call)?.groups.iter().try_for_each(|group| {
-                may.group(Describe, &group.group_id)?;
-                group.topics.iter().flatten().try_for_each(|topic| may.topic(Describe, &topic.topic_name))
-            }))
-        }),
+        Api::DescribeShareGroupOffsets => each(all!(DescribeShareGroupOffsetsRequest.groups, |may, group| {
+            may.group(Describe, &group.group_id)?;
+            group.topics.iter().flatten().try_for_each(|topic| may.topic(Describe, &topic.topic_name))
+        })),
         Api::AlterShareGroupOffsets => whole(
             of!(AlterShareGroupOffsetsRequest, |may, request| may.group(Read, &request.group_id)),
             denied::as_usual::<kafka::AlterShareGroupOffsetsResponse>,
@@ -210,11 +209,14 @@ pub(super) fn needs(api: Api) -> RequiredRights {
         .and_each(all!(DeleteShareGroupOffsetsRequest.topics, |may, topic| may.topic(Read, &topic.topic_name))),
 
         Api::InitProducerId => whole(
-            of!(InitProducerIdRequest, |may, request| match &request.transactional_id {
-                Some(id) => may.transactional_id(Write, id),
-                None if may.permissions.allows_any(Write, ResourceType::Topic) => Ok(()),
-                None => may.cluster(IdempotentWrite),
-            }),
+            |may| {
+                let body = may.call.body();
+                Ok(match InitProducerId::read(may.call.version, &body).map_err(undecodable)?.transactional_id {
+                    Some(id) => may.transactional_id(Write, id),
+                    None if may.permissions.allows_any(Write, ResourceType::Topic) => Ok(()),
+                    None => may.cluster(IdempotentWrite),
+                })
+            },
             denied::as_usual::<kafka::InitProducerIdResponse>,
         ),
         Api::AddPartitionsToTxn => whole(
@@ -239,10 +241,10 @@ pub(super) fn needs(api: Api) -> RequiredRights {
                 may.transactional_id(Write, &request.transactional_id)?;
                 may.group(Read, &request.group_id)
             }),
-            denied::txn_offset_commit,
+            denied::as_usual::<kafka::TxnOffsetCommitResponse>,
         )
         .and_each(all!(TxnOffsetCommitRequest.topics, |may, topic| {
-            Named::of_offsets(may.call, &topic.name).authorize(&may.reader.catalog(), may, Read)
+            Named::of(may.call, &topic.name, topic.topic_id).authorize(&may.reader.catalog(), may, Read)
         })),
         Api::EndTxn => whole(
             of!(EndTxnRequest, |may, request| may.transactional_id(Write, &request.transactional_id)),

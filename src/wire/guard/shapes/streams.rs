@@ -1,4 +1,4 @@
-//! The shapes of the requests of streams groups. `wire/streams.rs` names their fields.
+//! The shapes of the requests of streams groups. Their fields are in the order of the codec's structs.
 
 use super::{BYTE, Field, INT, INTS, Kind, LONG, SHORT, Shape, TEXT, TEXTS, list, shape};
 

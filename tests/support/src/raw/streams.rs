@@ -1,47 +1,48 @@
 //! A thread of Kafka Streams, as far as its heartbeats go.
 
-use oncelog_wire::streams::{
-    InternalTopic, KeyValue, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, Subtopology, TaskIds,
-    Topology,
+use kafka_protocol::messages::streams_group_heartbeat_request::{KeyValue, Subtopology, TaskIds, TopicInfo, Topology};
+use kafka_protocol::messages::{
+    StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, streams_group_heartbeat_response as response,
 };
 
-use super::Client;
+use super::{Client, text};
 
 /// A subtopology without state.
 pub fn reading(id: &str, topic: &str) -> Subtopology {
-    Subtopology { id: id.to_owned(), sources: vec![topic.to_owned()], ..Subtopology::default() }
+    Subtopology::default().with_subtopology_id(text(id)).with_source_topics(vec![text(topic).into()])
+}
+
+pub fn internal_topic<'a>(name: &str, configs: impl IntoIterator<Item = (&'a str, &'a str)>) -> TopicInfo {
+    let configs =
+        configs.into_iter().map(|(key, value)| KeyValue::default().with_key(text(key)).with_value(text(value)));
+    TopicInfo::default().with_name(text(name).into()).with_replication_factor(-1).with_topic_configs(configs.collect())
 }
 
 /// Reads `topic`, repartitions it through `repartition`, and counts with the changelog `changelog`.
 pub fn counting(topic: &str) -> Vec<Subtopology> {
-    let internal = |name: &str, policy: &str| InternalTopic {
-        name: name.to_owned(),
-        replication_factor: -1,
-        configs: vec![KeyValue { key: "cleanup.policy".to_owned(), value: policy.to_owned() }],
-        ..InternalTopic::default()
-    };
-    let counts = Subtopology {
-        id: "1".to_owned(),
-        repartition_sources: vec![internal("repartition", "delete")],
-        changelogs: vec![internal("changelog", "compact")],
-        ..Subtopology::default()
-    };
-    vec![Subtopology { repartition_sinks: vec!["repartition".to_owned()], ..reading("0", topic) }, counts]
+    let counts = Subtopology::default()
+        .with_subtopology_id(text("1"))
+        .with_repartition_source_topics(vec![internal_topic("repartition", [("cleanup.policy", "delete")])])
+        .with_state_changelog_topics(vec![internal_topic("changelog", [("cleanup.policy", "compact")])]);
+    vec![reading("0", topic).with_repartition_sink_topics(vec![text("repartition").into()]), counts]
 }
 
 /// The member is alone in its process.
 pub fn join(group: &str, member: &str, subtopologies: Vec<Subtopology>) -> StreamsGroupHeartbeatRequest {
-    StreamsGroupHeartbeatRequest {
-        group_id: group.to_owned(),
-        member_id: member.to_owned(),
-        rebalance_timeout_ms: 600_000,
-        topology: Some(Topology { epoch: 0, subtopologies }),
-        active_tasks: Some(Vec::new()),
-        standby_tasks: Some(Vec::new()),
-        warmup_tasks: Some(Vec::new()),
-        process_id: Some(member.to_owned()),
-        ..StreamsGroupHeartbeatRequest::default()
-    }
+    StreamsGroupHeartbeatRequest::default()
+        .with_group_id(text(group).into())
+        .with_member_id(text(member))
+        .with_rebalance_timeout_ms(600_000)
+        .with_topology(Some(Topology::default().with_subtopologies(subtopologies)))
+        .with_active_tasks(Some(Vec::new()))
+        .with_standby_tasks(Some(Vec::new()))
+        .with_warmup_tasks(Some(Vec::new()))
+        .with_process_id(Some(text(member)))
+}
+
+fn reported(given: &[response::TaskIds]) -> Vec<TaskIds> {
+    let each = given.iter().cloned();
+    each.map(|ids| TaskIds::default().with_subtopology_id(ids.subtopology_id).with_partitions(ids.partitions)).collect()
 }
 
 /// A member that reports the tasks that it was last given.
@@ -57,10 +58,10 @@ impl StreamThread {
         assert_eq!(response.error_code, 0, "{:?}", response.error_message);
         self.request.topology = None;
         self.request.member_epoch = response.member_epoch;
-        self.request.endpoint_epoch = response.endpoint_epoch;
+        self.request.endpoint_information_epoch = response.endpoint_information_epoch;
         if response.active_tasks.is_some() {
-            self.request.active_tasks.clone_from(&response.active_tasks);
-            self.request.standby_tasks.clone_from(&response.standby_tasks);
+            self.request.active_tasks = response.active_tasks.as_deref().map(reported);
+            self.request.standby_tasks = response.standby_tasks.as_deref().map(reported);
         }
         response
     }
@@ -71,7 +72,7 @@ impl StreamThread {
             let each = lists
                 .iter()
                 .flatten()
-                .flat_map(|ids| ids.partitions.iter().map(|at| format!("{}_{at}", ids.subtopology)));
+                .flat_map(|ids| ids.partitions.iter().map(|at| format!("{}_{at}", ids.subtopology_id)));
             each.collect::<Vec<_>>()
         };
         let standbys = names(&self.request.standby_tasks).into_iter().map(|name| format!("({name})"));

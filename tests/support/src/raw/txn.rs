@@ -77,7 +77,7 @@ pub fn txn_offset_commit_request(
         .with_group_id(text(group).into())
         .with_producer_id(ProducerId(producer.id))
         .with_producer_epoch(producer.epoch)
-        .with_generation_id(member.generation)
+        .with_generation_id_or_member_epoch(member.generation)
         .with_member_id(text(&member.id))
         .with_group_instance_id(member.instance.as_deref().map(text))
         .with_topics(vec![topic])

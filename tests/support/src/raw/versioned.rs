@@ -106,7 +106,7 @@ impl Client {
             .with_topics(vec![topic]);
         if version >= 3 {
             request = request
-                .with_generation_id(member.generation)
+                .with_generation_id_or_member_epoch(member.generation)
                 .with_member_id(text(&member.id))
                 .with_group_instance_id(member.instance.as_deref().map(text));
         }
