@@ -69,10 +69,7 @@ impl<'a> Cluster<'a> {
             ("JOURNAL_BYTES", JOURNAL_BYTES.to_string()),
         ];
         let process = &mut self.nodes[node].process;
-        // The earlier release would refuse this setting.
-        if self.name != "two-releases" {
-            process.set("ONCELOG_CLUSTER__DATABASE_BYTES_PER_SECOND", "0");
-        }
+        process.set("ONCELOG_CLUSTER__DATABASE_BYTES_PER_SECOND", "0");
         self.servers.bucket.environment().iter().for_each(|(name, value)| process.set(name, value));
         settings.iter().for_each(|(name, value)| process.set(&format!("ONCELOG_CLUSTER__{name}"), value));
     }

@@ -18,7 +18,6 @@ mod network;
 mod node;
 mod partitions;
 mod records;
-mod releases;
 mod renewal;
 mod restore;
 mod rolling;
@@ -58,8 +57,7 @@ const ROUNDS: &[Scenario] = &[
 /// The long ones stand first, so that the others run beside them.
 const FAILURES: &[Scenario] = &[
     ("bucket-away", bucket::away),
-    ("two-releases", releases::upgrade_and_roll_back),
-    ("rolling-upgrade", rolling::upgrade_and_roll_back),
+    ("old-release", rolling::from_old_release),
     ("latest-release", rolling::from_latest_release),
     ("mixed-settings", rolling::mixed_settings),
     ("old-primary-runs-on", half_dead::old_primary_runs_on),
@@ -123,24 +121,16 @@ const SAMPLE: [&str; 13] = [
 ];
 
 /// A short run plays these only if they are named, because they take minutes.
-const SLOW: [&str; 7] = [
-    "partitions",
-    "renewed-secrets",
-    "two-releases",
-    "rolling-upgrade",
-    "latest-release",
-    "mixed-settings",
-    "old-primary-runs-on",
-];
+const SLOW: [&str; 6] =
+    ["partitions", "renewed-secrets", "old-release", "latest-release", "mixed-settings", "old-primary-runs-on"];
 
 struct Options {
     broker: PathBuf,
     dir: PathBuf,
     /// A file system that a scenario may fill.
     small_volume: Option<PathBuf>,
-    /// The releases from which the cluster is upgraded: one with one node id, the first with three, and the latest.
-    earlier: Option<PathBuf>,
-    earlier_cluster: Option<PathBuf>,
+    /// The releases from which the cluster is upgraded: one that writes format 1, and the latest.
+    old_release: Option<PathBuf>,
     latest_release: Option<PathBuf>,
     /// What is missing for network namespaces, if anything.
     no_namespaces: Option<String>,
@@ -158,8 +148,7 @@ fn parse() -> Result<Options, lexopt::Error> {
         broker: PathBuf::new(),
         dir: PathBuf::new(),
         small_volume: None,
-        earlier: None,
-        earlier_cluster: None,
+        old_release: None,
         latest_release: None,
         no_namespaces: None,
         is_short: false,
@@ -175,8 +164,7 @@ fn parse() -> Result<Options, lexopt::Error> {
             Long("broker") => options.broker = words.value()?.into(),
             Long("dir") => options.dir = words.value()?.into(),
             Long("small-volume") => options.small_volume = Some(words.value()?.into()),
-            Long("before") => options.earlier = Some(words.value()?.into()),
-            Long("before-three") => options.earlier_cluster = Some(words.value()?.into()),
+            Long("before") => options.old_release = Some(words.value()?.into()),
             Long("latest") => options.latest_release = Some(words.value()?.into()),
             Long("no-namespaces") => options.no_namespaces = Some(words.value()?.string()?),
             Long("short") => options.is_short = true,
@@ -201,8 +189,7 @@ impl Options {
     fn obstacle(&self, name: &str) -> Option<&str> {
         match name {
             "full-cache" if self.small_volume.is_none() => Some("only root may mount a small volume"),
-            "two-releases" if self.earlier.is_none() => Some("--before names no earlier release"),
-            "rolling-upgrade" if self.earlier_cluster.is_none() => Some("--before-three names no earlier release"),
+            "old-release" if self.old_release.is_none() => Some("--before names no earlier release"),
             "latest-release" if self.latest_release.is_none() => Some("--latest names no earlier release"),
             "partitions" => self.no_namespaces.as_deref(),
             _ => None,

@@ -74,9 +74,8 @@ pub(super) fn mixed_settings(cluster: &mut Cluster<'_>) {
     cluster.say(&load.finish());
 }
 
-/// Creates a cluster with an earlier release, upgrades it and rolls it back. The returned load still runs.
-fn there_and_back(cluster: &mut Cluster<'_>, earlier: &Path) -> (Load, Bulk) {
-    let present = cluster.options.broker.clone();
+/// Creates a cluster with an earlier release. The returned load still runs.
+fn start_with(cluster: &mut Cluster<'_>, earlier: &Path) -> (Load, Bulk) {
     cluster.make_three(None);
     cluster.set("CLUSTER__HISTORY_MS", "3600000");
     cluster.set("CREATE_TOPICS", "declared:1:1:retention.ms=60000");
@@ -84,26 +83,30 @@ fn there_and_back(cluster: &mut Cluster<'_>, earlier: &Path) -> (Load, Bulk) {
     cluster.start_three();
     let mut bulk = Bulk::create(cluster.run, "bulk");
     bulk.write(BULK_BATCHES);
-    let mut load = Load::start(cluster).without_history();
-    roll(cluster, &mut load, &|node| node.process.set_program(&present), &|_| {});
+    (Load::start(cluster).without_history(), bulk)
+}
+
+fn there_and_back(cluster: &mut Cluster<'_>, load: &mut Load, earlier: &Path) {
+    let present = cluster.options.broker.clone();
+    roll(cluster, load, &|node| node.process.set_program(&present), &|_| {});
     // The earlier release must start from a checkpoint of this one, with what only this one writes.
     let leader = cluster.await_three();
     assert_eq!(crate::raw::Client::connect(cluster.nodes[leader].process.address()).create_topic("new", 1), 0);
     cluster.checkpoint(leader);
     cluster.say("upgraded");
-    roll(cluster, &mut load, &|node| node.process.set_program(earlier), &|_| {});
+    roll(cluster, load, &|node| node.process.set_program(earlier), &|_| {});
     let leader = cluster.await_three();
     let metadata = crate::raw::Client::connect(cluster.nodes[leader].process.address()).metadata(Some(&["new"]), false);
     assert_eq!(metadata.topics[0].partitions.len(), 1);
     cluster.say("rolled back");
-    (load, bulk)
 }
 
 /// From the latest release to this one, back, and on again with empty disks and into the newest format.
 pub(super) fn from_latest_release(cluster: &mut Cluster<'_>) {
     let latest = cluster.options.latest_release.clone().unwrap();
     let present = cluster.options.broker.clone();
-    let (mut load, mut bulk) = there_and_back(cluster, &latest);
+    let (mut load, mut bulk) = start_with(cluster, &latest);
+    there_and_back(cluster, &mut load, &latest);
     let of_latest = Moment::take(cluster);
     let replace = |node: &mut Node| {
         node.destroy();
@@ -135,17 +138,24 @@ fn set_declared_retention(cluster: &mut Cluster<'_>, value: &str) -> String {
     before
 }
 
-/// From the first release with three brokers to this one, back, and on again into the newest format.
-pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
-    let earlier = cluster.options.earlier_cluster.clone().unwrap();
+/// This release does not join a cluster of an old release, but takes over its bucket in format 1 once that has stopped.
+pub(super) fn from_old_release(cluster: &mut Cluster<'_>) {
+    let old = cluster.options.old_release.clone().unwrap();
     let present = cluster.options.broker.clone();
-    let (mut load, mut bulk) = there_and_back(cluster, &earlier);
+    let (mut load, mut bulk) = start_with(cluster, &old);
+    load.work();
     let in_format_1 = Moment::take(cluster);
-
-    roll(cluster, &mut load, &|node| node.process.set_program(&present), &|cluster| {
-        assert_says(&cluster.nodes[0].output(UPGRADE, 1), "format");
-        assert_says(&cluster.nodes[0].output(&["cluster", "handover", "--to", "1"], 1), "would ignore --to");
-    });
+    for node in ALL {
+        cluster.nodes[node].process.terminate().unwrap();
+        cluster.nodes[node].process.set_program(&present);
+        cluster.nodes[node].process.spawn();
+        if node == 0 {
+            cluster.nodes[node].await_unready("stop all brokers of the old release");
+            load.work();
+            assert!(!cluster.nodes[node].is_ready());
+        }
+    }
+    cluster.await_three();
     let open = cluster.pairs.begin();
     load.burst(Duration::from_millis(300));
     assert_says(&cluster.nodes[0].output(UPGRADE, 0), "now writes format 3");
@@ -154,7 +164,7 @@ pub(super) fn upgrade_and_roll_back(cluster: &mut Cluster<'_>) {
     // Each broker starts from the bucket alone.
     roll(cluster, &mut load, &Node::destroy, &|_| {});
     bulk.check();
-    cluster.say(&format!("upgraded again, to format 3: {}", load.finish()));
+    cluster.say(&format!("upgraded to format 3: {}", load.finish()));
     bulk.is_restored = true;
     for moment in [in_format_3, in_format_1] {
         moment.restore(cluster);

@@ -254,11 +254,9 @@ impl Shared {
     async fn try_serve(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
         let route = routing::route(request.api);
         // The winner of a claim will have the answer. And an empty list is true only while another broker has the whole,
-        // which its tunnel shows, if its release has one.
-        let lacks_tunnel = || self.membership().view().leader().is_some_and(|leader| leader.contact.is_none());
+        // which its tunnel shows.
         let is_answered = match self.membership().lead() {
-            Lead::Other(_) => route != Route::Empty || lacks_tunnel(),
-            Lead::Vacant => route != Route::Empty,
+            Lead::Other(_) | Lead::Vacant => route != Route::Empty,
             Lead::Recovering | Lead::Own => route == Route::Local,
         };
         if let Some(handled) = is_answered.then(|| self.answer(peer, request.clone())).flatten() {

@@ -16,8 +16,6 @@ use crate::cli::{Credentials, values};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(100);
-/// The releases that know this format let a hand-over name its successor.
-const NAMING_FORMAT: u8 = 2;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct ViaAdmin {
@@ -45,12 +43,6 @@ fn call<T: DeserializeOwned>(port: &AdminPort, method: &str, path: &str, operato
 
 /// Returns once another broker serves as the leader.
 pub(crate) fn hand_over(port: &AdminPort, operator: &str, to: Option<i32>) -> Result<String, String> {
-    if to.is_some() {
-        let ClusterView { members, .. } = call(port, "GET", "/v1/cluster", operator)?;
-        if let Some(old) = members.iter().find(|member| member.format < NAMING_FORMAT) {
-            return Err(format!("node {} runs a release that would ignore --to: upgrade it first", old.node_id));
-        }
-    }
     let query = to.map(|node| format!("?to={node}")).unwrap_or_default();
     let Handover { from, .. } = call(port, "POST", &format!("/v1/cluster/handover{query}"), operator)?;
     let clock = Clock::system();

@@ -2,10 +2,9 @@
 
 use oncelog_engine::{SortedMap, SortedSet};
 
-use crate::members::{Description, Eligibility};
+use crate::members::{Description, Eligibility, PREVIOUS_RELEASE};
 
 /// Returns one sentence for each setting in which the members differ, and for each address that two of them advertise.
-/// The members of a release that publishes no settings are left out.
 pub fn differences(members: &[Description]) -> Vec<String> {
     let published: Vec<_> = members.iter().filter_map(|member| Some((member.node, member.settings()?))).collect();
     let keys: SortedSet<&String> = published.iter().flat_map(|(_, settings)| settings.values.keys()).collect();
@@ -23,7 +22,19 @@ pub fn differences(members: &[Description]) -> Vec<String> {
         }
     }
     found.extend(shared_addresses(members));
+    found.extend(old_member(members));
     found
+}
+
+/// Names a member that is too old to run beside this release, and the step to take.
+pub fn old_member(members: &[Description]) -> Option<String> {
+    let Description { node, release, .. } = members.iter().find(|member| member.is_too_old())?;
+    let (major, minor) = PREVIOUS_RELEASE;
+    Some(format!(
+        "node {node} runs oncelog {release}, which is too old to run beside {}: upgrade all brokers to {major}.{minor} \
+         first, or stop all brokers of the old release",
+        env!("CARGO_PKG_VERSION")
+    ))
 }
 
 /// Returns one sentence for each member that must not lead, or could not.

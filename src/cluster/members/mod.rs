@@ -14,8 +14,10 @@ use crate::services::backend::{Member, Roster, SharedJournal, Unavailable};
 use crate::state::notes::PossibleLoss;
 
 const VERSION: u8 = 1;
-/// Stands for the version in the row of a broker that is only registered. Earlier releases remove such a row.
+/// Stands for the version in the row of a broker that is only registered.
 const STOPPED: u8 = 0;
+/// The major and minor version of the release before this one. No older member may run beside this release.
+const PREVIOUS_RELEASE: (u32, u32) = (0, 6);
 
 /// A member's row. Later releases may add fields at the end.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,7 +31,7 @@ pub struct Description {
     /// The highest format that it can read.
     pub format: u8,
     pub release: String,
-    /// `None` for a release whose followers serve nobody, and whose leader has no tunnel port.
+    /// `None` for a command, and for a member that is [too old](Self::is_too_old).
     pub contact: Option<Contact>,
     pub condition: Condition,
 }
@@ -45,7 +47,7 @@ pub struct Contact {
     pub certificate: [u8; 32],
     /// It logs no client in once it has not been up to date for this long.
     pub lease_ms: i64,
-    /// `None` for a release that does not compare settings.
+    /// `None` for a member that is [too old](Description::is_too_old).
     pub settings: Option<Arc<Settings>>,
 }
 
@@ -63,7 +65,7 @@ pub struct Condition {
     pub is_isolated: bool,
     /// How long a follower has last taken to reach the journal's end.
     pub lag_ms: i64,
-    /// `None` for a leader, and for a release whose followers serve no records.
+    /// `None` for a leader.
     pub served: Option<Served>,
     pub eligibility: Eligibility,
     /// Whether a leader is appending a frame so large that the journal may be silent for longer than a lease.
@@ -103,14 +105,16 @@ pub enum Eligibility {
     SharedAddress,
     /// It leads only if no other can, and then skips what it cannot store.
     Declarations,
+    /// A member of a release before the previous one is running.
+    OldMember,
 }
 
 impl Eligibility {
-    const ALL: [Self; 4] = [Self::Eligible, Self::LaxAcls, Self::SharedAddress, Self::Declarations];
+    const ALL: [Self; 5] = [Self::Eligible, Self::LaxAcls, Self::SharedAddress, Self::Declarations, Self::OldMember];
 
     /// Whether it neither serves clients nor claims the lead.
     pub fn is_refused(self) -> bool {
-        matches!(self, Self::LaxAcls | Self::SharedAddress)
+        matches!(self, Self::LaxAcls | Self::SharedAddress | Self::OldMember)
     }
 
     pub fn as_str(self) -> &'static str {
@@ -119,6 +123,7 @@ impl Eligibility {
             Self::LaxAcls => "it enforces ACLs less strictly than the cluster",
             Self::SharedAddress => "another member advertises its address",
             Self::Declarations => "its declared users or ACLs exceed its limits",
+            Self::OldMember => "another member runs a release that is too old",
         }
     }
 }
@@ -282,6 +287,12 @@ impl Description {
 
     pub fn settings(&self) -> Option<&Settings> {
         self.contact.as_ref()?.settings.as_deref()
+    }
+
+    /// Whether its release is older than the one before this release.
+    pub fn is_too_old(&self) -> bool {
+        let mut numbers = self.release.split('.').map_while(|number| number.parse().ok());
+        numbers.next().zip(numbers.next()).is_some_and(|release| release < PREVIOUS_RELEASE)
     }
 
     /// Whether clients can use it.

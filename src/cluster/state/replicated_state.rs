@@ -255,11 +255,6 @@ impl ReplicatedState {
         self.with_replica(Replica::leaders_incarnation)
     }
 
-    /// The highest leader epoch of any topic.
-    pub fn highest_epoch(&self) -> Result<i32, StoreError> {
-        Ok(self.with_replica(Replica::highest_epoch)?.unwrap_or(0))
-    }
-
     /// Reads all that is cached, and fails with `Broken` if the local disk has changed any of it.
     pub fn verify_cache(&self) -> Result<(), StoreError> {
         let files: Vec<_> =

@@ -308,7 +308,7 @@ impl Candidate {
         if is_admitted && view.leader().is_some() && self.membership.has_lease() {
             self.membership.open();
         }
-        own.is_some_and(|own| own.contact.is_some() && is_news(&own.condition, &self.condition()))
+        own.is_some_and(|own| is_news(&own.condition, &self.condition()))
     }
 
     fn condition(&self) -> Condition {

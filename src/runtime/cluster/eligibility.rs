@@ -1,6 +1,7 @@
 //! Whether a follower's settings let it serve clients and lead.
 
 use oncelog_cluster::Follower;
+use oncelog_cluster::members::differences::old_member;
 use oncelog_config::Config;
 use oncelog_engine::SortedSet;
 use oncelog_engine::access::{Access, Acl};
@@ -22,6 +23,10 @@ pub(super) fn assess(
     view: &KnownMembers,
     access: Option<&Access>,
 ) -> Option<Ineligible> {
+    // An old broker that starts later must not take the brokers down that already serve clients.
+    if let Some(why) = old_member(&view.members).filter(|_| !view.is_open) {
+        return Some(Ineligible { eligibility: Eligibility::OldMember, why });
+    }
     let contact = follower.replicated_state().contact()?;
     let lax =
         lax_acls(contact.settings.as_ref()?.strictness, follower.strictness()).filter(|_| !config.cluster.relax_acls);

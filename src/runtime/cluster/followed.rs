@@ -22,8 +22,6 @@ pub struct FollowedLogs {
 pub(super) struct State {
     pub(super) catalog: Arc<Catalog>,
     pub(super) incarnation: i32,
-    /// Above the incarnation once the leader has deleted a topic.
-    pub(super) highest_epoch: i32,
     pub(super) wanted: SortedMap<PartitionId, Wanted>,
 }
 
@@ -59,11 +57,6 @@ impl FollowedLogs {
         let wanted = state.wanted.entry(part).or_insert_with(unopened);
         wanted.is_used = true;
         Some(Arc::clone(&wanted.shared))
-    }
-
-    pub(super) fn has_raised_epoch(&self) -> bool {
-        let state = self.state.lock();
-        state.highest_epoch > state.incarnation
     }
 
     pub fn count_served(&self, bytes: u64) {

@@ -275,14 +275,12 @@ impl LogFollower {
         let (rows, starts) = replicated_state.logs()?;
         let incarnation = replicated_state.incarnation()?;
         let catalog = Arc::new(Catalog::of(rows.topics));
-        let highest_epoch = replicated_state.highest_epoch()?;
         self.rows = rows.parts.into_iter().collect();
         self.starts = Some(starts);
         self.unread = CatalogChange::None;
         let mut state = self.membership.logs.state.lock();
         state.catalog = catalog;
         state.incarnation = incarnation;
-        state.highest_epoch = highest_epoch;
         let is_ended =
             |(part, it): &(&PartitionId, &Wanted)| state.leader_epoch(**part) != Some(it.shared.leader_epoch);
         for part in state.wanted.iter().filter(is_ended).map(|(part, _)| *part).collect::<Vec<_>>() {

@@ -13,7 +13,7 @@ use tokio::sync::{SetOnce, watch};
 use oncelog_cluster::Timing;
 use oncelog_cluster::backend::Roster;
 use oncelog_cluster::members::differences::{differences, unfit_members};
-use oncelog_cluster::members::settings::{Settings, Strictness};
+use oncelog_cluster::members::settings::Settings;
 use oncelog_cluster::members::{Contact, Description, Eligibility, Standing};
 use oncelog_engine::SortedMap;
 use oncelog_metrics::Metrics;
@@ -250,25 +250,16 @@ impl Membership {
         &self.settings
     }
 
-    /// Whether this leader would log in a client that has shown `credential` on `port` here. A leader of a release that
-    /// publishes no settings is trusted to.
+    /// Whether this leader would log in a client that has shown `credential` on `port` here.
     pub fn is_login_valid_at(&self, leader: Lead, port: &str, credential: &str) -> bool {
         let view = self.view.borrow();
         let leader = view.members.iter().find(|member| Lead::Other(member.writer) == leader);
-        leader.is_some_and(|it| it.settings().is_none_or(|theirs| self.settings.logs_in_as(theirs, port, credential)))
+        leader.and_then(Description::settings).is_some_and(|theirs| self.settings.logs_in_as(theirs, port, credential))
     }
 
     /// Whether a Fetch that this follower answers gives a client no more than the leader would.
     pub fn fetches_as_leader(&self) -> bool {
-        match self.view.borrow().leader().map(Description::settings) {
-            None => false,
-            Some(Some(leader)) => self.settings.authorizes_as(leader),
-            // An earlier release says neither whether it enforces its ACLs, nor which topics have a raised epoch.
-            Some(None) => {
-                let has_acls = self.rules().is_none_or(|rules| rules.access.acl_count() > 0);
-                (self.settings.strictness == Strictness::Strict || !has_acls) && !self.logs.has_raised_epoch()
-            }
-        }
+        self.view.borrow().leader().and_then(Description::settings).is_some_and(|it| self.settings.authorizes_as(it))
     }
 
     pub(super) fn set_ineligible(&self, ineligible: Option<Ineligible>) {
@@ -454,10 +445,8 @@ impl Membership {
         let outage = self.outage();
         let unreached = self.isolation();
         let cold = self.cold.lock().clone().or_else(|| self.bucket_outage.why());
-        // A rolling upgrade replaces an older leader only after its followers are ready.
-        let has_old_leader = view.leader().is_some_and(|leader| leader.contact.is_none());
         let has_warmed = self.was_warm.get().is_some() || view.lead == Lead::Recovering;
-        let ready = outage.is_none() && has_warmed && (unreached.is_none() || has_old_leader);
+        let ready = outage.is_none() && has_warmed && unreached.is_none();
         let own = outage.into_iter().chain(unreached).chain(cold);
         Readiness { ready, reasons: own.chain(view.differences.to_vec()).chain(self.problems()).collect() }
     }

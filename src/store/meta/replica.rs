@@ -192,7 +192,7 @@ impl Replica {
     }
 
     /// The highest leader epoch in use. The deletion of a topic raises it above the leader's incarnation.
-    pub fn highest_epoch(&self) -> Result<Option<i32>, StoreError> {
+    fn highest_epoch(&self) -> Result<Option<i32>, StoreError> {
         self.db.query_row("SELECT incarnation FROM boot", [], |row| row.get(0)).optional().map_err(broken)
     }
 

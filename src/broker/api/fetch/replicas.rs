@@ -41,12 +41,12 @@ pub(super) fn nodes_for(ctx: &FetchCtx<'_>, call: &Call, rack: &str) -> Vec<i32>
             && theirs.logs_in_as(settings, listener, call.peer.credential())
     };
     let own = Replica { node: ctx.reader.node_id(), rack: ctx.config.cluster.rack.as_deref() };
-    let can_serve = |it: &Description| it.serves() && it.condition.served.is_some() && it.condition.lag_ms < MAX_LAG_MS;
+    let can_serve = |it: &Description| it.serves() && it.condition.lag_ms < MAX_LAG_MS;
     let followers = view.followers().filter(|(member, contact)| {
         member.node != own.node
             && can_serve(member)
             && contact.listener(listener).is_some()
-            && member.settings().is_none_or(agrees)
+            && member.settings().is_some_and(agrees)
     });
     let followers = followers.map(|(member, contact)| Replica { node: member.node, rack: contact.rack.as_deref() });
     candidates(&std::iter::once(own).chain(followers).collect::<Vec<_>>(), rack, spreads)

@@ -134,7 +134,7 @@ impl Dialer {
 
 fn contact_of(view: &KnownMembers) -> Result<&Contact, &'static str> {
     let contact = view.leader().and_then(|leader| leader.contact.as_ref());
-    contact.ok_or("the leader runs an older release, which takes no forwarded requests")
+    contact.ok_or("the leader has published no address for forwarded requests")
 }
 
 fn unreachable(leader: &Contact, error: &io::Error) -> String {
