@@ -29,7 +29,7 @@ from enum import Enum
 import folder
 import record
 import soak
-from steps import ALIASES, ALONE, BY_NAME, STEPS, Step, Tier
+from steps import ALONE, BY_NAME, STEPS, Step, Tier
 
 # Linux shares the cores between sessions first, so a session's own priority must be lowered too.
 LOWEST_PRIORITY = "{ echo 19 > /proc/self/autogroup; } 2> /dev/null || true; renice -n 19 -p $$ > /dev/null; "
@@ -70,8 +70,6 @@ def choose(words: list[str]) -> list[Step]:
             names |= {step.name for step in STEPS if tiers[word].includes(step.tier)}
         elif word in BY_NAME:
             names.add(word)
-        elif word in ALIASES:
-            names.update(ALIASES[word])
         else:
             print(f"{word} is neither a tier nor a step; .ci/run --list names them", file=sys.stderr)
             sys.exit(2)

@@ -291,5 +291,3 @@ STEPS = [
     Step("soak-clients", SOAK, 1, f"{ON_RELEASE} clients all", RELEASED),
 ]
 BY_NAME = {step.name: step for step in STEPS}
-# Released names that stand for several steps.
-ALIASES = {"long-cluster": ("cluster-failures", "cluster-rounds")}

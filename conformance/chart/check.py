@@ -221,7 +221,6 @@ def together(where, objects):
 def taken(where, env, binary):
     """Checks that the broker accepts the rendered settings."""
     given = {name: value for name, value in env.items() if value is not None}
-    given |= {name: "from-a-secret" for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY") if name in env}
     with tempfile.TemporaryDirectory() as secrets:
         for name in ("passwords/admin", "admin/token", "metrics/token", "bucket-keys/id", "bucket-keys/secret", "database-password/password"):
             path = pathlib.Path(secrets, name)
@@ -586,7 +585,7 @@ SHARED = {
     "extraVolumes": [{"name": "shared", "persistentVolumeClaim": {"claimName": "shared"}}],
     "extraVolumeMounts": [{"name": "shared", "mountPath": "/shared"}],
 }
-KEY_NAMES = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_ACCESS_KEY_ID_FILE", "AWS_SECRET_ACCESS_KEY_FILE"}
+KEY_NAMES = {"AWS_ACCESS_KEY_ID_FILE", "AWS_SECRET_ACCESS_KEY_FILE"}
 # Values, the cache and its volume in MiB, the AWS_ variables, and words of the notes.
 CLUSTERS = [
     (clustered(), 4096, 9216, KEY_NAMES, "cluster doctor"),

@@ -16,7 +16,7 @@ export type Guarded = { denied?: string[] };
 
 export type Broker = Guarded & {
   user: string | null, may_create_topics: boolean, may_delete_topics: boolean, dead_letter_prefix: string,
-  version: string, revision: string, rustc: string, cluster_id: string, node_id: number, started_unix_ms: number, reasons: string[], read_only: boolean, security: string, durability: string | null, marker_sync: string | null, cluster_mode: boolean,
+  version: string, revision: string, rustc: string, cluster_id: string, node_id: number, started_unix_ms: number, reasons: string[], read_only: boolean, security: string, durability: string | null, cluster_mode: boolean,
   listeners: Listener[] | null, apis: { name: string, min: number, max: number }[],
   storage: { data_dir: string, disk_total_bytes: number | null, disk_free_bytes: number | null, low_free_bytes: number, log_bytes: number | null, fsync_p99_ms: number | null, scrub_enabled: boolean, scrub_finished_unix_ms: number | null, records_refused: boolean, cluster: BackEnds | null } | null,
   counts: { topics: number, partitions: number, groups: number, transactional_ids: number, open_transactions: number, long_held_partitions: number, state_bytes?: number, state_limit_bytes?: number },

@@ -162,7 +162,7 @@ pub(crate) fn parse(words: impl IntoIterator<Item = OsString>) -> Result<(Comman
         (_, Command::Demo(demo)) if demo.servers.is_default() => {
             Err(ConfigError("the demo needs --bootstrap HOST:PORT, or ONCELOG_CLIENT_BOOTSTRAP".to_owned()))
         }
-        (_, Command::Txn(txn)) => Ok((Command::Txn(txn.with_states(&matches)), flags)),
+        (_, Command::Txn(txn)) => Ok((Command::Txn(txn.with_filters(&matches)), flags)),
         (_, command) => Ok((command, flags)),
     }
 }

@@ -264,7 +264,7 @@ const VALID: &[(&[&str], &str)] = &[
     (&["txn", "--state", "Ongoing", "list", "--state=Empty"], "txn list state=Ongoing state=Empty"),
     (&["txn", "list", "--prefix", "-a", "--longer-than-s", "5"], "txn list prefix=-a longer=5s"),
     (&["txn", "--longer-than-s=5", "list", "--prefix="], "txn list prefix= longer=5s"),
-    (&["txn", "show", "x", "--state", "Empty", "--prefix", "y"], "txn show \"x\" state=Empty prefix=y"),
+    (&["txn", "show", "x", "--prefix", "y"], "txn show \"x\" prefix=y"),
     (&["txn", "list", "--set", "admin.bind=h:1"], "txn list | admin.bind=h:1 by --set admin.bind"),
     (
         &["--set", "a=1", "txn", "--set", "b=2", "show", "x", "--set", "c=3", "--config", "f"],
@@ -312,6 +312,7 @@ const INVALID: &[(&[&str], &str)] = &[
     (&["demo", "--bootstrap", "a:1", "--seconds", "x"], "a number of seconds"),
     (&["demo", "--bootstrap", "a:1", "--transaction"], "--transaction"),
     (&["demo", "--bootstrap", "a:1", "--state", "x.json"], "--verify"),
+    (&["txn", "abort", "x", "--prefix", "y"], "--prefix"),
     (&["completions", "tcsh"], "bash"),
     (&["topic", "creat", "t"], "'create'"),
     (&["topic", "create"], "<TOPIC>"),

@@ -28,14 +28,14 @@ pub(crate) struct Txn {
     /// Print the broker's JSON response
     #[arg(long, global = true)]
     pub json: bool,
-    /// The values of `--state`, which `with_states` fills in.
+    /// The values of `--state`, which `with_filters` fills in.
     #[arg(skip)]
     pub states: Vec<String>,
     /// With list, history, show --input or lost: show only transactional ids that begin with TEXT
-    #[arg(long, value_name = "TEXT", global = true, allow_hyphen_values = true)]
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     pub prefix: Option<String>,
     /// With list: show only transactions that have been open for more than N seconds
-    #[arg(long = "longer-than-s", alias = "longer-than", value_name = "N", global = true, allow_hyphen_values = true)]
+    #[arg(long = "longer-than-s", alias = "longer-than", value_name = "N", allow_hyphen_values = true)]
     #[arg(value_parser = values::seconds)]
     pub longer_than: Option<Duration>,
     #[command(flatten)]
@@ -114,34 +114,38 @@ pub(crate) struct Show {
 
 const STATE: &str = "state";
 
-/// Adds `--state`. clap's derive cannot accumulate a flag that is repeated before and after the subcommand.
+/// Adds `--state`, and gives the filters to the subcommands that use them. clap's derive cannot accumulate a flag that is
+/// repeated before and after the subcommand.
 pub(super) fn grammar(command: clap::Command) -> clap::Command {
     let help =
         "With list: show only transactional ids in this state, such as open, aborted or Ongoing; may be repeated";
     let state = Arg::new(STATE).long(STATE).value_name("STATE").action(ArgAction::Append).help(help);
     let state = state.allow_hyphen_values(true).help_heading(None);
-    // The flags of `list` are accepted everywhere, and only those commands show them that use them.
-    let hide = |below: clap::Command, name: &str| below.mut_arg(name, |flag| flag.hide(true));
-    let shared: Vec<Arg> = command
-        .get_arguments()
-        .filter(|flag| ["prefix", "longer_than"].contains(&flag.get_id().as_str()))
-        .cloned()
-        .collect();
-    command.arg(state.clone()).mut_subcommands(|below| {
-        let unused: &[&str] = match below.get_name() {
-            "list" => &[],
-            "history" | "show" | "lost" => &[STATE, "longer_than"],
-            _ => &[STATE, "longer_than", "prefix"],
+    let command = command.arg(state);
+    let flags: Vec<Arg> = command.get_arguments().cloned().collect();
+    command.mut_subcommands(|below| {
+        let used: &[&str] = match below.get_name() {
+            "list" => &[STATE, "longer_than", "prefix"],
+            "history" | "show" | "lost" => &["prefix"],
+            _ => &[],
         };
-        unused.iter().copied().fold(below.arg(state.clone()).args(shared.clone()), hide)
+        below.args(flags.iter().filter(|flag| used.contains(&flag.get_id().as_str())))
     })
 }
 
 impl Txn {
-    /// Collects `--state` from every level of the command.
-    pub(super) fn with_states(self, matches: &ArgMatches) -> Self {
-        let given = settings::levels(matches).filter_map(|level| level.try_get_many::<String>(STATE).ok().flatten());
-        Self { states: given.flatten().cloned().collect(), ..self }
+    /// Collects the filters from every level of the command.
+    pub(super) fn with_filters(self, matches: &ArgMatches) -> Self {
+        fn given<T: Clone + Send + Sync + 'static>(matches: &ArgMatches, flag: &str) -> Vec<T> {
+            let values = settings::levels(matches).filter_map(|level| level.try_get_many(flag).ok().flatten());
+            values.flatten().cloned().collect()
+        }
+        Self {
+            states: given(matches, STATE),
+            prefix: given(matches, "prefix").pop(),
+            longer_than: given(matches, "longer_than").pop(),
+            ..self
+        }
     }
 }
 

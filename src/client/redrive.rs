@@ -333,7 +333,7 @@ impl Run<'_> {
 
     /// Resolves the letters whose records this fetch has or would have. The next letter is the last in `letters`.
     async fn send_from(&mut self, read: &PartitionRead, letters: &mut Vec<Letter>) -> Result<(), RedriveError> {
-        // Release 0.3.0 answers without records below the end while it scans or downloads, and is asked again.
+        // After a response without records below the end, the caller fetches again.
         if read.next == read.from && read.from >= read.end {
             return Err(RedriveError::Undecided(read.part.topic.to_string(), read.part.index, read.from));
         }

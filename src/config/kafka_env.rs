@@ -3,11 +3,10 @@
 use oncelog_engine::SortedMap;
 
 use super::accepts::Accepts;
-use super::kafka_names::{ALIASES, Unit, is_known, is_lenient, properties};
+use super::kafka_names::{ALIASES, Unit, is_known, properties};
 use super::kafka_scopes::Scoped;
 use super::kafka_security::{self, RequestedSecurity};
 use super::sources::{Origin, SourceEntries, entry, unquoted};
-use super::syntax::address_limits;
 use super::table::find;
 use super::{ConfigError, kafka_file, kafka_listeners, kafka_nodes};
 
@@ -80,19 +79,9 @@ pub(super) fn add(
     if let (Some(topics), Some(variable)) = (&topics, given.get_mut("create.topics")) {
         variable.value = topics;
     }
-    // Without its overrides, a limit of 0 would cut their clients down too.
-    let overrides = given.get("max.connections.per.ip.overrides");
-    let are_invalid = overrides.is_some_and(|it| address_limits(&unquoted(it.value).into()).is_err());
-    if are_invalid && let Some(limit) = given.remove("max.connections.per.ip") {
-        match unquoted(limit.value) {
-            "0" => sources.notes.push(format!("{} is ignored, because its overrides are invalid", limit.name)),
-            _ => drop(given.insert("max.connections.per.ip".to_owned(), limit)),
-        }
-    }
     for (property, key, unit) in ALIASES {
         if let Some(variable) = given.get(*property) {
             match unit {
-                Unit::Same if is_lenient(property) => take_or_warn(variable, key, sources),
                 Unit::Same => take(variable, key, sources)?,
                 Unit::Minutes => take_duration(variable, key, "minutes", 60_000, sources)?,
                 Unit::Hours => take_duration(variable, key, "hours", 3_600_000, sources)?,
@@ -100,10 +89,8 @@ pub(super) fn add(
         }
     }
     for (property, key) in properties() {
-        match given.get(property) {
-            Some(variable) if is_lenient(property) => take_or_warn(variable, key, sources),
-            Some(variable) => take(variable, key, sources)?,
-            None => {}
+        if let Some(variable) = given.get(property) {
+            take(variable, key, sources)?;
         }
     }
     sources.entries.extend(kafka_listeners::entries(vars)?);
@@ -113,7 +100,7 @@ pub(super) fn add(
             [("max.connections", "max_connections"), ("max.connection.creation.rate", "max_connections_per_second")]
         {
             if let Some(variable) = scoped.take(Some(&listener), property) {
-                take_or_warn(&variable, &format!("listeners.{listener}.{key}"), sources);
+                take(&variable, &format!("listeners.{listener}.{key}"), sources)?;
             }
         }
     }
@@ -151,13 +138,14 @@ fn plain_name(name: &str) -> String {
     name.replacen("KAFKA_CFG_", "KAFKA_", 1)
 }
 
-fn take(variable: &Variable<'_>, key: &str, sources: &mut SourceEntries) -> Result<(), ConfigError> {
-    let Variable { name, value, .. } = variable;
+pub(super) fn take(variable: &Variable<'_>, key: &str, sources: &mut SourceEntries) -> Result<(), ConfigError> {
+    let name = variable.name;
+    let value = converted(key, variable.value);
     if key == "data_dir" && value.contains(',') {
         let instead = "write one directory: partitions are not spread over several";
         return defer_error(variable, key, format!("{name} is {value:?}, a list: {instead}"), sources);
     }
-    let text = match (find(key).map(|setting| setting.accepts), unquoted(value).parse::<i64>()) {
+    let text = match (find(key).map(|setting| setting.accepts), unquoted(&value).parse::<i64>()) {
         (Some(Accepts::Number { min, max, .. }), Ok(number)) => match within(key, number, min, max) {
             Some(fits) if fits != number && number >= 0 => {
                 sources.notes.push(format!("{name} is {number}: {fits} is used, the nearest supported value"));
@@ -168,34 +156,21 @@ fn take(variable: &Variable<'_>, key: &str, sources: &mut SourceEntries) -> Resu
         },
         // Any negative number means no limit.
         (Some(Accepts::Age), Ok(ms)) => ms.max(-1).to_string(),
-        _ => (*value).to_owned(),
+        _ => value,
     };
     sources.entries.push(entry(key, &text, variable.origin.clone())?);
     Ok(())
 }
 
-/// Like [`take`], but a bad value leaves the setting as it is.
-pub(super) fn take_or_warn(variable: &Variable<'_>, key: &str, sources: &mut SourceEntries) {
-    let accepts = find(key).map(|setting| setting.accepts);
-    let text = unquoted(variable.value);
-    let value = match (accepts, text.parse::<i64>(), text.parse::<f64>()) {
-        // Kafka takes a fraction for a rate.
-        (Some(Accepts::Number { .. }), Err(_), Ok(number)) if number >= 1.0 => format!("{:.0}", number.min(1e18)),
-        (Some(Accepts::Choice(_)), ..) => text.to_lowercase(),
-        _ if key == "groups.consumer_assignors" => {
-            text.replace("org.apache.kafka.coordinator.group.assignor.", "").to_lowercase().replace("assignor", "")
+/// Rewrites the values that Kafka spells differently.
+fn converted(key: &str, value: &str) -> String {
+    match (key, unquoted(value).parse::<f64>()) {
+        // Kafka takes a fraction for this rate.
+        ("topics.compaction_bytes_per_second", Ok(rate)) if rate >= 1.0 => format!("{:.0}", rate.min(1e18)),
+        ("groups.consumer_assignors", _) => {
+            value.replace("org.apache.kafka.coordinator.group.assignor.", "").to_lowercase().replace("assignor", "")
         }
-        _ => text.to_owned(),
-    };
-    let mut own = SourceEntries::default();
-    let checked = take(&Variable { value: &value, ..*variable }, key, &mut own)
-        .and_then(|()| own.entries.iter().zip(accepts).try_for_each(|(entry, accepts)| accepts.check(entry).map(drop)));
-    match checked {
-        Ok(()) => {
-            sources.entries.extend(own.entries);
-            sources.notes.extend(own.notes);
-        }
-        Err(why) => sources.notes.push(format!("{} is ignored, because {why}", variable.name)),
+        _ => value.to_owned(),
     }
 }
 

@@ -40,36 +40,6 @@ pub(super) const ALIASES: &[(&str, &str, Unit)] = &[
     ("max.connections.per.ip.overrides", "net.max_connections_by_ip", Unit::Same),
 ];
 
-/// The beginnings of the properties that a release has ignored. A bad value must not stop a broker that it has started,
-/// so it causes only a warning. Every property that is read from now on belongs here.
-const LENIENT: &[&str] = &[
-    "broker.rack",
-    "errors.deadletterqueue.",
-    "fetch.max.bytes",
-    "group.consumer.assignors",
-    "group.consumer.m",
-    "group.coordinator.",
-    "group.share.",
-    "group.streams.",
-    "log.cleaner.dedupe.",
-    "log.cleaner.io.",
-    "max.connection.creation.",
-    "max.connections.per.ip",
-    "max.incremental.",
-    "max.request.",
-    "producer.id.expiration.check.",
-    "quota.window.",
-    "sasl.oauthbearer.clock.",
-    "sasl.oauthbearer.jwks.endpoint.refresh.",
-    "ssl.enabled.protocols",
-    "telemetry.",
-    "transaction.remove.",
-];
-
-pub(super) fn is_lenient(property: &str) -> bool {
-    LENIENT.iter().any(|start| property.starts_with(start))
-}
-
 /// Properties that are ignored without a warning. They are common in compose files and mean nothing on a single broker.
 const IGNORED: &[&str] = &[
     "advertised.host.name",

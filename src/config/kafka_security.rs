@@ -3,11 +3,10 @@
 
 use oncelog_engine::{SortedMap, SortedSet};
 
-use super::kafka_env::{Variable, take_or_warn};
-use super::kafka_names::is_lenient;
+use super::kafka_env::{self, Variable};
 use super::kafka_scopes::{Scoped, key_in};
 use super::security::TLS_VERSIONS;
-use super::sources::{Entry, SourceEntries, entry, unquoted};
+use super::sources::{Entry, SourceEntries, unquoted};
 use super::table::find;
 use super::{ConfigError, Protocol, kafka_stores, kafka_users, listeners};
 
@@ -138,13 +137,8 @@ fn take(variable: Variable<'_>, known: &str, key: &str, sources: &mut SourceEntr
     }
     let value = match known {
         "authorizer.class.name" => "true".to_owned(),
-        "ssl.client.auth" => variable.value.to_lowercase(),
         "ssl.enabled.protocols" => known_versions(variable.value),
         _ => variable.value.to_owned(),
     };
-    match is_lenient(known) {
-        true => take_or_warn(&Variable { value: &value, ..variable }, key, sources),
-        false => sources.entries.push(entry(key, &value, variable.origin.clone())?),
-    }
-    Ok(())
+    kafka_env::take(&Variable { value: &value, ..variable }, key, sources)
 }

@@ -24,8 +24,7 @@
 //! A row can differ in these ways:
 //!
 //! - `kafka "some.property",` before the description lets that property's `KAFKA_…` variable set it. If DescribeConfigs
-//!   reports the property, the row has no default, because the tables of `engine/catalog` hold it. List the property
-//!   in `LENIENT` in `kafka_names.rs`.
+//!   reports the property, the row has no default, because the tables of `engine/catalog` hold it.
 //! - A field that may have no value is an `Option`, and its row has no default.
 //! - A choice between words has an enum in `choices!`, at the end of `settings.rs`.
 //! - A row without a type has no field. Code in this folder reads it by its key, and fills in a `[resolved]` field.

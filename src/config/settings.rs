@@ -169,7 +169,6 @@ settings! {
         "at every startup, also delete the undeclared users and ACLs that commands have created";
     durability: Durability = "strict", Choice(Durability::WORDS),
         "when a write is acknowledged; strict: after fsync; relaxed: before fsync";
-    marker_sync: MarkerSync = "answer", Choice(MarkerSync::WORDS), "no effect; accepted for compatibility";
     on_sync_failure: OnSyncFailure = "restart", Choice(OnSyncFailure::WORDS),
         "what the broker does when an fsync fails";
 
@@ -550,13 +549,6 @@ choices! {
         Strict = "strict",
         /// Writes are acknowledged once they are in the page cache, as in Kafka.
         Relaxed = "relaxed",
-    }
-
-    /// Accepted so that existing configurations still load. `EndTxn` always waits for its markers.
-    MarkerSync {
-        Answer = "answer",
-        /// Startup warns that this value has no effect.
-        Redo = "redo",
     }
 
     /// The reaction to a failed fsync, which is never retried.

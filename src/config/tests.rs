@@ -126,7 +126,6 @@ fn published_variable_names_are_accepted() {
         "ONCELOG_LISTENERS__INTERNAL__BIND=0.0.0.0:29092",
         "ONCELOG_ADMIN__BIND=0.0.0.0:9644",
         "ONCELOG_DURABILITY=relaxed",
-        "ONCELOG_MARKER_SYNC=redo",
         "ONCELOG_TOPICS__AUTO_CREATE=false",
         "ONCELOG_TOPICS__DEFAULT_PARTITIONS=3",
         "ONCELOG_TRANSACTIONS__MAX_TIMEOUT_MS=1000",

@@ -333,10 +333,10 @@ fn register_info(registrar: &Registrar, config: &Config) -> Result<(), Error> {
     let BuildFacts { revision, rustc } = config.build;
     let labels = [("version", version), ("revision", revision), ("rustc", rustc)];
     registrar.info("build_info", "Version, revision and compiler of the broker", &labels)?;
-    let labels = [("durability", config.durability.as_str()), ("marker_sync", config.marker_sync.as_str())];
+    let labels = [("durability", config.durability.as_str()), ("marker_sync", "answer")];
     registrar.info(
         "durability_info",
-        "What is on disk when a request is acknowledged; marker_sync has no effect",
+        "What is on disk when a request is acknowledged; marker_sync is always answer",
         &labels,
     )
 }

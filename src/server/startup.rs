@@ -34,7 +34,7 @@ use tracing::Span;
 use oncelog_broker::api::{self, Ctx, Handlers};
 use oncelog_broker::telemetry::{self, Traces};
 use oncelog_clock::Clock;
-use oncelog_config::{Config, ListenerName, MarkerSync};
+use oncelog_config::{Config, ListenerName};
 use oncelog_http::admin::{self, Ops};
 use oncelog_http::console;
 use oncelog_metrics::Metrics;
@@ -113,9 +113,6 @@ pub(super) async fn open(
             "data_dir is on a network file system, so durability and the lock depend on its server and mount options: \
              see docs/reference/durability.md"
         );
-    }
-    if config.marker_sync == MarkerSync::Redo {
-        tracing::warn!("marker_sync = redo has no effect: EndTxn always waits for its markers. Remove the setting");
     }
     declared_access::certificates(&config)?;
     let http_tls = HttpTls::open(&config)?;

@@ -258,10 +258,3 @@ fn entries_kept_for_a_damaged_partition_go_through_backup_and_restore() {
     server.start_again();
     assert_eq!(server.connect().read_all("t", 0, COMMITTED), ["first-0", "second-0"]);
 }
-
-#[test]
-fn a_start_says_once_that_redo_has_no_effect() {
-    for (setting, lines) in [("marker_sync=redo", 1), ("marker_sync=answer", 0)] {
-        assert_eq!(serve(&[setting]).log().matches("marker_sync = redo has no effect").count(), lines);
-    }
-}

@@ -40,7 +40,7 @@ fn a_level_applies_at_once_and_ends_by_itself() {
         for (level, is_logged) in [
             ("debug", true),
             ("off,oncelog::audit=off", false),
-            ("error,oncelog::runtime=debug", true),
+            ("error,oncelog_runtime=debug", true),
             ("error,oncelog_store=debug", false),
         ] {
             let changed = log_level(&admin, &[level]);

@@ -1,10 +1,10 @@
-//! Everything that an earlier release offered still works.
+//! What the manual of the last release shows still works.
 //!
-//! `released/` has a list for each release. To check the lists themselves, set `RELEASED_PROGRAM` to a build of the latest
-//! one. A line is one of these, and `%20` stands for a space within a word:
+//! `released.txt` lists it. To check the list itself, set `RELEASED_PROGRAM` to a build of that release. A line is one of
+//! these, and `%20` stands for a space within a word:
 //!
 //! ```text
-//! broker SETTINGS                              what the list's commands and routes need
+//! broker SETTINGS                              begins a scene: the commands, routes and metrics of one broker
 //! setting KEY=VALUE [SETTINGS THAT IT NEEDS]
 //! accepted KEY=VALUE [SETTINGS THAT IT NEEDS]  a setting that `oncelog config` hides or shows in another form
 //! variable KEY=VALUE VARIABLES THAT SET IT
@@ -38,19 +38,15 @@ use crate::raw::batch::Batch;
 use crate::raw::http::request;
 use crate::raw::txn::Member;
 
-const FIRST: &str = include_str!("released/9c61245.txt");
-const SECOND: &str = include_str!("released/f61b0f4.txt");
-const THIRD: &str = include_str!("released/940f3371.txt");
-const FOURTH: &str = include_str!("released/0.3.0.txt");
-const FIFTH: &str = include_str!("released/0.4.0.txt");
-const SIXTH: &str = include_str!("released/0.5.0.txt");
-const SEVENTH: &str = include_str!("released/0.6.0.txt");
-const RELEASES: &[&str] = &[FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH];
+const RELEASED: &str = include_str!("released.txt");
+
+fn scenes() -> impl Iterator<Item = &'static str> {
+    RELEASED.split("\n\n").filter(|paragraph| paragraph.starts_with("broker "))
+}
 
 /// Returns the words of each line of this kind.
-fn listed(releases: &[&'static str], kind: &str) -> Vec<Vec<&'static str>> {
-    let lines = releases.iter().flat_map(|list| list.lines());
-    let lines = lines.filter_map(|line| line.strip_prefix(kind)?.strip_prefix(' '));
+fn listed(list: &'static str, kind: &str) -> Vec<Vec<&'static str>> {
+    let lines = list.lines().filter_map(|line| line.strip_prefix(kind)?.strip_prefix(' '));
     let lines: Vec<_> = lines.map(|line| line.split(' ').collect()).collect();
     assert!(!lines.is_empty(), "the list has no {kind}");
     lines
@@ -68,10 +64,10 @@ fn directory() -> TempDir {
 }
 
 /// Starts a broker on which the transaction `open` holds back the group `g`.
-fn broker(release: &'static str) -> Server {
+fn broker(settings: &[&str]) -> Server {
     // The broker is secured, and this is the changelog's step for scripts without credentials.
     let trusts_loopback = [("ONCELOG_ADMIN__AUTH", "required")];
-    let server = Server::on(directory(), &program(), &listed(&[release], "broker")[0], &trusts_loopback);
+    let server = Server::on(directory(), &program(), settings, &trusts_loopback);
     let mut client = server.connect();
     assert_eq!(client.create_topic("t", 1), 0);
     let producer = client.patient_owner("open");
@@ -111,17 +107,17 @@ fn rows_from_each_source(dir: &Path, settings: &[&str]) -> [Vec<String>; 3] {
 fn settings_are_read_from_flags_variables_and_the_file() {
     let dir = directory();
     let is_set = |row: &[String], setting: &str| format!("{}={}", row[0], row[1]) == setting && row[2] != "default";
-    for words in listed(RELEASES, "setting") {
+    for words in listed(RELEASED, "setting") {
         for row in rows_from_each_source(dir.path(), &words) {
             assert!(is_set(&row, words[0]), "{words:?}: {row:?}");
         }
     }
-    for words in listed(RELEASES, "accepted") {
+    for words in listed(RELEASED, "accepted") {
         let rows = rows_from_each_source(dir.path(), &words);
         let default = row(dir.path(), &rows[0][0], &[], &[]);
         assert!(!rows.contains(&default), "{words:?}: {rows:?}");
     }
-    for words in listed(RELEASES, "variable") {
+    for words in listed(RELEASED, "variable") {
         let row = row(dir.path(), words[0].split_once('=').unwrap().0, &[], &words[1..]);
         assert!(is_set(&row, words[0]), "{words:?}: {row:?}");
     }
@@ -130,28 +126,24 @@ fn settings_are_read_from_flags_variables_and_the_file() {
 #[test]
 fn commands_offer_their_flags() {
     let dir = directory();
-    for words in listed(RELEASES, "flags") {
+    for words in listed(RELEASED, "flags") {
         let (flags, command): (Vec<&str>, Vec<&str>) = words.iter().partition(|word| word.starts_with("--"));
         let help = run(quiet(&program(), dir.path()).args(&command).arg("--help"));
         let options = help.stdout.lines().map(str::trim_start).filter(|line| line.starts_with('-'));
         let offered: BTreeSet<_> = options.flat_map(|line| line.split(' ').take(2)).collect();
-        // The help leaves out the flags of `txn list` where they have no effect.
-        for flag in flags.iter().filter(|flag| !offered.contains(*flag)) {
-            let said = run(quiet(&program(), dir.path()).args(&command).arg(flag));
-            assert!(command[0] == "txn" && said.stderr.contains("a value is required"), "{words:?}: {said:?}");
-        }
+        assert!(flags.iter().all(|flag| offered.contains(flag)), "{words:?}: {help:?}");
     }
 }
 
 #[test]
 fn commands_succeed_and_leave_every_metric() {
-    for &release in RELEASES {
-        let server = broker(release);
+    for scene in scenes() {
+        let server = broker(&listed(scene, "broker")[0]);
         let (admin, bootstrap) = (server.admin(), server.address().to_string());
-        let wanted = listed(&[release], "metric");
+        let wanted = listed(scene, "metric");
         let wanted = wanted.iter().flat_map(|words| words[1..].iter().map(|fact| format!("{} {fact}", words[0])));
         let mut seen = BTreeSet::new();
-        for words in listed(&[release], "command") {
+        for words in listed(scene, "command") {
             let args = words.iter().map(|word| word.replace("ADMIN", &admin).replace("BOOTSTRAP", &bootstrap));
             let output = run(quiet(&program(), server.dir()).args(args));
             assert_eq!(output.code, Some(0), "{words:?}: {output:?}");
@@ -168,7 +160,7 @@ fn commands_succeed_and_leave_every_metric() {
 #[test]
 fn the_other_metrics_are_still_documented() {
     let manual = read_to_string("docs/reference/metrics.md").unwrap();
-    for words in listed(RELEASES, "documented") {
+    for words in listed(RELEASED, "documented") {
         let start = format!("| `{}` | {} |", words[0], words[1]);
         let row = manual.lines().find_map(|line| line.strip_prefix(&start)).unwrap_or_else(|| panic!("no {start}"));
         let labels = row.split('|').next().unwrap();
@@ -217,29 +209,34 @@ fn assert_routes(at: SocketAddr, headers: &[&str], routes: &[Vec<&str>]) {
 
 #[test]
 fn admin_routes_respond_with_their_fields() {
-    for &release in RELEASES {
-        let server = broker(release);
+    for scene in scenes() {
+        let server = broker(&listed(scene, "broker")[0]);
         let headers = ["Host: localhost", "X-Oncelog-Operator: test"];
-        assert_routes(server.admin().parse().unwrap(), &headers, &listed(&[release], "route"));
+        assert_routes(server.admin().parse().unwrap(), &headers, &listed(scene, "route"));
     }
 }
 
 #[test]
 fn console_routes_respond_with_their_fields() {
-    let server = broker(SECOND);
+    let server = broker(&[
+        "console.bind=127.0.0.1:0",
+        "faults.enabled=true",
+        "acl.enabled=true",
+        "acl.super_users=User:ANONYMOUS",
+    ]);
     let console = eventually("a line that says where the console is", || {
         let log = server.log();
         log.split_once("the console is at http://")?.1.split(['/', ' ', '\n']).next()?.parse().ok()
     });
     let headers =
         ["Host: localhost", "Origin: http://localhost", "Content-Type: application/json", "X-Oncelog-Operator: test"];
-    assert_routes(console, &headers, &listed(RELEASES, "console"));
+    assert_routes(console, &headers, &listed(RELEASED, "console"));
 }
 
 #[test]
 fn api_versions_are_still_offered() {
-    let offered = broker(SECOND).connect().call(0, &ApiVersionsRequest::default()).api_keys;
-    for words in listed(RELEASES, "api") {
+    let offered = broker(&[]).connect().call(0, &ApiVersionsRequest::default()).api_keys;
+    for words in listed(RELEASED, "api") {
         let [key, min, max] = [0, 1, 2].map(|at| words[at].parse::<i16>().unwrap());
         let api = offered.iter().find(|api| api.api_key == key);
         assert!(api.is_some_and(|api| api.min_version <= min && api.max_version >= max), "{words:?}: {api:?}");
@@ -254,13 +251,13 @@ fn the_images_keep_their_paths_and_defaults() {
         let output = run(Command::new(script).arg(dir.path().join("secret")).arg(&root));
         assert_eq!(output.code, Some(0), "{script}: {output:?}");
     }
-    for words in listed(RELEASES, "image") {
+    for words in listed(RELEASED, "image") {
         assert!(root.join(words[0].trim_start_matches('/')).exists(), "the image has no {}", words[0]);
     }
     for (kind, file) in [("default", root.join("usr/share/oncelog/defaults.toml")), ("dockerfile", "Dockerfile".into())]
     {
         let text = read_to_string(&file).unwrap();
-        for wanted in listed(RELEASES, kind).iter().map(|words| words.join(" ")) {
+        for wanted in listed(RELEASED, kind).iter().map(|words| words.join(" ")) {
             assert!(text.lines().any(|line| line == wanted), "{} lacks the line {wanted}", file.display());
         }
     }
@@ -269,7 +266,7 @@ fn the_images_keep_their_paths_and_defaults() {
 #[test]
 fn the_chart_accepts_its_values() {
     let schema: Value = read_to_string("helm/oncelog/values.schema.json").unwrap().parse().unwrap();
-    for value in listed(RELEASES, "chart").concat() {
+    for value in listed(RELEASED, "chart").concat() {
         let pointer = format!("/properties/{}", value.replace('.', "/properties/"));
         assert!(schema.pointer(&pointer).is_some(), "the chart has no value {value}");
     }

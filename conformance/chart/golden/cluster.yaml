@@ -275,16 +275,6 @@ spec:
           value: /run/oncelog/bucket-keys/id
         - name: AWS_SECRET_ACCESS_KEY_FILE
           value: /run/oncelog/bucket-keys/secret
-        - name: AWS_ACCESS_KEY_ID
-          valueFrom:
-            secretKeyRef:
-              key: AWS_ACCESS_KEY_ID
-              name: orders-bucket
-        - name: AWS_SECRET_ACCESS_KEY
-          valueFrom:
-            secretKeyRef:
-              key: AWS_SECRET_ACCESS_KEY
-              name: orders-bucket
         - name: AWS_CA_BUNDLE
           value: /run/oncelog/bucket-ca/ca.crt
         - name: ONCELOG_CLUSTER__HISTORY_MS

@@ -325,8 +325,6 @@ spec:
           value: payments-log-console,payments-log-console.shop,payments-log-console.shop.svc,payments-log-console.shop.svc.cluster.example
         - name: ONCELOG_DURABILITY
           value: strict
-        - name: ONCELOG_MARKER_SYNC
-          value: redo
         - name: ONCELOG_NET__MAX_CONNECTIONS
           value: '500'
         - name: ONCELOG_STORAGE__JOURNAL_BYTES

@@ -181,16 +181,6 @@ spec:
               value: /run/oncelog/bucket-keys/id
             - name: AWS_SECRET_ACCESS_KEY_FILE
               value: /run/oncelog/bucket-keys/secret
-            - name: AWS_ACCESS_KEY_ID
-              valueFrom:
-                secretKeyRef:
-                  key: AWS_ACCESS_KEY_ID
-                  name: orders-replica
-            - name: AWS_SECRET_ACCESS_KEY
-              valueFrom:
-                secretKeyRef:
-                  key: AWS_SECRET_ACCESS_KEY
-                  name: orders-replica
             image: oncelog:VERSION
             imagePullPolicy: IfNotPresent
             name: oncelog

@@ -31,7 +31,6 @@ service:
     example.com/owner: payments
 config:
   durability: strict
-  marker_sync: redo
   storage:
     journal_bytes: 134217728
   transactions:

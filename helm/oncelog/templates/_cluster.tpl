@@ -121,13 +121,8 @@ env:
   - {name: ONCELOG_CLUSTER__RACK, valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" $rackLabel | quote }}}}}
   {{- end }}
   {{- with $bucket.existingSecret }}
-  # The broker follows the files. An earlier image knows only the variables.
   - {name: AWS_ACCESS_KEY_ID_FILE, value: /run/oncelog/bucket-keys/id}
   - {name: AWS_SECRET_ACCESS_KEY_FILE, value: /run/oncelog/bucket-keys/secret}
-  - name: AWS_ACCESS_KEY_ID
-    valueFrom: {secretKeyRef: {name: {{ quote . }}, key: {{ $bucket.accessKeyIdKey | default "AWS_ACCESS_KEY_ID" | quote }}}}
-  - name: AWS_SECRET_ACCESS_KEY
-    valueFrom: {secretKeyRef: {name: {{ quote . }}, key: {{ $bucket.secretAccessKeyKey | default "AWS_SECRET_ACCESS_KEY" | quote }}}}
   {{- end }}
   {{- with $bucket.roleArn }}
   - {name: AWS_ROLE_ARN, value: {{ quote . }}}

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use tokio_postgres::Config;
 use tokio_postgres::config::ChannelBinding;
 
-use super::parameters::{EXAMPLE, Parameters, split_port};
+use super::parameters::{EXAMPLE, Parameters};
 use super::source::Given;
 use super::tls::Tls;
 use crate::files;
@@ -39,20 +39,18 @@ impl Host {
     }
 
     fn new(name: &str, ip: &str, port: &str) -> Result<Self, String> {
-        // Unlike psql, earlier releases take `host=name:port`.
-        let has_port = !name.starts_with(['/', '@']) && (name.starts_with('[') || name.matches(':').count() == 1);
-        let (name, own_port) = if has_port { split_port(name) } else { (name, "") };
-        let port = match [own_port, port].into_iter().find(|port| !port.is_empty()) {
-            Some(port) => port.trim().parse().ok().filter(|port| *port != 0),
-            None => Some(DEFAULT_PORT),
-        };
+        let port =
+            if port.is_empty() { Some(DEFAULT_PORT) } else { port.trim().parse().ok().filter(|port| *port != 0) };
         let port = port.ok_or("cluster.database has a port that is not a number from 1 to 65535")?;
         let [usual, fallback] = SOCKET_FOLDERS;
         let folder = if Path::new(usual).is_dir() { usual } else { fallback };
         let name = [name, ip].into_iter().find(|name| !name.is_empty()).unwrap_or(folder).to_owned();
         let ip = Some(ip).filter(|ip| !ip.is_empty()).map(str::parse).transpose();
         let host = Self { name, ip: ip.map_err(|_| "hostaddr in cluster.database must be an IP address")?, port };
-        if host.is_local_socket() || host.name.chars().all(|c| c.is_ascii_alphanumeric() || "-._:%".contains(c)) {
+        // An IPv6 address has at least two colons, so a single one begins a port.
+        let is_name = host.name.matches(':').count() != 1
+            && host.name.chars().all(|c| c.is_ascii_alphanumeric() || "-._:%".contains(c));
+        if host.is_local_socket() || is_name {
             Ok(host)
         } else {
             Err(format!("cluster.database lacks a valid host: write it as {EXAMPLE}"))
@@ -166,7 +164,7 @@ mod tests {
             ("postgresql://u:p%2F@:x@a:1,[::1]:2,b?sslmode=disable\n", "a:1,[::1]:2,b:5432/u", "p/@:x"),
             ("postgres:///log?host=/run/pg&port=7&user=u&password=p", "/run/pg:7/log", "p"),
             ("postgres://u:p#@db/log?sslmode=verify-full&connect_timeout=9", "db:5432/log", "p#"),
-            ("postgres://u:p@/log?host=a:1,b&port=2", "a:1,b:2/log", "p"),
+            ("postgres://u:p@/log?host=a,b&port=2", "a:2,b:2/log", "p"),
             ("postgres://u:p?@db?application_name=a@b", "db:5432/u", "p?"),
             ("postgres://u:p@/log?host=/cloudsql/p:r:i", "/cloudsql/p:r:i:5432/log", "p"),
             (r"host=::1,b port=1,2 user = u password='a \'b\\'", "[::1]:1,b:2/u", r"a 'b\"),

@@ -217,7 +217,7 @@ fn split_credentials(url: &str) -> (&str, &str) {
 }
 
 /// Splits `name:port` or `[address]:port`. The port may be empty.
-pub(super) fn split_port(host: &str) -> (&str, &str) {
+fn split_port(host: &str) -> (&str, &str) {
     match host.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
         Some((name, rest)) => (name, rest.strip_prefix(':').unwrap_or(rest)),
         None => host.split_once(':').unwrap_or((host, "")),

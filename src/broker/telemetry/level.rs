@@ -12,8 +12,6 @@ use tracing_subscriber::{EnvFilter, Registry, reload};
 
 use oncelog_clock::Clock;
 
-use super::targets;
-
 /// These libraries log every statement and retry, and the broker reports their errors itself. `log.level` can name them.
 const SILENCED: &str = "tokio_postgres=off,object_store=off";
 /// At the level `debug`, these would bury the broker's lines under several for each call of the bucket.
@@ -59,7 +57,7 @@ pub struct LogLevel {
 
 fn filter_of(level: &str) -> Result<EnvFilter, ParseError> {
     let quieter = if level.split(',').any(|directive| directive == "debug") { HTTP_LIBRARIES } else { "" };
-    EnvFilter::try_new(format!("{SILENCED},{quieter}{}", targets::with_current_names(level)))
+    EnvFilter::try_new(format!("{SILENCED},{quieter}{level}"))
 }
 
 impl LogLevel {

@@ -5,7 +5,6 @@ mod escaping;
 mod export;
 mod level;
 mod request;
-mod targets;
 mod throttle;
 mod traceparent;
 mod transactions;

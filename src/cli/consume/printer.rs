@@ -258,12 +258,7 @@ impl<'a> Printer<'a> {
         };
         // A partition that has become readable again gives its end only now.
         for read in reads.iter().filter(|read| read.next == read.from) {
-            let end = self.bounds.ends.entry(read.part.clone()).or_insert(read.end);
-            // Release 0.3.0 gives the position as the end if only hidden records lie before an open transaction.
-            let is_early_end = read.end == read.from && read.end < *end;
-            if is_early_end && self.cluster.hides_aborted(&read.part, read.from).await? {
-                *end = read.end;
-            }
+            self.bounds.ends.entry(read.part.clone()).or_insert(read.end);
         }
         if self.args.follow && !damaged.is_empty() {
             warn(&describe_damage(&damaged));

@@ -94,10 +94,6 @@ impl Tail<'_> {
             let fetch = async || self.cluster.read(&from, self.isolation, FETCH_WAIT).await;
             let Some(read) = retrying(self.timeout, fetch).await?.pop() else { continue };
             self.note_records(&read, unread.end, &mut places)?;
-            // Release 0.3.0 gives the position as the end if only hidden records lie before an open transaction.
-            if read.end == read.from && self.cluster.hides_aborted(part, read.from).await? {
-                break;
-            }
             unread.start = read.next;
         }
         Ok(places)

@@ -8,7 +8,7 @@ fn note(vars: &[&str], file: &str) -> String {
 }
 
 #[test]
-fn a_property_takes_effect_and_a_bad_value_only_warns() {
+fn a_property_takes_effect_and_a_bad_value_is_refused() {
     for (variable, good, key) in [
         ("KAFKA_GROUP_SHARE_RECORD_LOCK_DURATION_MS", "20000", "groups.share_record_lock_duration_ms"),
         ("KAFKA_CFG_GROUP_SHARE_DELIVERY_COUNT_LIMIT", "3", "groups.share_delivery_count_limit"),
@@ -25,9 +25,8 @@ fn a_property_takes_effect_and_a_bad_value_only_warns() {
         ("KAFKA_PRODUCER_ID_EXPIRATION_CHECK_INTERVAL_MS", "500", "producers.id_check_interval_ms"),
     ] {
         assert_eq!(shown(&env(&[&format!("{variable}={good}")]).unwrap(), key), format!("{good} (env {variable})"));
-        let bad = env(&[&format!("{variable}=-x")]).unwrap();
-        assert_eq!(bad.config, Config::builtin());
-        assert!(bad.notes.concat().starts_with(&format!("{variable} is ignored")), "{:?}", bad.notes);
+        let refusal = env(&[&format!("{variable}=-x")]).unwrap_err().to_string();
+        assert!(refusal.contains(variable) && refusal.contains("write "), "{refusal}");
     }
 }
 
@@ -141,7 +140,7 @@ fn a_missing_issuer_or_audience_is_warned_about() {
 }
 
 #[test]
-fn what_a_release_has_ignored_changes_nothing_if_it_cannot_be_used() {
+fn a_tls_property_that_cannot_be_used_changes_nothing() {
     let pem = "KAFKA_LISTENERS=SSL://:1 KAFKA_SSL_KEYSTORE_TYPE=PEM KAFKA_SSL_KEYSTORE_LOCATION=k KAFKA_SSL_TRUSTSTORE_TYPE=PEM \
                KAFKA_SSL_TRUSTSTORE_LOCATION=t";
     let admin = "KAFKA_LISTENERS=SASL_PLAINTEXT://:1 ONCELOG_ADMIN__TLS=true ONCELOG_TLS__DEV_CERTS=true";
@@ -150,7 +149,6 @@ fn what_a_release_has_ignored_changes_nothing_if_it_cannot_be_used() {
         (pem, "KAFKA_SSL_TRUSTSTORE_CERTIFICATES=-----BEGIN"),
         (pem, "KAFKA_SSL_KEYSTORE_KEY=HUNTER"),
         (admin, "KAFKA_SSL_CIPHER_SUITES=TLS_RSA_WITH_AES_128_CBC_SHA KAFKA_SSL_ENABLED_PROTOCOLS=TLSv1.1"),
-        ("KAFKA_LISTENERS=PLAINTEXT://:1", "KAFKA_MAX_CONNECTIONS_PER_IP=0 KAFKA_MAX_CONNECTIONS_PER_IP_OVERRIDES=app"),
     ] {
         let with =
             |more: &str| env(&working.split_whitespace().chain(more.split_whitespace()).collect::<Vec<_>>()).unwrap();

@@ -17,8 +17,6 @@ const COMMON: [&str; 12] = [
     "transactions.max_timeout_ms",
     "log.level",
 ];
-/// This setting has no effect, so the reference leaves it out.
-const RETIRED: &str = "marker_sync";
 const LOWEST: &str = "lowest value allowed for the group config ";
 const HIGHEST: &str = "highest value allowed for the group config ";
 
@@ -58,7 +56,7 @@ fn tables() -> String {
     ];
     let bound = |it: &EffectiveSetting| format!("`{}={}`", it.key, it.value);
     for (setting, shown) in SETTINGS.iter().zip(&defaults) {
-        if setting.key == RETIRED || setting.description.starts_with(LOWEST) {
+        if setting.description.starts_with(LOWEST) {
             continue;
         }
         if let Some(config) = setting.description.strip_prefix(HIGHEST) {

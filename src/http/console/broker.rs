@@ -96,7 +96,6 @@ impl Console {
             "may_create_topics": caller.may_on_cluster(Operation::Create)
                 || caller.permissions.allows_any(Operation::Create, ResourceType::Topic),
             "durability": sees_settings.then_some(config.durability.as_str()),
-            "marker_sync": sees_settings.then_some(config.marker_sync.as_str()),
             "cluster_mode": config.cluster.is_enabled,
             "listeners": sees_settings.then_some(listeners),
             "storage": storage,

@@ -118,7 +118,7 @@ fn commands_that_end_by_themselves() {
     for (key, value, origin) in [
         ("topics.default_partitions", " 7 ", "--set"),
         ("durability", " relaxed ", "ONCELOG_DURABILITY"),
-        ("marker_sync", " answer ", "default"),
+        ("on_sync_failure", " restart ", "default"),
     ] {
         assert!(line(key).contains(value) && line(key).contains(origin), "{key}: {:?}", line(key));
     }

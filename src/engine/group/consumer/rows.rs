@@ -99,15 +99,10 @@ fn encode(member: &ConsumerMember) -> Vec<u8> {
     out.finish()
 }
 
-/// Wraps the row of a streams group so that earlier releases can read it. With `hides`, it gets a second protocol, so that
-/// release 0.3.0 takes it for a classic member too.
-pub(in crate::group) fn wrapped(body: Vec<u8>, hides: bool) -> Vec<u8> {
-    let mut protocols = vec![(String::new(), body.into())];
-    if hides {
-        protocols.push(Default::default());
-    }
+/// Stores the row of a streams group as the only protocol of a classic member. Earlier releases may have added an empty one.
+pub(in crate::group) fn wrapped(body: Vec<u8>) -> Vec<u8> {
     let mut out = Writer::versioned(VERSION);
-    put_protocols(out.u8(CLASSIC_MEMBER), &protocols);
+    put_protocols(out.u8(CLASSIC_MEMBER), &[(String::new(), body.into())]);
     out.raw(&EMPTY_FIELDS).finish()
 }
 

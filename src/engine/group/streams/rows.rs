@@ -1,8 +1,6 @@
 //! The stored format of a streams group (G-811). `epochs/rows.rs` explains its head.
 //!
 //! Each row is wrapped like that of a classic member of a consumer group, with the body as the metadata of its one protocol.
-//! An earlier release reads that, finds no head of its own, deletes the rows, and keeps an empty group with its offsets.
-//! Release 0.3.0 would call a topology with a loop damaged. Such a topology and its head are hidden from it, with the same effect.
 //!
 //! ```text
 //! "h" head:      group epoch i32 · endpoint epoch i32 · standbys u8 · who asked to shut down text?
@@ -65,13 +63,12 @@ impl StreamsGroup {
         let members = Self::changed_members(before, after, encode_member).into_iter();
         let mut rows: RowChanges = members.map(|(id, body)| (format!("{MEMBER}{id}").into(), body)).collect();
         let [old, new] = [before, after].map(|group| group.map(|group| Arc::as_ptr(&group.common.topology)));
-        let hides = after.is_some_and(|group| group.topology().old_order.is_none());
         let head = after.map(Self::head);
         if before.map(Self::head) != head || old != new {
-            rows.push((HEAD.into(), head.map(|head| wrapped(encode_head(&head), hides))));
+            rows.push((HEAD.into(), head.map(|head| wrapped(encode_head(&head)))));
         }
         if old != new {
-            rows.push((TOPOLOGY.into(), after.map(|group| wrapped(encode_topology(group.topology()), hides))));
+            rows.push((TOPOLOGY.into(), after.map(|group| wrapped(encode_topology(group.topology())))));
         }
         rows
     }
@@ -193,7 +190,7 @@ fn encode_member(member: &StreamsMember) -> Vec<u8> {
         });
     }
     put_list(&mut out, member.target.iter(), put_duty);
-    wrapped(out.finish(), false)
+    wrapped(out.finish())
 }
 
 fn member(id: MemberId, from: &mut Reader<'_>) -> Option<StreamsMember> {

@@ -227,22 +227,20 @@ fn repartition_topics_of_the_old_rule_stay_in_use() {
 }
 
 #[test]
-fn a_loop_survives_a_restart_and_is_hidden_from_the_release_that_refuses_it() {
+fn a_loop_survives_a_restart_also_in_rows_with_a_second_protocol() {
     let mut bench = Bench::new(1);
-    for (text, expected) in [("t r>r", "h t"), ("t r1>r", ""), ("t r>s; s>r", "h t"), ("t>r; r", "")] {
+    for text in ["t r>r", "t r1>r", "t r>s; s>r", "t>r; r"] {
         let epoch = bench.reply_to(joining("a", text)).unwrap().epoch;
         let before = bench.streams();
         bench.restart();
         assert_eq!(bench.streams().topology(), before.topology(), "G-811 {text}");
-        let mut hidden = Vec::new();
         for (key, value) in &bench.stored {
             let (RowKey::Member(_, id), RowValue::Member(body)) = (key, value) else { continue };
-            // Release 0.3.0 unwraps a row only if its count of protocols, which follows the version and the kind, is 1.
-            if crate::fields::Reader::new(&body[2..]).count() != Some(1) {
-                hidden.push(id.as_str());
-            }
+            // As 0.6.0 stores a loop: the count of protocols is 2, and an empty protocol precedes the empty fields.
+            let longer = [&body[..2], &2_u32.to_be_bytes(), &body[6..], &[0; 8]].concat();
+            let decode = |row| crate::group::consumer::MemberRow::decode(id.clone(), row).unwrap();
+            assert_eq!(decode(&longer), decode(body), "{text}");
         }
-        assert_eq!(hidden.join(" "), expected, "{text}");
         assert_eq!(bench.tells(beat("a", epoch)), epoch.to_string());
         bench.tells(beat("a", -1));
     }

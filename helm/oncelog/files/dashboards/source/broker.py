@@ -506,10 +506,9 @@ MACHINE = [
     ),
     table(
         "Durability settings",
-        "Each broker's durability settings. With durability = strict, an acknowledged record is on disk. The "
-        "setting marker_sync has no effect.",
+        "Each broker's durability settings. With durability = strict, an acknowledged record is on disk.",
         ["oncelog_durability_info{@}"],
-        hidden=["Value", "Value #A", "job"],
+        hidden=["Value", "Value #A", "job", "marker_sync"],
         width=6,
         height=4,
     ),
