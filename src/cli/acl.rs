@@ -7,10 +7,9 @@ use serde_json::{Value, json};
 
 use oncelog_client::codes::SECURITY_DISABLED;
 use oncelog_client::{ClientError, Cluster};
-use oncelog_config::DeclaredAcl;
+use oncelog_config::{DeclaredAcl, DecodedText};
 
 use super::broker::BrokerArgs;
-use super::produce::encoding::decoded;
 use super::table;
 
 const RULES: &str = "\
@@ -61,7 +60,7 @@ pub(crate) struct Rule {
 impl Rule {
     fn acls(&self) -> Result<Vec<DeclaredAcl>, String> {
         let acls = if self.words == ["-"] {
-            let text = decoded(io::stdin()).and_then(io::read_to_string);
+            let text = io::read_to_string(DecodedText::new(io::stdin().lock()));
             let text = text.map_err(|error| format!("standard input cannot be read: {error}"))?;
             DeclaredAcl::read_arguments(&[text])?
         } else {

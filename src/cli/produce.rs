@@ -1,6 +1,5 @@
 //! `oncelog produce`: writes standard input to a topic, on any Kafka broker.
 
-pub(super) mod encoding;
 mod input;
 mod schemas;
 mod source;

@@ -1,16 +1,54 @@
-//! Decodes files of settings, which Notepad and PowerShell may have saved as UTF-16 or with a byte order mark.
+//! Decodes text, which Notepad and PowerShell may have saved as UTF-16 or with a byte order mark.
 
-use std::io;
+use std::io::{self, BufRead, Cursor, Read};
 use std::path::Path;
 
-use super::secret::BYTE_ORDER_MARK;
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(super) enum EncodingError {
-    #[error("line {0} is not UTF-8: save the file as UTF-8")]
-    NotUtf8(usize),
-    #[error("it is neither UTF-8 nor UTF-16 with a byte order mark: save it as UTF-8")]
-    NotText,
+/// Gives UTF-8 as the input arrives. It fails with [`io::ErrorKind::InvalidData`] after the last valid character.
+pub struct DecodedText<R> {
+    input: R,
+    decoder: Decoder,
+    text: Cursor<String>,
+    is_invalid: bool,
+    has_ended: bool,
+}
+
+impl<R: BufRead> DecodedText<R> {
+    pub fn new(input: R) -> Self {
+        Self { input, decoder: UTF_8.new_decoder(), text: Cursor::default(), is_invalid: false, has_ended: false }
+    }
+
+    fn decode_more(&mut self) -> io::Result<()> {
+        let bytes = self.input.fill_buf()?;
+        self.has_ended = bytes.is_empty();
+        // The decoder stops when the text is full, and needs room for at least one character.
+        let mut text = String::with_capacity(bytes.len() + 16);
+        let (result, read) = self.decoder.decode_to_string_without_replacement(bytes, &mut text, self.has_ended);
+        self.input.consume(read);
+        // No text has a NUL, but UTF-32 and unmarked UTF-16 decode to many.
+        let nul = text.find('\0');
+        text.truncate(nul.unwrap_or(text.len()));
+        self.is_invalid = nul.is_some() || matches!(result, DecoderResult::Malformed(..));
+        self.text = Cursor::new(text);
+        Ok(())
+    }
+}
+
+impl<R: BufRead> Read for DecodedText<R> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        while self.text.fill_buf()?.is_empty() {
+            if self.is_invalid {
+                let why = "it is neither UTF-8 nor UTF-16 with a byte order mark: save it as UTF-8";
+                return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+            }
+            if self.has_ended {
+                break;
+            }
+            self.decode_more()?;
+        }
+        self.text.read(into)
+    }
 }
 
 pub(super) fn read(path: &Path) -> io::Result<String> {
@@ -19,25 +57,31 @@ pub(super) fn read(path: &Path) -> io::Result<String> {
     decode(&bytes).map_err(io::Error::other)
 }
 
-pub(super) fn decode(bytes: &[u8]) -> Result<String, EncodingError> {
-    let text = match bytes {
-        [0xff, 0xfe, ..] => utf_16(bytes, u16::from_le_bytes)?,
-        [0xfe, 0xff, ..] => utf_16(bytes, u16::from_be_bytes)?,
-        _ if bytes.contains(&0) => return Err(EncodingError::NotText),
-        _ => String::from_utf8(bytes.to_vec()).map_err(|error| {
-            let valid = bytes.iter().take(error.utf8_error().valid_up_to());
-            EncodingError::NotUtf8(valid.filter(|byte| **byte == b'\n').count() + 1)
-        })?,
-    };
-    Ok(text.trim_start_matches(BYTE_ORDER_MARK).to_owned())
+pub(super) fn decode(bytes: &[u8]) -> Result<String, String> {
+    let mut text = String::new();
+    match DecodedText::new(bytes).read_to_string(&mut text) {
+        Ok(_) => Ok(text),
+        Err(error) => Err(format!("line {}: {error}", text.matches('\n').count() + 1)),
+    }
 }
 
-fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, EncodingError> {
-    let (pairs, rest) = bytes.as_chunks();
-    let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
-    // UTF-32 begins with the same mark, and has zeros.
-    if !rest.is_empty() || units.contains(&0) {
-        return Err(EncodingError::NotText);
+/// Decodes ISO 8859-1, which is Java's own encoding for properties.
+pub(super) fn latin_1(bytes: &[u8]) -> Option<String> {
+    (Encoding::for_bom(bytes).is_none() && !bytes.contains(&0)).then(|| bytes.iter().copied().map(char::from).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_character_may_arrive_in_parts() {
+        let text = "a\u{fc}\n\u{1f600}\u{a00}\n";
+        let marked = format!("\u{feff}{text}");
+        let utf_16 = |unit: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(unit).collect::<Vec<_>>();
+        for bytes in [text.into(), marked.clone().into(), utf_16(u16::to_le_bytes), utf_16(u16::to_be_bytes)] {
+            let trickle = io::BufReader::with_capacity(1, bytes.as_slice());
+            assert_eq!(io::read_to_string(DecodedText::new(trickle)).unwrap(), text);
+        }
     }
-    String::from_utf16(&units).map_err(|_| EncodingError::NotText)
 }

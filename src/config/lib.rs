@@ -82,6 +82,7 @@ pub use build_facts::BuildFacts;
 pub use cluster::ServiceVariables;
 pub use console::ConsoleBind;
 pub use declared::DeclaredTopic;
+pub use encoding::DecodedText;
 pub use flags::Flags;
 pub use kafka_names::Property;
 pub use listeners::{Listener, ListenerName, Listeners};

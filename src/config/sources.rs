@@ -9,7 +9,7 @@ use figment::value::{Dict, Value};
 
 use oncelog_engine::SortedMap;
 
-use super::encoding::{self, EncodingError};
+use super::encoding;
 use super::flags::Flags;
 use super::kafka_env::Vars;
 use super::kafka_security::RequestedSecurity;
@@ -188,9 +188,7 @@ fn file(flags: &Flags, environment: &Environment) -> Result<SettingsFile, Config
             Ok(entries) => return Ok(SettingsFile::Toml(entries)),
             Err(error) => (text, error),
         },
-        // Java's own encoding for properties is ISO 8859-1.
-        Err(error @ EncodingError::NotUtf8(_)) => (bytes.into_iter().map(char::from).collect(), unreadable(&error)),
-        Err(error @ EncodingError::NotText) => return Err(unreadable(&error)),
+        Err(why) => (encoding::latin_1(&bytes).ok_or_else(|| unreadable(&why))?, unreadable(&why)),
     };
     if kafka_file::is_meant(&path, &text) {
         kafka_file::read(&path, &text).map(SettingsFile::Kafka)

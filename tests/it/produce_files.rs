@@ -41,13 +41,13 @@ fn a_saved_file_gives_the_records_of_a_clean_one_and_a_note() {
     let files: [(&str, Vec<u8>, &str); 11] = [
         ("-K =", "a=ü\nb={\"n\":1.10}\n".into(), ""),
         ("-K =", "a=ü\r\nb={\"n\":1.10}".into(), "CRLF"),
-        ("-K =", "\u{feff}a=ü\nb={\"n\":1.10}\n".into(), "byte order mark"),
-        (r"-K \t", utf_16("\u{feff}a\tü\r\nb\t{\"n\":1.10}\r\n", u16::to_le_bytes), "UTF-16"),
-        ("-K =", utf_16("\u{feff}a=ü\nb={\"n\":1.10}", u16::to_be_bytes), "UTF-16"),
+        ("-K =", "\u{feff}a=ü\nb={\"n\":1.10}\n".into(), ""),
+        (r"-K \t", utf_16("\u{feff}a\tü\r\nb\t{\"n\":1.10}\r\n", u16::to_le_bytes), "CRLF"),
+        ("-K =", utf_16("\u{feff}a=ü\nb={\"n\":1.10}", u16::to_be_bytes), ""),
         ("--json", format!("{one}\r\n\r\n{two}\r\n").into(), ""),
         ("--json", format!("[{one},{two}]").into(), "array"),
         ("--json", format!("\n [\n{one}\n]\n[]\n[ {two} ]\n").into(), "array"),
-        ("--json", utf_16(&format!("\u{feff}[{one},\r\n{two}]"), u16::to_le_bytes), "UTF-16"),
+        ("--json", utf_16(&format!("\u{feff}[{one},\r\n{two}]"), u16::to_le_bytes), "array"),
         ("--json", pretty.into(), "spans lines"),
         ("-J", kcat.into(), ""),
     ];
@@ -62,10 +62,12 @@ fn a_saved_file_gives_the_records_of_a_clean_one_and_a_note() {
 #[test]
 fn a_file_that_cannot_be_read_is_refused_with_its_cause() {
     let broker = TestBroker::start();
-    let files: [(&str, Vec<u8>, &str); 7] = [
-        ("", b"\xff\xfe\0\0a\0\0\0".into(), "UTF-32"),
-        ("", utf_16("ab\n", u16::to_le_bytes), "without a byte order mark"),
-        ("", b"\xff\xfea\0\0\xd8b\0\n\0".into(), "not valid"),
+    let files: [(&str, Vec<u8>, &str); 9] = [
+        ("", b"\xff\xfe\0\0a\0\0\0".into(), "save it as UTF-8"),
+        ("", b"a\ns\xf6hne\n".into(), "line 2: "),
+        ("", b"s\xf6hne\n".into(), "--raw keeps every byte"),
+        ("", utf_16("ab\n", u16::to_le_bytes), "save it as UTF-8"),
+        ("", b"\xff\xfea\0\0\xd8b\0\n\0".into(), "save it as UTF-8"),
         ("", "a\rb\r".into(), "carriage return alone"),
         (" --json", "[{\"value\":1}\n{\"value\":2}]".into(), "line 2: a comma is missing"),
         (" --json", "[{\"value\":1}".into(), "ends before its array"),
@@ -98,7 +100,8 @@ fn raw_keeps_every_byte() {
 #[test]
 fn a_record_is_written_before_its_file_has_ended() {
     let broker = TestBroker::start();
-    let starts: [(&str, Vec<u8>); 3] = [
+    let starts: [(&str, Vec<u8>); 4] = [
+        ("short", "a\n".into()),
         ("lines", utf_16("\u{feff}a\r\n", u16::to_le_bytes)),
         ("array --json", "[{\"value\":\"a\"}".into()),
         ("pretty --json", "{\n\"value\":\"a\"\n}".into()),

@@ -1,6 +1,6 @@
 //! Turns standard input into records, on a thread of its own so that a signal can end the wait for them.
 
-use std::io::{self, Read};
+use std::io;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
 use clap::Args;
@@ -11,9 +11,8 @@ use oncelog_client::Record;
 use oncelog_payload::json_line::State;
 use oncelog_payload::json_record::Parsed;
 
-use super::encoding;
 use super::schemas::Schemas;
-use super::source::{Item, Kind, Source, unreadable};
+use super::source::{Item, Kind, Source};
 use crate::cli::table::warn;
 use crate::cli::values;
 
@@ -35,7 +34,7 @@ pub(super) struct Format {
     /// Give each JSON record the current time; without this, one older than the topic's retention is refused
     #[arg(long, requires = "json")]
     new_timestamps: bool,
-    /// Keep every byte of each line, including a carriage return or a byte order mark
+    /// Keep every byte of each line, including a carriage return, a byte order mark and what is not text
     #[arg(long, conflicts_with = "json")]
     raw: bool,
     /// The key of every record
@@ -96,8 +95,6 @@ impl Reader {
     }
 
     fn read_all(&mut self) -> Result<(), String> {
-        let input: Box<dyn Read> =
-            if self.format.raw { Box::new(io::stdin()) } else { encoding::decoded(io::stdin()).map_err(unreadable)? };
         let kind = if self.format.raw {
             Kind::Raw
         } else if self.format.json {
@@ -105,7 +102,7 @@ impl Reader {
         } else {
             Kind::Text
         };
-        let mut source = Source::new(input, kind);
+        let mut source = Source::new(io::stdin(), kind);
         let mut bytes = 0;
         loop {
             let taken = source.next().and_then(|item| item.map(|item| self.take(item)).transpose());

@@ -6,14 +6,15 @@ use memchr::{memchr, memchr_iter};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use oncelog_config::DecodedText;
 use oncelog_payload::json_record::Fields;
 
-use super::encoding::RAW;
 use crate::cli::table::warn;
 
 /// The longest line or object. JSON needs up to six bytes for one, and brokers accept records of 1 MiB by default.
 const MAX_BYTES: usize = 16 << 20;
 const BUFFER_BYTES: usize = 512 << 10;
+const RAW: &str = "--raw keeps every byte";
 
 /// What the flags say about the input.
 #[derive(Clone, Copy)]
@@ -53,7 +54,11 @@ pub(super) struct Source {
 }
 
 impl Source {
-    pub(super) fn new(input: Box<dyn Read>, kind: Kind) -> Self {
+    pub(super) fn new(input: impl Read + 'static, kind: Kind) -> Self {
+        let input: Box<dyn Read> = match kind {
+            Kind::Raw => Box::new(input),
+            Kind::Text | Kind::Json => Box::new(DecodedText::new(BufReader::with_capacity(BUFFER_BYTES, input))),
+        };
         Self {
             reader: BufReader::with_capacity(BUFFER_BYTES, input),
             state: State::Start(kind),
@@ -104,17 +109,16 @@ impl Source {
         if matches!(first.trim_ascii(), b"{" | b"[") {
             warn("the input looks like JSON, but each line becomes a record: see --json, or pipe it through `jq -c`");
         }
-        let is_text = !first.contains(&0);
-        if is_text && first.ends_with(b"\r\n") {
+        if first.ends_with(b"\r\n") {
             warn(&format!("the input's lines end in CRLF, and the CR is left out; {RAW}"));
             return Ok(State::WindowsLines);
         }
-        if is_text && first.trim_ascii_end().contains(&b'\r') && !first.ends_with(b"\n") {
+        if first.trim_ascii_end().contains(&b'\r') && !first.ends_with(b"\n") {
             return Err(format!(
                 "its lines seem to end in a carriage return alone: `tr '\\r' '\\n'` converts them; {RAW}"
             ));
         }
-        Ok(if is_text { State::UnixLines } else { State::RawLines })
+        Ok(State::UnixLines)
     }
 
     fn start_json(&mut self) -> Result<State, String> {
@@ -220,8 +224,12 @@ impl Source {
     }
 }
 
-pub(super) fn unreadable(error: io::Error) -> String {
-    format!("standard input cannot be read: {error}")
+fn unreadable(error: io::Error) -> String {
+    if error.kind() == io::ErrorKind::InvalidData {
+        format!("{error}; {RAW}")
+    } else {
+        format!("standard input cannot be read: {error}")
+    }
 }
 
 fn too_long() -> String {

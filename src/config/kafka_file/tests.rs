@@ -64,7 +64,7 @@ fn a_file_that_cannot_be_understood_is_refused() {
             "node.id=1\nacl.enabled=true".into(),
             "line 2) is oncelog's setting in a file of Kafka's: set ONCELOG_ACL__ENABLED",
         ),
-        ("oncelog.toml", b"\n# s\xf6hne".to_vec(), "line 2 is not UTF-8"),
+        ("oncelog.toml", b"\n# s\xf6hne".to_vec(), "line 2: it is neither UTF-8"),
         ("oncelog.toml", "num.partitions = 3".into(), "is not a setting"),
         ("oncelog.conf", "topics.retention = 3".into(), "is not a setting"),
     ] {
