@@ -48,19 +48,21 @@ pub(super) const fn count(unit: &'static str, min: i64, max: i64) -> Accepts {
 
 impl Accepts {
     /// Parses the text of a variable or flag. Surrounding whitespace and quotes are ignored, as is the case of
-    /// booleans. Text that does not parse is kept, so that the error can quote it.
+    /// booleans and of fixed words. Text that does not parse is kept, so that the error can quote it.
     pub(super) fn parse(self, text: &str) -> Value {
         let word = unquoted(text);
         let parsed = match self {
             Self::Number { .. } | Self::Age => word.parse::<i64>().ok().map(Value::from),
             Self::Switch => word.to_lowercase().parse::<bool>().ok().map(Value::from),
             Self::Ratio => word.parse::<f64>().ok().map(Value::from),
-            Self::Words(_) => Some(word.split(',').map(str::trim).collect::<Vec<_>>().join(",").into()),
-            Self::Choice(_)
-            | Self::Topics
+            Self::Words(words) => {
+                Some(word.split(',').map(|word| spelled(word.trim(), words)).collect::<Vec<_>>().join(",").into())
+            }
+            Self::Choice(words) => Some(spelled(word, words).into()),
+            Self::AddressOrOff => Some(spelled(word, &[console::OFF]).into()),
+            Self::Topics
             | Self::Parsed(_)
             | Self::Address
-            | Self::AddressOrOff
             | Self::Hosts
             | Self::Advertised
             | Self::Directory
@@ -70,14 +72,28 @@ impl Accepts {
         parsed.unwrap_or_else(|| text.into())
     }
 
+    /// Parses a file's string like the text of a variable, unless the setting holds free text.
+    pub(super) fn parse_string(self, value: Value) -> Value {
+        let is_fixed = matches!(
+            self,
+            Self::Number { .. }
+                | Self::Age
+                | Self::Switch
+                | Self::Ratio
+                | Self::Words(_)
+                | Self::Choice(_)
+                | Self::AddressOrOff
+        );
+        value.as_str().filter(|_| is_fixed).map(|text| self.parse(text)).unwrap_or(value)
+    }
+
     /// Turns a text with a unit, such as `30d` or `64MiB`, into the number that the setting holds.
     pub(super) fn without_unit(self, value: &Value) -> Option<Value> {
         let text = unquoted(value.as_str()?);
-        // A bare number in quotes is no quantity with a unit.
         if !text.contains(char::is_alphabetic) {
             return None;
         }
-        if matches!(self, Self::Age) && text == "forever" {
+        if matches!(self, Self::Age) && text.eq_ignore_ascii_case("forever") {
             return Some(Value::from(-1));
         }
         let unit = if let Self::Number { unit, .. } = self {
@@ -156,6 +172,11 @@ impl Accepts {
     }
 }
 
+/// Returns the one of `words` that differs from `word` only in its letter case, or else `word`.
+fn spelled<'a>(word: &'a str, words: &[&'a str]) -> &'a str {
+    words.iter().find(|known| known.eq_ignore_ascii_case(word)).unwrap_or(&word)
+}
+
 fn age(least: i64) -> String {
     format!("a whole number of milliseconds, {least} or more, or -1 for no limit")
 }
@@ -179,7 +200,7 @@ fn are_words(list: &str, words: &[&str]) -> bool {
 
 /// A directive without `=` must be a level. `EnvFilter` would accept a misspelled level as a module name.
 pub fn is_level(text: &str) -> bool {
-    let plain = |word: &str| ["off", "error", "warn", "info", "debug", "trace"].contains(&word);
+    let plain = |word: &str| ["off", "error", "warn", "info", "debug", "trace"].contains(&&*word.to_ascii_lowercase());
     let directive = |word: &str| word.split_once('=').map_or_else(|| plain(word), |(_, level)| plain(level));
     // `EnvFilter` cuts a directive that begins with whitespace at the wrong bytes, and panics if one is inside a character.
     let is_trimmed = |word: &str| word.trim() == word;

@@ -285,7 +285,7 @@ fn known(entry: Entry) -> Result<Entry, ConfigError> {
     if let Some(setting) = find(&entry.key) {
         // Kafka's variables have their unit in their names.
         let number = setting.accepts.without_unit(&entry.value).filter(|_| !entry.origin.is_kafka_property());
-        return Ok(Entry { value: number.unwrap_or(entry.value), ..entry });
+        return Ok(Entry { value: number.unwrap_or_else(|| setting.accepts.parse_string(entry.value)), ..entry });
     }
     let lower = entry.key.to_lowercase();
     let meant = if find(&lower).is_some() { Some(lower.as_str()) } else { nearest::setting(&lower) };

@@ -357,6 +357,26 @@ fn the_secrets_of_a_cluster_are_never_shown() {
 }
 
 #[test]
+fn letter_case_and_quotes_do_not_change_a_value() {
+    let config = |file: &str| load(&[], file, &[]).map(|loaded| loaded.config);
+    for (typed, plain) in [
+        ("durability = 'Relaxed'", "durability = 'relaxed'"),
+        ("console.bind = 'OFF'", "console.bind = 'off'"),
+        ("groups.protocols = 'Classic, SHARE'", "groups.protocols = 'classic,share'"),
+        ("topics.auto_create = 'FALSE'", "topics.auto_create = false"),
+        ("topics.default_partitions = '3'", "topics.default_partitions = 3"),
+        ("topics.retention_ms = '-1'", "topics.retention_ms = 'Forever'"),
+        ("topics.retention_ms = '2D'", "topics.retention_ms = 172800000"),
+    ] {
+        assert_eq!(config(typed).unwrap(), config(plain).unwrap(), "{typed}");
+    }
+    assert!(config("log.level = 'WARN,oncelog_store=Debug'").is_ok());
+    for ambiguous in ["3M", "1.000", "1,000"] {
+        assert!(config(&format!("topics.retention_ms = '{ambiguous}'")).is_err(), "{ambiguous}");
+    }
+}
+
+#[test]
 fn unrelated_variables_are_ignored() {
     let vars = [
         "ONCELOG_TOOLS=/somewhere",

@@ -4,7 +4,7 @@ use jiff::{Span, SpanRelativeTo};
 
 /// Parses a duration such as `2h` or `PT2H`.
 pub fn duration_ms(text: &str) -> Result<i64, String> {
-    let span = text.parse::<Span>().ok().filter(|_| !may_mean_months(text));
+    let span = text.to_ascii_lowercase().parse::<Span>().ok().filter(|_| !may_mean_months(text));
     let length = span.and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
     let length =
         length.filter(|length| !length.is_negative()).and_then(|length| i64::try_from(length.as_millis()).ok());

@@ -56,7 +56,8 @@ pub struct LogLevel {
 }
 
 fn filter_of(level: &str) -> Result<EnvFilter, ParseError> {
-    let quieter = if level.split(',').any(|directive| directive == "debug") { HTTP_LIBRARIES } else { "" };
+    let quieter =
+        if level.split(',').any(|directive| directive.eq_ignore_ascii_case("debug")) { HTTP_LIBRARIES } else { "" };
     EnvFilter::try_new(format!("{SILENCED},{quieter}{level}"))
 }
 
