@@ -1,9 +1,7 @@
 """Finds the broker, and installs and builds what clients need, with the shell functions of `lib`."""
 
 import os
-import signal
 import subprocess
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -63,21 +61,3 @@ def seed(pytestconfig: pytest.Config) -> int:
         chosen = int(shell('echo "$TEST_SEED"')[0])
     print("seed", chosen)
     return chosen
-
-
-@pytest.fixture
-def run() -> Callable[[str], None]:
-    """Runs a suite that is a program of its own, from the top of the repository."""
-
-    def run_suite(command: str) -> None:
-        words = command.split()
-        suite = subprocess.Popen(words, env=_CALLERS_ENVIRONMENT, cwd=CONFORMANCE.parent, start_new_session=True)
-        try:
-            assert suite.wait() == 0, f"{command} has failed"
-        except KeyboardInterrupt:
-            # The suite needs time to stop its servers.
-            os.killpg(suite.pid, signal.SIGTERM)
-            suite.wait()
-            raise
-
-    return run_suite

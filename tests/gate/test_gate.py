@@ -231,9 +231,8 @@ class Tiers(unittest.TestCase):
     def test_every_suite_is_in_a_tier(self):
         usage = subprocess.run([ROOT / "conformance/run", "--help"], capture_output=True, text=True, check=True).stdout
         listed = set(re.findall(r"(?m)^  (\S+(?: [a-z]+)?)  ", usage))
-        folders = {run.parent.name for run in ROOT.glob("conformance/*/run")}
-        tests = {file.stem.removeprefix("test_") for file in ROOT.glob("conformance/tests/*/test_*.py")}
-        self.assertLessEqual(folders | tests - {"programs"}, listed)
+        entries = [*ROOT.glob("conformance/*/run"), *ROOT.glob("conformance/*/test_*.py")]
+        self.assertLessEqual({entry.parent.name for entry in entries}, listed)
         # These write files or start servers for people, and check nothing more.
         suites = listed - {"clients scoreboard", "replay record", "back-ends serve"}
         commands = [f"conformance/run {suite}" for suite in suites]
@@ -244,11 +243,6 @@ class Tiers(unittest.TestCase):
             longer = [other.removeprefix(command) for other in commands if other.startswith(f"{command} ")]
             pattern = command + "".join(f"(?!{rest})" for rest in longer) + "( |$)"
             self.assertTrue(any(re.search(pattern, step.command) for step in steps.STEPS), f"no step runs {command}")
-
-    def test_every_suite_that_is_a_program_has_a_test(self):
-        tests = "".join(file.read_text() for file in ROOT.glob("conformance/tests/*/test_programs.py"))
-        for run in ROOT.glob("conformance/*/run"):
-            self.assertIn(f"def test_{run.parent.name.replace('-', '_')}(run)", tests)
 
     def test_only_the_soak_has_fresh_seeds(self):
         self.assertEqual({step.tier for step in steps.STEPS if step.is_random}, {steps.SOAK})
@@ -273,7 +267,6 @@ class Tiers(unittest.TestCase):
         named = {}
         suites = {script: script.parent.name for script in ROOT.glob("conformance/*/*.py")}
         suites |= {script: script.parent.name for script in ROOT.glob("conformance/clients/*/*.py")}
-        suites |= {script: script.stem.removeprefix("test_") for script in ROOT.glob("conformance/tests/*/test_*.py")}
         for script, suite in suites.items():
             for top in re.findall(r'/ f?"(docs|helm|alerts|dashboards)\b', script.read_text()):
                 named.setdefault(suite, set()).add("docs/" if top == "docs" else "helm/")
