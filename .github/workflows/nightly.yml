@@ -22,6 +22,17 @@ jobs:
           cache: full
       - run: .github/as-root .ci/run full
 
+  # The step `kube` needs a Kubernetes cluster, which a runner lacks.
+  containers:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/tools
+      - run: .github/as-root .ci/run docker environments testcontainers
+
   # Only a real processor shows faults of memory ordering.
   arm64:
     runs-on: ubuntu-24.04-arm
