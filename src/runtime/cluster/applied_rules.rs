@@ -1,5 +1,6 @@
-//! A change of ACLs or credentials is *in force* when every member has applied it, or has lost its lease without it.
-//! Only then is it answered, so that no broker logs a client in by the rules from before.
+//! A change of ACLs or credentials is *in force* when every member has either applied the change or lost its lease. The
+//! leader responds to the admin request only then, so that no broker authenticates a client with the old rules
+//! afterwards.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -12,16 +13,17 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 
 #[derive(Default)]
 pub(crate) struct AppliedRules {
-    /// The newest frame whose changes are in force, and the newest for which a request waits.
+    /// The newest frame whose changes are in force. `awaited` is the newest frame for which an admin request waits.
     in_force: watch::Sender<i64>,
     awaited: AtomicI64,
-    /// The frame that is in force next, and a time at which a later frame showed followers that it is confirmed. A newer
-    /// change does not replace it, or a stream of changes would keep all of them waiting.
+    /// The next frame to come into force, and the time since which followers can apply that frame. A newer change does
+    /// not replace this frame, because a steady stream of changes would then keep all admin requests waiting.
     next: Mutex<Option<(i64, i64)>>,
 }
 
 impl AppliedRules {
-    /// Call this before the roster is read. A member that is not in that roster reads the frame before it gets a lease.
+    /// Chooses the next frame to come into force. Call this before reading the roster: a member that joins after that
+    /// read applies the frame before it gets a lease, so the leader need not wait for that member.
     pub(crate) fn begin(&self, writer: &Writer) {
         let frame = writer.rules_frame();
         let mut next = self.next.lock();
@@ -53,7 +55,8 @@ impl AppliedRules {
         !self.are_rules_in_force(self.awaited.load(Ordering::Relaxed))
     }
 
-    /// Registers the wait at once.
+    /// Returns a future that resolves when `frame` is in force. `is_awaited` sees the wait even before the future is
+    /// polled.
     pub(crate) fn wait_for(&self, frame: i64) -> impl Future<Output = ()> {
         self.awaited.fetch_max(frame, Ordering::Relaxed);
         let mut in_force = self.in_force.subscribe();

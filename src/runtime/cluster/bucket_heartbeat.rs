@@ -1,6 +1,8 @@
-//! Says when a leader gives a sign of life in the bucket. It does so without its database too, which may come back.
+//! Schedules the uploads of the leader's [`HeartbeatObject`](oncelog_cluster::HeartbeatObject), which shows in the
+//! bucket that the leader is alive. The uploads continue during an outage of the database.
 //!
-//! Before its first sign it compares the journal with the bucket, which may not have answered before its claim.
+//! Before the first upload, the leader checks that the journal has every frame that the bucket knows of. The same check
+//! before the claim is skipped if the bucket does not respond.
 
 use std::sync::Arc;
 
@@ -24,22 +26,24 @@ impl BucketHeartbeat {
         Self { leadership, heartbeat_writer: HeartbeatWriter::new(pace), outage: BucketOutage::default() }
     }
 
-    /// Gives a sign, and returns the pause before the next call.
+    /// Uploads a heartbeat object, and returns the pause in milliseconds before the next call.
     pub fn step(&mut self) -> u64 {
         let writer = &self.leadership.writer;
-        // A new cluster's prefix stays empty until there is something to restore.
+        // A new cluster writes nothing to the bucket before its first checkpoint, because there is nothing to restore
+        // yet.
         if writer.replicated_state().counts().last_checkpoint.is_none() {
             return POLL_MS;
         }
         let had_successor = has_successor(&self.leadership.membership.view(), Standing::Warm);
         let signed = match writer.uncompared_evidence() {
-            // The other threads report a database that is away, and a halt.
+            // The error is an outage of the database or a halted cluster. Other threads report both.
             Ok(Some(evidence)) if writer.halt_if_behind(&evidence).is_err() => return RETRY_MS,
             Ok(_) => self.heartbeat_writer.sign(writer, self.leadership.is_cut_off()).map_err(StoreError::from),
             Err(error) => Err(error),
         };
         self.outage.set(signed.as_ref().err().map(|error| error.why().to_owned()));
-        // An empty mount point takes every sign.
+        // A successful upload is not enough: a bucket directory whose volume is not mounted accepts uploads too, but
+        // lacks the manifest.
         let loss = match (signed.is_ok() && !writer.replicated_state().lacks_manifest(), had_successor) {
             (true, _) => BucketLoss::None,
             (false, false) => BucketLoss::Seen,

@@ -1,6 +1,8 @@
-//! Finds out whether only the leader has lost the bucket, so that it can make way for a follower that has it.
+//! Finds out whether only the leader has lost access to the bucket, so that the leader can hand over to a follower with
+//! access.
 //!
-//! The leader's signs of life test its own access. While its row says that they fail, the followers test theirs.
+//! Each upload of a heartbeat object tests the leader's access. While the leader's row in the roster says that those
+//! uploads fail, the followers test their own access.
 
 use std::sync::Arc;
 
@@ -13,24 +15,25 @@ use super::{BucketAccess, Description, KnownMembers, Membership, Standing};
 const POLL_MS: u64 = 100;
 const PROBE_MS: u64 = 1_000;
 
-/// What a leader's signs have shown.
+/// What the leader's uploads of heartbeat objects show about its access to the bucket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) enum BucketLoss {
     #[default]
     None,
-    /// The bucket may be away for all.
+    /// An upload has failed. The bucket may be unavailable to the followers too.
     Seen,
-    /// A sign has failed that began after a follower had reached the bucket.
+    /// An upload has failed although a follower had just reached the bucket, so only the leader lacks access.
     Alone,
 }
 
-/// Whether a follower of at least this standing has the bucket.
+/// Whether a follower can write to the bucket and has at least the `Standing` `least`.
 pub(super) fn has_successor(view: &KnownMembers, least: Standing) -> bool {
     let is_able = |it: &Description| it.condition.standing >= least && it.condition.bucket == BucketAccess::Works;
     view.followers().any(|(member, _)| is_able(member))
 }
 
-/// The outcome of a broker's last test, whose changes are logged.
+/// The error of this broker's last test of the bucket, if the test failed. The start and the end of an outage are
+/// logged.
 #[derive(Default)]
 pub(super) struct BucketOutage(Mutex<Option<String>>);
 
@@ -48,7 +51,7 @@ impl BucketOutage {
     }
 }
 
-/// A follower's tests.
+/// Tests a follower's access to the bucket while the leader's access fails.
 pub struct BucketProbe {
     replicated_state: Arc<ReplicatedState>,
     membership: Arc<Membership>,
@@ -59,7 +62,7 @@ impl BucketProbe {
         Self { replicated_state, membership }
     }
 
-    /// Returns the pause before the next step.
+    /// Tests the bucket if a test is needed, and returns the pause in milliseconds before the next call.
     pub fn step(&self) -> u64 {
         let pause_ms = self.recognize_bucket();
         let is_asked = self.membership.view().leader().is_some_and(|it| it.condition.bucket == BucketAccess::Fails);
@@ -72,13 +75,14 @@ impl BucketProbe {
         }
     }
 
-    /// A follower that has joined before the first checkpoint must see one in the bucket before it claims. It looks as soon as
-    /// there is one, because the bucket may be away by the time of the claim. Returns the pause before the next step.
+    /// Checks that this follower's bucket has a checkpoint of the cluster, which a follower must have seen before it
+    /// claims the lead. The check runs as soon as the first checkpoint exists, because the bucket may be unavailable at
+    /// the time of a claim. Returns the pause in milliseconds before the next call.
     fn recognize_bucket(&self) -> u64 {
         if self.replicated_state.last_checkpoint_at().is_none() {
             return POLL_MS;
         }
-        // The claim asks again, and reports what is still wrong then.
+        // An error needs no warning here: a claim repeats this check, and reports the error then.
         match self.replicated_state.recognize_bucket() {
             Ok(true) => POLL_MS,
             Ok(false) => PROBE_MS,

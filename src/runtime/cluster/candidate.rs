@@ -1,4 +1,5 @@
-//! A follower that waits for its turn to lead. Its clock decides only when it tries. The journal decides whether it may.
+//! A follower that reads the journal, and claims the lead when the leader has resigned or gone silent. The follower's
+//! clock only decides when to try. The database decides whether the claim succeeds.
 
 use std::sync::Arc;
 
@@ -17,58 +18,62 @@ use super::eligibility::assess;
 use super::{KnownMembers, Lead, LogFollower, Membership, Opened, Opening, Served, announce_ms, report};
 
 const BUSY_POLL_MS: u64 = 2;
-/// The pause while consumers read from this follower.
+/// The pause between two polls of the journal while consumers fetch from this follower.
 const READERS_POLL_MS: u64 = 5;
 const IDLE_POLL_MS: u64 = 25;
 const RETRY_MS: u64 = 250;
-/// After an outage of the database, the leader gets this many more leases to reconnect first.
+/// After an outage of the database, a follower delays its claim by this many extra leases, so that the leader can
+/// reconnect.
 const OUTAGE_LEASES: i64 = 2;
-/// The head start of a follower that would be the better leader.
+/// How long a follower delays its claim if another follower would be the better leader.
 const HEAD_START_MS: i64 = 250;
 const FOLLOWING: &str = "following another broker";
 
 pub struct Candidate {
     follower: Box<Follower>,
     logs: LogFollower,
-    /// The logs that are to be opened.
+    /// The jobs of opening logs that `exchange_logs` has not handed out yet.
     openings: Vec<Opening>,
     membership: Arc<Membership>,
     config: Arc<Config>,
     lease_ms: i64,
-    /// When a journal that has stayed silent may be claimed.
+    /// When this follower may claim the lead, if the leader appends no frame until then.
     claim_mono_ms: i64,
     last_frame_mono_ms: i64,
-    /// When the last step began, unless a stall has delayed the claim since the last frame.
+    /// When the last `step` began. It is `None` if `allow_for_stall` has already delayed the claim since the last
+    /// frame.
     step_mono_ms: Option<i64>,
     announce_mono_ms: i64,
     renewal: Option<Renewal>,
-    /// How long it last took to read what the journal had at an announcement.
+    /// How long this follower took to catch up with the journal's end after the last announcement.
     catch_up_ms: i64,
     round_trip_us: Option<i64>,
     joined_at: Option<i64>,
     metrics: Arc<Metrics>,
     activity: Activity,
-    /// What keeps it from claiming or from serving.
+    /// What keeps this follower from claiming the lead or from serving clients.
     obstacle: Option<Obstacle>,
     election_check: ElectionCheck,
-    /// The frame that its last claim was to follow.
+    /// The last frame that this follower had read before its claim.
     predecessor: Position,
 }
 
-/// Once the `last` frame is read, the member is up to date until this time. With a row, that is its lease.
+/// A pending renewal of the lease. Once the follower has read frame `last`, it counts as up to date until
+/// `end_mono_ms`. If the follower has a row in the roster, its lease lasts until then too.
 struct Renewal {
     last: i64,
-    /// When that frame was found to be unread, if it was.
+    /// When the follower found that it had not read frame `last` yet. It is `None` if the follower had read that frame
+    /// already.
     behind_since_mono_ms: Option<i64>,
     end_mono_ms: i64,
     has_row: bool,
 }
 
 enum Activity {
-    /// It is more than a lease behind the journal's end.
+    /// The follower lags the journal's end by more than a lease.
     Reading,
     Following,
-    /// The last step has failed for this reason.
+    /// The last `step` has failed for this reason.
     Retrying(String),
 }
 
@@ -76,12 +81,12 @@ enum Obstacle {
     Halted(String),
     /// Another process has this node id.
     Namesake(String),
-    /// The [`ElectionCheck`] holds its claim back.
+    /// The [`ElectionCheck`] does not allow a claim yet.
     Held(String),
 }
 
 pub enum Candidacy {
-    /// The next step is due after this many milliseconds.
+    /// The broker is still a follower. Call `step` again after this many milliseconds.
     Follows(Box<Candidate>, u64),
     Leads(Arc<Writer>),
 }
@@ -119,7 +124,7 @@ impl Candidate {
         })
     }
 
-    /// Replaces the way in which it reads the bucket before a claim, which waits for every answer.
+    /// Sets the function that reads the bucket before a claim. The default, `read_evidence`, has no timeout.
     pub fn read_evidence_with(&mut self, read: ReadEvidence) {
         self.election_check.read = read;
     }
@@ -134,24 +139,25 @@ impl Candidate {
         }
     }
 
-    /// Takes the logs that have been opened, and returns those that are to be.
+    /// Takes the results of finished `Opening` jobs, and returns the new jobs for the caller to run.
     pub fn exchange_logs(&mut self, opened: impl Iterator<Item = Opened>) -> Vec<Opening> {
         opened.for_each(|opened| self.logs.finish(opened, self.follower.replicated_state().now()));
         std::mem::take(&mut self.openings)
     }
 
-    /// Leaves the roster, so that clients are no longer sent here and a restart gets the row at once.
+    /// Removes this broker's row from the roster. Clients are then no longer sent here, and a restarted broker can use
+    /// the node id at once.
     pub fn withdraw(mut self) -> Result<(), Unavailable> {
         let writer = self.follower.replicated_state().writer_id();
         self.follower.withdraw(writer)
     }
 
-    /// Whether the journal, as far as it has been read, ends without a leader.
+    /// Whether the cluster has no leader, according to the frames that this follower has read.
     pub fn is_vacant(&self) -> bool {
         self.follower.is_vacant()
     }
 
-    /// After an error the process must restart.
+    /// Polls the journal, and claims the lead if a claim is due. After an error the process must restart.
     pub fn step(mut self: Box<Self>, now: Now) -> Result<Candidacy, StoreError> {
         self.allow_for_stall(now);
         match self.follow(now) {
@@ -178,7 +184,8 @@ impl Candidate {
         })
     }
 
-    /// A database that has hung, or a paused machine, has held the leader up too. It gets another lease, but only once.
+    /// Delays the claim by one lease if this follower has stalled, because a hung database or a paused machine has
+    /// probably stalled the leader too. The claim is delayed only once between two frames.
     fn allow_for_stall(&mut self, now: Now) {
         match self.step_mono_ms {
             Some(last_ms) if now.mono_ms - last_ms > self.lease_ms / 2 => {
@@ -200,7 +207,7 @@ impl Candidate {
         Candidacy::Follows(self, RETRY_MS)
     }
 
-    /// Returns the pause before the next step, or `None` if a claim is due.
+    /// Applies new frames. Returns the pause in milliseconds before the next `step`, or `None` if a claim is due.
     fn follow(&mut self, now: Now) -> Result<Option<u64>, StoreError> {
         if self.follower.is_claiming() {
             return Ok(None);
@@ -210,7 +217,8 @@ impl Candidate {
             self.note_frame();
         }
         self.openings.extend(self.logs.step(&mut self.follower, now)?);
-        // The leader waits for the announcement that follows new rules.
+        // New ACLs or credentials are announced at once, because the leader waits until every follower has applied
+        // them.
         let has_new_rules = self.follower.new_rules()?.map(|rules| self.membership.set_rules(rules)).is_some();
         let lead = if self.follower.is_vacant() { Lead::Vacant } else { Lead::Other(self.follower.last_read().writer) };
         let has_news = self.membership.set_lead(lead) | has_new_rules | self.renew();
@@ -252,7 +260,7 @@ impl Candidate {
         self.activity = if is_behind { Activity::Reading } else { Activity::Following };
     }
 
-    /// How far it is behind the journal's end, by its own clock alone.
+    /// Returns how far this follower lags the journal's end. Only the follower's own clock is used.
     fn lag_ms(&self) -> i64 {
         self.renewal.as_ref().map_or(0, |renewal| self.behind_ms(renewal)).max(self.catch_up_ms)
     }
@@ -277,7 +285,7 @@ impl Candidate {
         }
     }
 
-    /// How long it lets others claim first.
+    /// Returns how long this follower delays its claim, so that a better follower can claim first.
     fn deference_ms(&self, view: &KnownMembers) -> i64 {
         let resigned = self.follower.is_vacant().then(|| self.follower.last_read().writer);
         let standing = if self.membership.can_lead_at_once() { Standing::Warm } else { Standing::Cold };
@@ -289,7 +297,8 @@ impl Candidate {
         }
     }
 
-    /// Returns whether the member's condition differs from that in its row.
+    /// Renews the lease if the follower has caught up, and opens the client ports once the follower may serve. Returns
+    /// whether the follower's `Condition` has changed enough to need an announcement.
     fn renew(&mut self) -> bool {
         let read = self.follower.last_read().number;
         if let Some(renewal) = self.renewal.take_if(|it| it.last <= read || is_in(Bug::LeaseRenewedWhileBehind)) {
@@ -303,7 +312,8 @@ impl Candidate {
         let view = self.membership.view();
         let writer = self.follower.replicated_state().writer_id();
         let own = view.members.iter().find(|member| member.writer == writer);
-        // Two rows show that the leader has another node id, so clients can tell the two apart.
+        // The roster has one row for each node id. So if both this follower and the leader have a row, their node ids
+        // differ.
         let is_admitted = own.is_some() && !self.membership.eligibility().is_refused();
         if is_admitted && view.leader().is_some() && self.membership.has_lease() {
             self.membership.open();
@@ -338,7 +348,8 @@ impl Candidate {
         let roster = self.follower.announce(self.condition())?;
         self.election_check.timeline = roster.timeline;
         report(self.follower.replicated_state(), Some(&roster), &self.membership, &self.metrics);
-        // An announcement precedes every claim, so the claim follows the very frame that was assessed.
+        // Every claim directly follows an announcement, so the eligibility is assessed on the very state that the claim
+        // takes over.
         let access = self.membership.rules().map(|rules| Arc::clone(&rules.access));
         self.membership.set_ineligible(assess(
             &self.config,
@@ -361,7 +372,8 @@ impl Candidate {
             let end_mono_ms = now.mono_ms + self.lease_ms.min(MEMBER_MS);
             let began_us = self.membership.timing().mono_us();
             let last = self.follower.journal_end()?;
-            // A busy machine only adds to the time, so the estimate falls at once and rises slowly.
+            // Load on this machine can only lengthen a measured round trip. So the estimate falls at once, but rises
+            // slowly.
             let took_us = self.membership.timing().mono_us() - began_us;
             self.round_trip_us = Some(self.round_trip_us.map_or(took_us, |known| took_us.min(known + known / 8 + 1)));
             let behind_since_mono_ms =
@@ -372,7 +384,8 @@ impl Candidate {
     }
 }
 
-/// Whether a change is worth an announcement of its own. The lag and the counts change all the time.
+/// Whether the `Condition` has changed enough to be announced at once. The lag and the counters are ignored, because
+/// they change all the time.
 fn is_news(announced: &Condition, current: &Condition) -> bool {
     let has_readers = |condition: &Condition| condition.served.map(|Served { partitions, .. }| partitions > 0);
     announced.standing != current.standing

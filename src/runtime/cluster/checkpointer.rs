@@ -1,5 +1,6 @@
-//! Takes a leader's checkpoints when they are due. After each it trims the journal, and now and then it collects garbage.
-//! Once a day, a collection goes on to look for missing objects. The steps of purges run between checkpoints.
+//! Takes the leader's checkpoints when they are due, and trims the journal after each. Between checkpoints it runs
+//! purges and the garbage collection of the bucket. Once a day an `Inventory` follows the garbage collection, and looks
+//! for missing objects.
 
 use std::sync::Arc;
 
@@ -13,28 +14,33 @@ use oncelog_store::error::Damage;
 use super::purger::Purger;
 use super::{Leadership, Upkeep};
 
-/// The database holds two to three intervals, and a fourth is written during a slow upload. So an interval ends after this
-/// share of the journal's limit, or after [`MAX_INTERVAL_BYTES`].
+/// A checkpoint is due early when the journal has grown by its size limit divided by this number, or by
+/// [`MAX_INTERVAL_BYTES`]. The database keeps the frames of two or three checkpoint intervals, and of a fourth during a
+/// slow upload.
 const INTERVAL_DIVISOR: u64 = 6;
 const MAX_INTERVAL_BYTES: u64 = 1 << 30;
-/// The interval while the journal is above half of its limit, the cache is full, or an object was found faulty.
+/// The checkpoint interval while the journal is above half of its size limit, the cache is full, or an object is newly
+/// faulty.
 const URGENT_MS: i64 = 5_000;
-/// This many checkpoints without a change have emptied all tables of the journal. The next are taken hourly.
+/// After this many checkpoints of an unchanged state, all tables of the journal are empty. The checkpoint interval then
+/// grows to as much as `IDLE_MS`.
 const IDLE_CHECKPOINTS: u32 = 3;
 const IDLE_MS: i64 = 3_600_000;
 const COLLECT_MS: i64 = 600_000;
 const INVENTORY_MS: i64 = 86_400_000;
-/// A collection runs this many steps between two looks at what else is due.
+/// A garbage collection or an inventory runs this many steps before the `Checkpointer` checks what else is due.
 const COLLECTION_STEPS: usize = 8;
-/// The bucket is checked once in each interval, and at least this often, also while no checkpoint is due.
+/// The longest time between two checks that the bucket still has the last checkpoint. A shorter checkpoint interval
+/// shortens it.
 const CHECK_MS: i64 = 60_000;
-/// Deletions within this time share an upload.
+/// The state before a topic's deletion is uploaded for restores. Deletions within this time share one upload.
 const SAVE_MS: i64 = 1_000;
 const RETRY_MS: u64 = 1_000;
 const POLL_MS: u64 = 50;
-/// Deleted bytes are gone after twice the history and this many intervals.
+/// Deleted records are erased from the bucket within twice `cluster.history_ms` plus this many checkpoint intervals.
 const DEADLINE_INTERVALS: i64 = 5;
-/// A reader can hold a table for a moment, so only this many failures in a row are reported.
+/// A failing trim is reported only after this many failures in a row, because another database session may lock a table
+/// briefly.
 const REPORTED_TRIMS: u32 = 3;
 const TABLE_IN_USE: &str = "another session holds a table of the journal: exclude the schema oncelog from pg_dump";
 
@@ -56,21 +62,23 @@ pub struct Checkpointer {
     schedule: Schedule,
     metrics: Arc<Metrics>,
     running: Option<Checkpoint>,
-    /// When the last cut was taken, and how many bytes were appended and how many changes were made before it.
+    /// When the last checkpoint began, and the `Writer`'s counts of appended bytes and of changes at that time.
     last_cut: (i64, u64, Option<u64>),
     unchanged: u32,
     untrimmed: Option<Position>,
     trim_mono_ms: i64,
     failed_trims: u32,
-    /// How many trims it takes until the frames are gone that failures have left in the journal.
+    /// How many more trims must succeed to remove the frames that failed trims have left in the journal.
     owed_trims: u32,
     uncollected: Option<Finished>,
     collecting: Option<Collection>,
     collect_mono_ms: i64,
     purger: Purger,
-    /// As the last collection has found. Until then, the usual age of one and a half histories is assumed.
+    /// When the oldest deleted bytes that may still be in the bucket were deleted, according to the last garbage
+    /// collection. Before the first collection, the usual age of 1.5 times `cluster.history_ms` is assumed.
     erasing_since_mono_ms: i64,
-    /// It runs after the collection with which it has begun.
+    /// The search for missing objects. It is created when a garbage collection begins, and runs when that collection
+    /// has ended.
     inventory: Option<Inventory>,
     inventory_mono_ms: i64,
     listed_unreadable: Vec<String>,
@@ -79,7 +87,8 @@ pub struct Checkpointer {
 }
 
 impl Checkpointer {
-    /// The last checkpoint may be an earlier leader's. Its age counts, so that frequent take-overs cannot put the next off.
+    /// The first checkpoint is scheduled from the age of the last one, even if an earlier leader took that one.
+    /// Otherwise frequent take-overs could postpone checkpoints for ever.
     pub fn new(leadership: Arc<Leadership>, schedule: Schedule, metrics: Arc<Metrics>, now: Now) -> Self {
         let last = leadership.writer.replicated_state().counts().last_checkpoint;
         let age_ms = last.map_or(IDLE_MS, |last| now.wall_ms.saturating_sub(last.wall_ms).clamp(0, IDLE_MS));
@@ -107,7 +116,8 @@ impl Checkpointer {
         }
     }
 
-    /// Runs one step if any is due, and returns the pause before the next call. After an error the process must restart.
+    /// Runs one step if any is due, and returns the pause in milliseconds before the next call. After an error the
+    /// process must restart.
     pub fn step(&mut self, now: Now) -> Result<u64, StoreError> {
         self.metrics.set_erasure_age(now.mono_ms - self.erasing_since_mono_ms, self.schedule.erasure_deadline_ms());
         match self.try_step(now) {
@@ -124,10 +134,10 @@ impl Checkpointer {
         }
     }
 
-    /// Takes a checkpoint of the present state, for a leader that stops. It gives up at the first error.
+    /// Takes a checkpoint of the present state, for a leader that is shutting down. No error is retried.
     pub fn take_last(mut self) -> Result<(), StoreError> {
         let writer = &self.leadership.writer;
-        // The one under way lacks what has come since its cut.
+        // A running checkpoint lacks the changes since it began, so finish that checkpoint and then take another.
         if let Some(mut running) = self.running.take() {
             while running.step(writer)?.is_none() {}
         }
@@ -144,20 +154,23 @@ impl Checkpointer {
         Checkpoint::begin(writer)
     }
 
-    /// Checks the bucket if that is due, or if it has lacked the checkpoint before.
+    /// Returns whether the bucket lacks the last checkpoint. The bucket is asked if a check is due, or if the last
+    /// check found the checkpoint missing.
     fn is_checkpoint_missing(&mut self, now: Now) -> bool {
         let replicated_state = self.leadership.writer.replicated_state();
         if now.mono_ms >= self.check_mono_ms || replicated_state.missing_checkpoint().is_some() {
             self.check_mono_ms = now.mono_ms + self.schedule.interval_ms.min(CHECK_MS);
             if let Err(why) = replicated_state.check_bucket() {
-                // The replicated state reports a missing checkpoint, and the next checkpoint reports a bucket that is away.
+                // No warning is needed: `ReplicatedState` reports a missing checkpoint, and the next checkpoint reports
+                // an unavailable bucket.
                 tracing::debug!(%why, "the bucket is checked again later");
             }
         }
         replicated_state.missing_checkpoint().is_some()
     }
 
-    /// The next checkpoint would save them too, but the operator may want that state back sooner.
+    /// Uploads the state from before the latest deletion of a topic. The next checkpoint would do that too, but the
+    /// operator may want to restore that state sooner.
     fn save_deletions(&mut self, now: Now) -> Result<(), StoreError> {
         if now.mono_ms < self.save_mono_ms {
             return Ok(());
@@ -165,7 +178,7 @@ impl Checkpointer {
         match self.leadership.writer.save_deletions() {
             Ok(false) => return Ok(()),
             Ok(true) => {}
-            // The next checkpoint reports an error that lasts.
+            // If the error lasts, the next checkpoint reports it.
             Err(StoreError::Busy(why)) => tracing::debug!(why, "the state before a deletion is saved later"),
             Err(error) => return Err(error),
         }
@@ -189,7 +202,8 @@ impl Checkpointer {
             self.metrics.set_bucket_live_bytes(finished.live_bytes);
             self.running = None;
             self.purger.note_checkpoint();
-            // Trims at the pace of a purge would leave followers behind.
+            // A purge makes checkpoints frequent. A trim after each would remove frames that followers have not read
+            // yet.
             let is_early = self.purger.is_running() && now.mono_ms < self.trim_mono_ms && self.untrimmed.is_none();
             if !is_early || writer.journal_bytes() > self.schedule.journal_bytes / 3 {
                 self.untrimmed = Some(finished.at);
@@ -200,7 +214,7 @@ impl Checkpointer {
             return Ok(0);
         }
         let is_trimmed = self.trim();
-        // Checkpoints may follow each other without a pause, and must not starve a collection.
+        // Garbage collection gets its steps first, because back-to-back checkpoints would otherwise starve it.
         let pause_ms = self.collect(now);
         let pause_ms =
             if self.purger.step(&self.leadership.writer, now)? && pause_ms < RETRY_MS { 0 } else { pause_ms };
@@ -217,7 +231,7 @@ impl Checkpointer {
         Ok(0)
     }
 
-    /// Returns whether no trim is left to do.
+    /// Trims the journal up to the last checkpoint if a trim is pending. Returns false if the trim has failed.
     fn trim(&mut self) -> bool {
         let writer = &self.leadership.writer;
         let trimmed = self
@@ -236,7 +250,8 @@ impl Checkpointer {
         is_trimmed
     }
 
-    /// Runs a few steps of garbage collection if one is due or under way, and returns the pause before the next.
+    /// Runs a few steps of garbage collection if one is due or running, and returns the pause in milliseconds before
+    /// the next call.
     fn collect(&mut self, now: Now) -> u64 {
         let writer = &self.leadership.writer;
         let warn =
@@ -254,13 +269,15 @@ impl Checkpointer {
             None => return 0,
             Some(Ok(collected)) => {
                 self.metrics.set_bucket_stored_bytes(collected.stored_bytes);
-                // A journal that is not trimmed has the deleted bytes too.
+                // Deleted bytes count as erased only if the journal is trimmed, because untrimmed frames still contain
+                // those bytes.
                 if self.failed_trims == 0 && self.owed_trims == 0 {
                     self.metrics.set_erased_until(collected.erased_until_wall_ms);
                     self.erasing_since_mono_ms = collected.erasing_since_mono_ms;
                 }
             }
-            // A long collection must get past single failures. One that lasts is reported as often as collections begin.
+            // The collection is retried instead of restarted, so that a long one survives single failures. A lasting
+            // failure is logged once in `COLLECT_MS`.
             Some(Err(error @ StoreError::Busy(_))) => {
                 if now.mono_ms >= self.collect_mono_ms {
                     self.collect_mono_ms = now.mono_ms + COLLECT_MS;
@@ -275,7 +292,8 @@ impl Checkpointer {
         self.count_objects()
     }
 
-    /// Runs a few steps of the inventory if one is under way, and returns the pause before the next.
+    /// Runs a few steps of the `Inventory` if one is running, and returns the pause in milliseconds before the next
+    /// call.
     fn count_objects(&mut self) -> u64 {
         let Some(inventory) = &mut self.inventory else { return POLL_MS };
         let replicated_state = self.leadership.writer.replicated_state();
@@ -285,7 +303,7 @@ impl Checkpointer {
         {
             None => return 0,
             Some(Ok(_)) => {}
-            // The next checkpoint reports a bucket that is away.
+            // No warning is needed, because the next checkpoint reports an unavailable bucket.
             Some(Err(StoreError::Busy(_))) => return RETRY_MS,
             Some(Err(error)) => tracing::warn!(%error, "the search for missing objects has ended early"),
         }

@@ -1,8 +1,9 @@
-//! What a follower checks before it claims the lead: that the bucket goes no further than the journal, and whether the
-//! journal may have lost commits without a trace.
+//! What a follower checks before it claims the lead: that the journal has every frame that the bucket knows of, and
+//! whether the journal may have lost commits that the bucket does not know of.
 //!
-//! A leader that dies with its database leaves no trace of its last seconds. Only the database's timeline then shows that
-//! another server has taken its place, which may have lagged. That is a *doubt*, unless the leader has resigned or still lives.
+//! If the leader dies together with its database server, the bucket does not know of the last seconds of commits. The
+//! only hint is then a new PostgreSQL timeline, which shows that a standby was promoted, and that standby may have
+//! lagged. This case is a [`Doubt`], unless the last leader has resigned or is still alive.
 
 use std::sync::Arc;
 
@@ -14,9 +15,9 @@ use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::log::loss::LossNote;
 use oncelog_store::{StoreError, restored};
 
-/// The pause between two looks at the bucket while a claim is held back.
+/// The pause between two reads of the bucket while a claim is not allowed.
 const LOOK_MS: i64 = 1_000;
-/// A sign may come this much later than its period.
+/// How long a follower waits for the leader's next heartbeat object after that object is due.
 const LATE_SIGN_MS: i64 = 2_000;
 const WATCHING: &str = "the database has been replaced, so this broker waits for a sign of life from the last leader";
 const DOUBT: &str = "the database is a promoted replica or another server, and the last leader has not resigned, so its last \
@@ -26,10 +27,11 @@ const REPLACED_WHILE_VACANT: &str =
 const IF_A_COPY: &str = "If it is a copy that lacks the commits of a later leader, stop the brokers and run \
                          `oncelog cluster restore --gap OFFSETS`";
 
-/// Returns `None` if the bucket fails or takes too long. The claim goes ahead then, and the leader compares later.
+/// Reads the bucket's `Evidence` of confirmed frames, or returns `None` if the bucket fails or is too slow. The claim
+/// then goes ahead, and the new leader compares the bucket with the journal later.
 pub type ReadEvidence = Box<dyn Fn(&Arc<ReplicatedState>) -> Option<Evidence> + Send>;
 
-/// Waits for the bucket as long as that takes.
+/// The default [`ReadEvidence`], which has no timeout.
 pub fn read_evidence(replicated_state: &Arc<ReplicatedState>) -> Option<Evidence> {
     let failed = |error: &StoreError| tracing::debug!(%error, "the bucket is compared with the database later");
     replicated_state.read_evidence().inspect_err(failed).into_iter().next()
@@ -39,9 +41,9 @@ pub(super) struct ElectionCheck {
     pub(super) read: ReadEvidence,
     fence_in_doubt: bool,
     replication: DatabaseReplication,
-    /// That of the last roster.
+    /// The database's PostgreSQL timeline, as read with the last roster.
     pub(super) timeline: Timeline,
-    /// The last that were read. They still count when the bucket has stopped answering.
+    /// The last `Evidence` that was read from the bucket. It stays valid while the bucket does not respond.
     evidence: Evidence,
     behind: Option<Behind>,
     finding: Finding,
@@ -49,18 +51,20 @@ pub(super) struct ElectionCheck {
     look_mono_ms: i64,
 }
 
-/// What a claim must act on.
+/// What the check has found out about the database. `conclude` acts on the finding after a successful claim.
 #[derive(Clone, Copy)]
 enum Finding {
     Nothing,
-    /// The database was replaced while the cluster was stopped, and the bucket agrees with it.
+    /// The database was replaced while the cluster was stopped, and the bucket's last checkpoint has the whole journal.
     Moved,
-    /// A copy that ends with a resignation looks like a planned move, if the bucket lacks the next leader's signs too.
+    /// The database was replaced after the last leader had resigned. That is probably a planned move. But the database
+    /// could also be an old copy that lacks a later leader's commits, if the bucket lacks that leader's heartbeat
+    /// objects too.
     ReplacedWhileVacant,
     Doubt(Doubt),
 }
 
-/// The wait for a newer sign than this one.
+/// A wait for a heartbeat object that is newer than `sign`, which would show that the last leader is still alive.
 #[derive(Clone, Copy)]
 struct Watch {
     sign: HeartbeatObject,
@@ -82,17 +86,18 @@ impl ElectionCheck {
         }
     }
 
-    /// What the last check has found.
+    /// Returns how the journal lags the bucket, if the last `check` has found that it does.
     pub(super) fn behind(&self) -> Option<Behind> {
         self.behind
     }
 
-    /// Call it when the journal has grown or the database has failed. A sign from before that proves nothing.
+    /// Ends the wait for a heartbeat object. Call this when the journal has grown or the database has failed, because
+    /// an object from before that moment does not prove that the journal is complete.
     pub(super) fn end_watch(&mut self) {
         self.watch = None;
     }
 
-    /// Returns why the follower must not claim now, if it must not.
+    /// Returns the reason why the follower must not claim the lead now, or `None` if it may claim.
     pub(super) fn check(&mut self, follower: &mut Follower, now: Now) -> Result<Option<String>, StoreError> {
         let is_held = self.behind.is_some() || self.watch.is_some_and(|watch| now.mono_ms < watch.until_mono_ms);
         let mut is_fresh = false;
@@ -125,14 +130,16 @@ impl ElectionCheck {
             return Ok(None);
         }
         if let Some(watch) = self.watch {
-            // It has confirmed nothing for a lease, and the journal has all that it had confirmed before.
+            // A new heartbeat object shows that the last leader is alive and cut off from the database. The object
+            // names that leader's last confirmed frame, and the journal has that frame, so no commit is lost.
             let is_of_last_leader =
                 |sign: &HeartbeatObject| sign.is_cut_off && sign.at.writer == follower.last_read().writer;
             if sign.is_some_and(|sign| sign != watch.sign && is_of_last_leader(&sign)) {
                 return Ok(None);
             }
         } else if self.fences(follower) && is_fresh {
-            // A warning is not worth the wait.
+            // Wait for a heartbeat object only if a `Doubt` would fence the clients. Avoiding a mere warning is not
+            // worth a slower failover.
             self.watch =
                 sign.map(|sign| Watch { sign, until_mono_ms: now.mono_ms + sign.pace.period_ms() + LATE_SIGN_MS });
         }
@@ -141,13 +148,15 @@ impl ElectionCheck {
         }
         let checkpoint_wall_ms = follower.replicated_state().counts().last_checkpoint.map_or(0, |last| last.wall_ms);
         let since_wall_ms = sign.map_or(checkpoint_wall_ms, |sign| sign.wall_ms);
-        // A sign that cannot be read may be the one that shows a loss.
+        // An unreadable heartbeat object might prove that commits were lost, so the clients are fenced in that case
+        // too.
         self.finding =
             Finding::Doubt(Doubt { since_wall_ms, fences: self.fences(follower) || self.evidence.has_unread_sign() });
         Ok(None)
     }
 
-    /// With a standby that never lags, fencing would only cost applications their prepared transactions.
+    /// Whether a `Doubt` fences all clients. By default it does not if the database's replication is synchronous,
+    /// because no commit is lost then, and fencing would abort the applications' prepared transactions.
     fn fences(&self, follower: &Follower) -> bool {
         let may_have_lagged = match self.replication {
             DatabaseReplication::None => true,
@@ -157,7 +166,7 @@ impl ElectionCheck {
         may_have_lagged || self.fence_in_doubt
     }
 
-    /// Acts on the last check, once the claim that has followed it is won.
+    /// Logs and stores the `Finding` of the last `check`. Call this after the claim has succeeded.
     pub(super) fn conclude(&self, writer: &Arc<Writer>) -> Result<(), StoreError> {
         if let Finding::Moved = self.finding {
             tracing::info!(

@@ -1,23 +1,25 @@
-//! Which follower claims a vacant lead first. All compare the same rows, so no two wait for each other.
+//! Decides which follower claims the lead first. All followers compare the same rows of the roster, so no two wait for
+//! each other.
 
 use oncelog_cluster::members::{Condition, Standing};
 
 use super::KnownMembers;
 
-/// A round trip to the database counts as shorter from this difference on. Every commit waits for one.
+/// A follower counts as nearer to the database if its round trip is shorter by more than this. The nearer follower is
+/// the better leader, because every commit waits for one round trip.
 const NEARER_US: i64 = 500;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum First {
     This,
-    /// A warm follower that is nearer to the database, or one that is as near and has started later. A rolling restart has
-    /// passed that one already.
+    /// Another warm follower that is nearer to the database, or that is as near and has started later. The follower
+    /// that started later is preferred because a rolling restart has already restarted it.
     Better,
-    /// The follower that a hand-over names, or a warm one while this one is cold.
+    /// The successor that the leader has named in a hand-over, or any warm follower while this follower is cold.
     NamedOrWarm,
 }
 
-/// `resigned` is the writer of the last leader, if that has resigned.
+/// `resigned` is the writer id of the last leader, if that leader has resigned.
 pub(super) fn who_claims_first(
     view: &KnownMembers,
     node: i32,

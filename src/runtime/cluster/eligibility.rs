@@ -23,7 +23,8 @@ pub(super) fn assess(
     view: &KnownMembers,
     access: Option<&Access>,
 ) -> Option<Ineligible> {
-    // An old broker that starts later must not take the brokers down that already serve clients.
+    // Only a broker that is still joining refuses to work with an old member. Otherwise starting one old broker would
+    // stop the brokers that already serve clients.
     if let Some(why) = old_member(&view.members).filter(|_| !view.is_open) {
         return Some(Ineligible { eligibility: Eligibility::OldMember, why });
     }
@@ -71,7 +72,8 @@ fn lax_acls(own: Strictness, cluster: Strictness) -> Option<Ineligible> {
 }
 
 fn shared_address(node: i32, contact: &Contact, view: &KnownMembers) -> Option<Ineligible> {
-    // The address stays with the broker that has served it first. Between equals, the lower node id decides.
+    // Of two brokers that advertise the same address, the one that already serves clients keeps the address. If both or
+    // neither serve, the lower node id keeps it.
     let goes_first = |other: &&Description| match (other.condition.standing > Standing::Joining, view.is_open) {
         _ if other.leads => true,
         (true, false) => true,

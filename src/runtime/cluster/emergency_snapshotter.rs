@@ -1,5 +1,5 @@
-//! Says when a leader saves its confirmed state to the bucket: once its database has been away for a lease, and before it
-//! ends without that database.
+//! Schedules the [`EmergencySnapshot`], or *rescue*, which saves the leader's confirmed state to the bucket. The leader
+//! takes one when the database has been unavailable for a lease, and before it exits during such an outage.
 
 use std::sync::Arc;
 
@@ -10,13 +10,14 @@ use super::Leadership;
 
 const POLL_MS: u64 = 100;
 const RETRY_MS: u64 = 1_000;
-/// A leader that ends gives up after this many failures in a row, because a supervisor may be waiting.
+/// A leader that is exiting gives up after this many failures in a row, because a supervisor may be waiting to restart
+/// it.
 const LAST_TRIES: u32 = 3;
 
 pub struct EmergencySnapshotter {
     leadership: Arc<Leadership>,
     running: Option<EmergencySnapshot>,
-    /// The steps that have failed in a row.
+    /// How many steps have failed in a row.
     failures: u32,
 }
 
@@ -25,10 +26,11 @@ impl EmergencySnapshotter {
         Self { leadership, running: None, failures: 0 }
     }
 
-    /// Runs one step if any is due, and returns the pause before the next call.
+    /// Runs one step if any is due, and returns the pause in milliseconds before the next call.
     pub fn step(&mut self) -> u64 {
         let writer = &self.leadership.writer;
-        // It holds chunks of the cache, and the database has confirmed more since.
+        // Drop a running snapshot if the database has confirmed newer frames. The snapshot is outdated, and pins chunks
+        // in the cache.
         self.running.take_if(|rescue| rescue.at().number < writer.position());
         let is_away = self.leadership.is_cut_off() && writer.check().is_ok();
         if !is_away || !self.has_unsaved() {
@@ -44,7 +46,8 @@ impl EmergencySnapshotter {
         }
     }
 
-    /// Call this when the lead has ended, before the process does. It returns when the state is saved or cannot be.
+    /// Call this when the broker has stopped leading, before the process exits. It blocks until the state is saved or
+    /// saving has failed.
     pub fn finish(&mut self) {
         if !self.leadership.writer.may_be_last_copy(self.leadership.is_cut_off()) {
             return;
@@ -62,7 +65,8 @@ impl EmergencySnapshotter {
         }
     }
 
-    /// Before the first checkpoint no client has been served.
+    /// Whether there is confirmed state that no snapshot has. Before the first checkpoint there is none, because no
+    /// client has been served.
     fn has_unsaved(&self) -> bool {
         !self.leadership.is_saved() && self.leadership.writer.replicated_state().counts().last_checkpoint.is_some()
     }

@@ -1,4 +1,4 @@
-//! The logs that a follower serves to consumers, as its Fetch requests see them. `log_follower.rs` fills them.
+//! The logs from which a follower serves Fetch requests. [`LogFollower`](super::LogFollower) opens and updates them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,7 +11,8 @@ use oncelog_engine::{PartitionId, SortedMap};
 
 use crate::owners::partition::published::{Availability, Published, SharedPartition};
 
-/// It has an entry for no more than every partition.
+/// The partitions that consumers have fetched from this follower. Their number is bounded by the partitions in the
+/// catalog.
 #[derive(Default)]
 pub struct FollowedLogs {
     pub(super) state: Mutex<State>,
@@ -27,7 +28,7 @@ pub(super) struct State {
 
 pub(super) struct Wanted {
     pub(super) shared: Arc<SharedPartition>,
-    /// Whether a consumer has asked for it since idle logs were last closed.
+    /// Whether a consumer has fetched this partition since idle logs were last closed.
     pub(super) is_used: bool,
 }
 
@@ -36,7 +37,7 @@ impl State {
         Some(self.catalog.part(part)?.0.leader_epoch(self.incarnation))
     }
 
-    /// Fails the reads in progress, and the next consumer has the log opened again.
+    /// Closes a partition's log, which fails the reads in progress. The next Fetch has the log opened again.
     pub(super) fn void(&mut self, part: PartitionId) {
         if let Some(it) = self.wanted.remove(&part) {
             it.shared.publish(Published::unavailable(Availability::Gone));
@@ -49,7 +50,8 @@ impl FollowedLogs {
         Arc::clone(&self.state.lock().catalog)
     }
 
-    /// Returns a partition, and has its log opened if it is not. Returns `None` if the follower does not know it.
+    /// Returns a partition, and asks the `LogFollower` to open its log if the log is closed. Returns `None` for a
+    /// partition that is not in the follower's catalog.
     pub fn want(&self, part: PartitionId) -> Option<Arc<SharedPartition>> {
         let mut state = self.state.lock();
         let leader_epoch = state.leader_epoch(part)?;

@@ -1,4 +1,5 @@
-//! Gives a log a recovery point when its writes have paused. A busy log writes its own, and a leader never closes one.
+//! Gives a log a recovery point when its writes have paused, so that the next leader has little to scan. A busy log
+//! writes its own recovery points. An idle log would get none, because a leader never closes its logs.
 
 use oncelog_engine::{PartitionId, SortedMap};
 use oncelog_store::log::unverified_bytes_of;
@@ -9,11 +10,12 @@ use crate::scheduler::partitions::Slot;
 use crate::scheduler::router::Router;
 
 const LOOK_MS: u64 = 1_000;
-/// The logs that the last leader has left without a point are opened from this look on, and so many in each. Clients come
-/// first after a take-over.
+/// From this call of `step` on, each call opens up to `OPENED_AT_ONCE` logs that the last leader has left without a
+/// recovery point. The delay lets clients go first after a take-over.
 const FIRST_OPENING_LOOK: u64 = 30;
 const OPENED_AT_ONCE: usize = 8;
-/// A log writes no point while an append is unconfirmed or the bucket is away, so each is told again this often.
+/// Each idle log gets the message `Idle` again after this many calls of `step`, because a log cannot write a recovery
+/// point while an append is unconfirmed or the bucket is unavailable.
 const REPEATING_LOOKS: u64 = 60;
 
 #[derive(Default)]
@@ -22,7 +24,7 @@ pub struct IdleLogs {
     looks: u64,
 }
 
-/// How much was appended to a log at the last look, and when it was last told that it is idle.
+/// A log's count of appended bytes at the last `step`, and at the time when the log was last sent `Idle`.
 #[derive(Clone, Copy, Default)]
 struct Seen {
     appended_bytes: u64,
@@ -30,7 +32,7 @@ struct Seen {
 }
 
 impl IdleLogs {
-    /// Returns the pause before the next call.
+    /// Sends `Idle` to the logs whose writes have paused, and returns the pause in milliseconds before the next call.
     pub fn step(&mut self, router: &Router) -> u64 {
         self.looks += 1;
         let mut may_open = if self.looks >= FIRST_OPENING_LOOK { OPENED_AT_ONCE } else { 0 };
@@ -55,7 +57,8 @@ impl IdleLogs {
     }
 }
 
-/// A log whose files cannot be listed is left to its first use.
+/// Whether an unopened log needs a recovery point. If its files cannot be listed, the log stays closed until a client
+/// uses it.
 fn lacks_point(router: &Router, slot: &Slot) -> bool {
     router.partitions.unopened(slot).is_some_and(|source| {
         unverified_bytes_of(&*source.disk, &source.dir, source.row.point).is_ok_and(|bytes| bytes >= IDLE_POINT_BYTES)

@@ -1,8 +1,9 @@
-//! Keeps the logs that consumers read on a follower up to date with the frames that it has applied.
+//! Updates the logs that consumers fetch from a follower, as the follower applies frames.
 //!
-//! A log is opened on a [`View`] as after a crash, and then takes in what its last segment gains. When its segments change,
-//! it is opened again beside the old one, which serves until then. Opening can wait for the bucket, so it is a job of its
-//! own, which any thread can run.
+//! A log is opened on a [`View`] of its files, with the same recovery as after a crash. It then reads the batches that
+//! are appended to its last segment. When the set of segments changes, the log is opened a second time, and the old
+//! copy serves consumers until the new one is ready. Opening can wait for the bucket, so it is a separate job, an
+//! [`Opening`], that any thread can run.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -22,13 +23,14 @@ use super::followed::Wanted;
 use crate::owners::partition::load::Rebuild;
 use crate::owners::partition::published::{Published, SharedPartition};
 
-/// A log that nobody has asked for during a whole period is closed.
+/// A log is closed if no consumer has fetched from it for this long.
 const IDLE_MS: i64 = 60_000;
-/// Opening a log and reading the catalog are followed by a pause of this many times their duration.
+/// After opening a log or reading the catalog, the follower does not repeat that work for this many times as long as
+/// the work took.
 const PAUSE_FACTOR: i64 = 4;
 const MAX_PAUSE_MS: i64 = 1_000;
-/// A log that is this far behind its files is closed. Its consumers would otherwise wait without an error, and now go to
-/// the leader.
+/// A log is closed if it has lagged the journal for this long. Its consumers then fetch from the leader, instead of
+/// waiting here without an error.
 const STALE_MS: i64 = 3_000;
 const BUSY_RETRY_MS: i64 = 50;
 const FAILED_RETRY_MS: i64 = 5_000;
@@ -42,7 +44,8 @@ pub struct Opening {
     topic: Arc<Topic>,
     row: PartitionRow,
     starts: Incarnations,
-    /// Whether the replicated state had notes of a loss when the view was made. Only then can it have an unfinished gap.
+    /// Whether the `ReplicatedState` had a `LossNote` of a restore when `view` was made. Only then can the log still
+    /// lack the gap in its offsets that a restore leaves.
     had_loss_notes: bool,
 }
 
@@ -57,27 +60,30 @@ struct OpenLog {
     view: Arc<View>,
     log: Log,
     producers: Rebuild,
-    /// What opening it has scanned.
+    /// How many bytes were scanned to open the log.
     scanned_bytes: u64,
-    /// Whether the view may have batches that the log lacks.
+    /// Whether `view` may have batches that `log` has not read yet.
     is_behind: bool,
-    /// The length that the log has yet to reach, and since when. An outdated log reaches none.
+    /// While the log lags: the length that its last segment must reach, and since when it has lagged. The length is
+    /// `u64::MAX` if the `View` is outdated, because only opening the log again can catch up then.
     owed: Option<(u64, i64)>,
 }
 
-/// A log that consumers want.
+/// A partition that consumers fetch from this follower, and its log once that is open.
 struct Followed {
     shared: Arc<SharedPartition>,
     open: Option<Box<OpenLog>>,
-    /// When it may be opened again, or `None` while it is being opened.
+    /// The earliest time at which the log may be opened again, or `None` while an `Opening` runs.
     rests_until_mono_ms: Option<i64>,
 }
 
-/// It must run on the thread that polls the follower, and be dropped before the broker leads.
+/// Opens and updates the logs in `FollowedLogs`. Use it on the thread that polls the journal, and drop it before the
+/// broker leads.
 pub struct LogFollower {
     membership: Arc<Membership>,
     logs: SortedMap<PartitionId, Followed>,
-    /// The rows of the partitions, the incarnations that their logs may hold, and what has changed since both were read.
+    /// The partitions' rows from `meta.db`. `starts` has the leader epochs that their logs may contain, and `unread`
+    /// says what has changed in the catalog since both were read.
     rows: SortedMap<PartitionId, PartitionRow>,
     starts: Option<Incarnations>,
     unread: CatalogChange,
@@ -86,13 +92,13 @@ pub struct LogFollower {
 }
 
 impl Opening {
-    /// Whether it has to download.
+    /// Whether opening the log needs downloads from the bucket.
     pub fn is_cold(&self) -> bool {
         let dir = partition_dir(self.topic.name.as_str(), self.row.index);
         uncached_for_opening(&*self.view, Path::new(&dir), self.row.point) > 0
     }
 
-    /// This blocks.
+    /// Opens the log. This function blocks.
     pub fn run(self) -> Opened {
         let began = self.replicated_state.now();
         let log = self.open(began);
@@ -106,7 +112,8 @@ impl Opening {
 
     fn open(&self, now: Now) -> Result<Box<OpenLog>, StoreError> {
         let dir = partition_dir(self.topic.name.as_str(), self.row.index);
-        // The leader creates a log at its first use, and only then removes that of a deleted topic with the same name.
+        // The directory may be missing, or may still belong to a deleted topic of the same name. The leader replaces it
+        // only at the partition's first use.
         if dir_owner(&*self.view, Path::new(&dir))? != DirOwner::Topic(self.topic.id) {
             return Err(StoreError::Busy(format!("{dir} is not created yet")));
         }
@@ -115,7 +122,8 @@ impl Opening {
         let facts = LogFacts::after_crash(&self.row, &self.starts);
         let (log, opened) =
             Log::open(Arc::<View>::clone(&view), Path::new(&dir), VIEW_SETTINGS, facts, &mut producers)?;
-        // A leader that cannot load a log removes the mark of a restore all the same.
+        // The log must already have the gap in its offsets that a restore leaves. The leader ends a restore even if it
+        // could not load this log to write the gap.
         if self.had_loss_notes && log.end_of_records()? < log.next_offset() {
             return Err(StoreError::Busy(format!("the gap of {dir} is not finished")));
         }
@@ -149,9 +157,10 @@ impl OpenLog {
         self.owed.is_some_and(|(_, since_mono_ms)| now.mono_ms - since_mono_ms > STALE_MS)
     }
 
-    /// Every batch of a view is confirmed, so its end is the high watermark.
+    /// Returns the offsets that consumers see. The log's end is the high watermark, because a `View` has only confirmed
+    /// batches.
     fn published(&self, row: &PartitionRow) -> Published {
-        // The row can be newer than an outdated view.
+        // The row's log start offset can be beyond the end of an outdated `View`.
         let start = row.log_start.min(self.log.next_offset());
         let end = self.log.next_offset();
         let last_stable = self.producers.engine.first_unstable().map_or(end, |first| first.max(start).min(end));
@@ -165,7 +174,7 @@ impl OpenLog {
 }
 
 impl Followed {
-    /// Returns false if the log must not be read any more.
+    /// Reads and publishes the log's new batches. Returns false if the log must be closed.
     fn follow(&mut self, row: Option<&PartitionRow>, now: Now) -> bool {
         let Some((open, row)) = self.open.as_mut().zip(row) else { return self.open.is_none() };
         if open.view.freshness() == Freshness::Void {
@@ -205,7 +214,8 @@ impl LogFollower {
         !self.logs.is_empty()
     }
 
-    /// Publishes what the follower has applied, and returns the logs to open. It takes time for each followed log.
+    /// Shows consumers the records that the follower has applied, and returns the jobs of opening logs that are due.
+    /// The call's duration grows with the number of followed logs.
     pub fn step(&mut self, follower: &mut Follower, now: Now) -> Result<Vec<Opening>, StoreError> {
         self.unread = self.unread.max(follower.take_catalog_change());
         self.take_wanted(now);
@@ -215,7 +225,8 @@ impl LogFollower {
         }
         let rows = &self.rows;
         let logs = &self.membership.logs;
-        // A gap that is half made would carry a reader across whom it must refuse.
+        // Serve no log until the leader has written the offset gaps of a restore. With a partly written gap, a consumer
+        // could read on from an offset that must be refused.
         let awaits_gaps = self.has_logs() && follower.replicated_state().is_marked_restored();
         self.logs.retain(|part, log| {
             let is_readable = !awaits_gaps && log.follow(rows.get(part), now);
@@ -224,7 +235,8 @@ impl LogFollower {
             }
             is_readable
         });
-        // A view must be as new as its row.
+        // Open no log while the catalog has unread changes, because a log's `View` and its `PartitionRow` must show the
+        // same state.
         let Some(starts) = self.starts.as_ref().filter(|_| self.unread == CatalogChange::None) else {
             return Ok(Vec::new());
         };
@@ -252,12 +264,13 @@ impl LogFollower {
         Ok(self.logs.iter_mut().filter(|(_, log)| log.is_due(now)).filter_map(opening).collect())
     }
 
-    /// Adds the logs that consumers have asked for, and closes idle ones.
+    /// Adds the partitions that consumers have begun to fetch, and closes idle logs.
     fn take_wanted(&mut self, now: Now) {
         let mut state = self.membership.logs.state.lock();
         if now.mono_ms >= self.sweep_mono_ms {
             self.sweep_mono_ms = now.mono_ms + IDLE_MS;
-            // A request that still waits holds the partition.
+            // A third reference to the `SharedPartition` belongs to a Fetch that is still waiting, so the log is in
+            // use.
             state.wanted.retain(|_, it| std::mem::take(&mut it.is_used) || Arc::strong_count(&it.shared) > 2);
             self.logs.retain(|part, _| state.wanted.contains_key(part));
         }
@@ -292,7 +305,7 @@ impl LogFollower {
         Ok(())
     }
 
-    /// Puts an opened log in the place of the one before it.
+    /// Takes the result of an `Opening`, and replaces the partition's earlier log with the newly opened one.
     pub fn finish(&mut self, Opened { part, shared, log, took_ms }: Opened, now: Now) {
         let Some(followed) = self.logs.get_mut(&part).filter(|it| Arc::ptr_eq(&it.shared, &shared)) else { return };
         let caught_up = log.and_then(|mut open| open.follow().map(|()| open));
@@ -306,11 +319,13 @@ impl LogFollower {
         };
         followed.rests_until_mono_ms = Some(now.mono_ms + pause_ms.max(MAX_PAUSE_MS.min(PAUSE_FACTOR * took_ms)));
         let Some((open, row)) = caught_up.ok().zip(self.rows.get(&part)) else { return };
-        // A consumer must never see the end move back.
+        // Discard the new log if it is truncated or shorter than the old one, because the high watermark must never go
+        // back.
         if open.view.freshness() == Freshness::Void || open.log.next_offset() < shared.published().high_watermark {
             return;
         }
-        // A reader takes the files before the view, so other files need another `SharedPartition`.
+        // The new log gets a new `SharedPartition`. A Fetch takes the log's files first and the published offsets
+        // afterwards, and must not combine old files with new offsets.
         if let Some(earlier) = &followed.open {
             open.log.reader().keep_hidden_of(&earlier.log.reader());
             followed.shared = Arc::new(SharedPartition::unloaded(shared.leader_epoch));

@@ -1,8 +1,9 @@
-//! What a broker's ports know about its cluster: who leads, who else is there, and whether they may serve.
+//! A broker's view of its cluster: who leads, which other members exist, and whether this broker may serve clients.
 //!
-//! A follower logs clients in with its own copy of the credentials, but only while it holds a *lease*. The lease runs from
-//! a moment at which its row was renewed, once it has read all that the journal had after that. So a member that has not
-//! applied a change is harmless a lease later, and the leader can answer the change then (`applied_rules.rs`).
+//! A follower authenticates clients with its own copy of the credentials, but only while it holds a *lease*. The lease
+//! is counted from an announcement, and becomes valid once the follower has read the journal up to where it ended after
+//! that announcement. So one lease after a change of credentials, every follower has either applied the change or
+//! stopped authenticating clients. `applied_rules.rs` relies on that.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -25,10 +26,10 @@ use super::outage::OutageWatch;
 use super::{BucketAccess, FollowedLogs};
 use crate::events::readiness::Readiness;
 
-/// How long a follower holds a request while it reaches no leader.
+/// How long a follower holds a client's request while it cannot reach a leader.
 pub const HOLD_MS: i64 = 8_000;
-/// How long librdkafka is still told the address of a broker that serves no more (`api/nodes.rs`). Admin clients ask every
-/// listed broker, so this must end.
+/// How long Metadata responses to librdkafka still list a broker that has stopped serving (`api/nodes.rs`). The time is
+/// limited because admin clients send requests to every listed broker.
 pub const LINGER_MS: i64 = 60_000;
 pub const RESIGNING: &str = "this broker is handing its lead over";
 
@@ -36,9 +37,9 @@ pub const RESIGNING: &str = "this broker is handing its lead over";
 pub enum Lead {
     #[default]
     Vacant,
-    /// The process with this writer number has written last. It may be dead.
+    /// Another process, with this writer id, has appended the last frame. That process may have died since.
     Other(i64),
-    /// This broker has won its claim, and does not serve yet.
+    /// This broker's claim has succeeded, but the broker is still recovering and serves no clients yet.
     Recovering,
     Own,
 }
@@ -46,25 +47,25 @@ pub enum Lead {
 #[derive(Debug, Clone, Default)]
 pub struct KnownMembers {
     pub lead: Lead,
-    /// By node id.
+    /// The members, sorted by node id.
     pub members: Arc<[Description]>,
-    /// The brokers that have not served for less than [`LINGER_MS`], as far as this one has seen.
+    /// The brokers that stopped serving less than [`LINGER_MS`] ago, counted from when this broker noticed.
     pub lingering: Arc<[Description]>,
-    /// The node ids of the members, and of the brokers that have stopped and still count as replicas.
+    /// The node ids of the members, and of the stopped brokers that are still listed as replicas.
     pub registered: Arc<[i32]>,
-    /// Where the members disagree, one sentence each.
+    /// The differences between the members' settings, one sentence each.
     pub differences: Arc<[String]>,
-    /// Whether the ports for clients should be open. They stay so.
+    /// Whether the client ports should be open. Once true, this stays true.
     pub is_open: bool,
 }
 
 impl KnownMembers {
-    /// The other broker that leads, if its row is known.
+    /// Returns the leader, if another broker leads and has a row in the roster.
     pub fn leader(&self) -> Option<&Description> {
         self.members.iter().find(|member| Lead::Other(member.writer) == self.lead)
     }
 
-    /// Says which members cannot lead, and where the members differ.
+    /// Returns warnings about the members that cannot lead, and about differences between the members' settings.
     pub fn findings(&self) -> Vec<String> {
         [&unfit_members(&self.members), &*self.differences].concat()
     }
@@ -78,35 +79,36 @@ impl KnownMembers {
 
 pub struct Membership {
     timing: Arc<dyn Timing>,
-    /// Those of this broker.
+    /// This broker's settings that the members compare with each other.
     settings: Arc<Settings>,
     ineligible: Mutex<Option<Ineligible>>,
     view: watch::Sender<KnownMembers>,
     pub logs: FollowedLogs,
-    /// Since when each broker with a row has not served.
+    /// Since when each broker in the roster that serves no clients has been in that state, by node id.
     away: Mutex<SortedMap<i32, i64>>,
-    /// The last certificate of each registered broker.
+    /// The last known tunnel certificate of each registered broker, by node id.
     certificates: Mutex<SortedMap<i32, [u8; 32]>>,
     rules: Mutex<Option<Arc<ClientRules>>>,
     lease_end_mono_ms: AtomicI64,
-    /// Until when a follower counts as up to date. One without a row of its own has this, but no lease.
+    /// Until when this follower counts as up to date with the journal. Unlike a lease, this needs no row in the roster.
     current_until_mono_ms: AtomicI64,
-    /// When half of the lease will have passed. A follower that has its database renews it before.
+    /// When half of the lease will have passed. A follower that can reach the database renews its lease before then.
     half_lease_mono_ms: AtomicI64,
-    /// Until when the leader's word counts that all members lack the database.
+    /// When the leader's last report expires that no member can reach the database. Until then, this follower holds
+    /// requests instead of disconnecting its clients.
     shared_outage_until_mono_ms: AtomicI64,
     outage_watch: OutageWatch,
-    /// What the broker is doing or waiting for, while it does not serve.
+    /// What the broker is doing or waiting for while it serves no clients, as text for the operator.
     pub status: Arc<Mutex<String>>,
-    /// Why a take-over would need downloads.
+    /// The reason why the cache is not warm, or `None` if a take-over would need no downloads.
     cold: Mutex<Option<String>>,
     was_warm: OnceLock<()>,
     problems: Mutex<Vec<String>>,
     faulty_objects: Mutex<Vec<String>>,
     bucket_outage: BucketOutage,
-    /// Whether the bucket is being tested for a leader that lacks it.
+    /// Whether this follower is testing its access to the bucket, because the leader has lost its own.
     is_probed: AtomicBool,
-    /// Since when the tunnel to this leader has failed, and why.
+    /// The leader to which this follower cannot open a tunnel, the time of the first failure, and the last error.
     unreached: Mutex<Option<(Lead, i64, String)>>,
     was_reached: OnceLock<()>,
     is_unreached_logged: AtomicBool,
@@ -145,7 +147,7 @@ impl Membership {
         }
     }
 
-    /// The clock of its lease.
+    /// Returns the clock that measures this broker's lease.
     pub fn timing(&self) -> &Arc<dyn Timing> {
         &self.timing
     }
@@ -158,7 +160,8 @@ impl Membership {
         }
     }
 
-    /// What this broker finds wrong with the database and the bucket, one sentence each. None makes it unready.
+    /// Returns the problems of the database and the bucket, one sentence each. These problems do not make the broker
+    /// unready.
     pub fn problems(&self) -> Vec<String> {
         let mut problems = self.problems.lock().clone();
         problems.extend_from_slice(&self.faulty_objects.lock());
@@ -181,18 +184,18 @@ impl Membership {
         self.view.borrow().lead
     }
 
-    /// Waits for a view that `is_wanted`.
+    /// Waits until the `KnownMembers` satisfy `is_wanted`, and returns them.
     pub async fn view_when(&self, is_wanted: impl FnMut(&KnownMembers) -> bool) -> KnownMembers {
-        // The sender lives as long as `self`.
+        // `wait_for` cannot fail, because `self` owns the channel's sender.
         self.view.subscribe().wait_for(is_wanted).await.map(|view| view.clone()).unwrap_or_default()
     }
 
-    /// Returns whether that is news.
+    /// Records who leads, and returns whether the leader has changed.
     pub fn set_lead(&self, lead: Lead) -> bool {
         self.view.send_if_modified(|view| std::mem::replace(&mut view.lead, lead) != lead)
     }
 
-    /// From now on, the leader's ports only send clients to the others.
+    /// Starts this leader's resignation. From now on it only redirects clients to the other brokers.
     pub fn begin_resigning(&self) {
         self.is_resigning.store(true, Ordering::Release);
     }
@@ -201,12 +204,12 @@ impl Membership {
         self.is_resigning.load(Ordering::Acquire)
     }
 
-    /// Makes a broker that has resigned forward requests to this one.
+    /// Makes this broker forward requests to the new leader `successor`, after this broker has resigned.
     pub fn follow_successor(&self, successor: Description) {
         self.view.send_modify(|view| (view.lead, view.members) = (Lead::Other(successor.writer), [successor].into()));
     }
 
-    /// Ends the forwarding of a broker that has resigned, whose ports are about to close.
+    /// Stops forwarding requests after a resignation, because this broker's ports are about to close.
     pub fn leave(&self) {
         self.leaves.set(()).unwrap_or_default();
     }
@@ -241,7 +244,8 @@ impl Membership {
         known.retain(|node, _| roster.members.iter().chain(&roster.absent).any(|row| row.node == *node));
     }
 
-    /// Whether a broker with this certificate has been a member, even if its row has expired since.
+    /// Whether this tunnel certificate belongs to a registered broker, even if that broker's row in the roster has
+    /// expired.
     pub fn has_known(&self, certificate: &[u8; 32]) -> bool {
         self.certificates.lock().values().any(|known| known == certificate)
     }
@@ -250,14 +254,15 @@ impl Membership {
         &self.settings
     }
 
-    /// Whether this leader would log in a client that has shown `credential` on `port` here.
+    /// Whether `leader` would also accept a client that has authenticated with `credential` on this follower's `port`.
     pub fn is_login_valid_at(&self, leader: Lead, port: &str, credential: &str) -> bool {
         let view = self.view.borrow();
         let leader = view.members.iter().find(|member| Lead::Other(member.writer) == leader);
         leader.and_then(Description::settings).is_some_and(|theirs| self.settings.logs_in_as(theirs, port, credential))
     }
 
-    /// Whether a Fetch that this follower answers gives a client no more than the leader would.
+    /// Whether this follower authorizes a Fetch at least as strictly as the leader, so that the follower may answer
+    /// Fetch requests itself.
     pub fn fetches_as_leader(&self) -> bool {
         self.view.borrow().leader().and_then(Description::settings).is_some_and(|it| self.settings.authorizes_as(it))
     }
@@ -280,7 +285,8 @@ impl Membership {
         self.view.send_if_modified(|view| !std::mem::replace(&mut view.is_open, true));
     }
 
-    /// Returns `None` until the broker has joined. A login must also check for an [`outage`](Self::outage).
+    /// Returns this broker's copy of the ACLs and credentials, or `None` until the broker has joined the cluster.
+    /// Before authenticating a client with them, also check for an [`outage`](Self::outage).
     pub fn rules(&self) -> Option<Arc<ClientRules>> {
         self.rules.lock().clone()
     }
@@ -294,12 +300,14 @@ impl Membership {
         self.half_lease_mono_ms.store(self.timing.now().mono_ms.midpoint(end_mono_ms), Ordering::Relaxed);
     }
 
-    /// Whether a follower should tell the leader that it lacks the database. It begins before either's lease has passed.
+    /// Whether this follower should report to the leader that it cannot reach the database. That is true after half of
+    /// the lease, so that the report arrives before the follower's or the leader's lease ends.
     pub fn lacks_database(&self) -> bool {
         self.timing.now().mono_ms > self.half_lease_mono_ms.load(Ordering::Relaxed)
     }
 
-    /// Records the word of a leader with this lease that all members lack the database.
+    /// Records the leader's report that no member can reach the database. The report is valid for the leader's
+    /// `lease_ms`.
     pub fn note_shared_outage(&self, lease_ms: i64) {
         self.shared_outage_until_mono_ms.store(self.timing.now().mono_ms + lease_ms, Ordering::Relaxed);
     }
@@ -316,7 +324,7 @@ impl Membership {
         self.timing.now().mono_ms < self.lease_end_mono_ms.load(Ordering::Acquire)
     }
 
-    /// Why the broker serves no client now.
+    /// Returns the reason why this broker cannot serve clients now, or `None` if it can.
     pub fn outage(&self) -> Option<String> {
         let refusal = || {
             self.ineligible
@@ -332,25 +340,27 @@ impl Membership {
         (!self.has_lease()).then(|| format!("this broker is not up to date with the database: {}", self.status.lock()))
     }
 
-    /// Resolves with the reason at a [`check_lease`](Self::check_lease) that sends clients away.
+    /// Resolves with the reason when [`check_lease`](Self::check_lease) decides to disconnect the clients.
     pub async fn cut_off(&self) -> String {
         self.outage_watch.cut_off(|| self.outage()).await
     }
 
-    /// Whether requests must wait for the database. A broker that has come to lead asks its `Leadership` instead.
+    /// Whether clients' requests must wait until the database responds again. On a leader, `Leadership::holds_requests`
+    /// decides instead.
     pub fn holds_requests(&self) -> bool {
         !self.has_lease() && !self.outage_watch.sends_away() && self.lead() != Lead::Own
     }
 
-    /// Resolves when they no longer must.
+    /// Resolves when [`holds_requests`](Self::holds_requests) has become false.
     pub async fn released(&self) {
         self.outage_watch.released(|| self.holds_requests()).await;
     }
 
-    /// Call this often, on a thread that never waits for the database.
+    /// Decides whether to serve, hold or disconnect clients. Call this often, on a thread that never waits for the
+    /// database.
     pub fn check_lease(&self) {
         let mono_ms = self.timing.now().mono_ms;
-        // A broker that starts has neither a lease nor clients yet.
+        // A starting broker has no lease yet. That is no outage, because its client ports are still closed.
         let outage = self.lapse().filter(|_| self.view.borrow().is_open);
         let is_shared = mono_ms < self.shared_outage_until_mono_ms.load(Ordering::Relaxed);
         self.outage_watch.check(outage, is_shared, mono_ms);
@@ -367,7 +377,7 @@ impl Membership {
         self.cold.lock().is_none()
     }
 
-    /// Records the outcome of a follower's test of the bucket, or that none is needed.
+    /// Records the result of this follower's test of the bucket. `None` means that no test is needed.
     pub(super) fn set_probed(&self, outcome: Option<Result<(), String>>) {
         let is_probed = outcome.is_some();
         self.bucket_outage.set(outcome.and_then(Result::err));
@@ -382,7 +392,8 @@ impl Membership {
         }
     }
 
-    /// Whether it would lead without downloads, with the bucket, and with all that it declares.
+    /// Whether this follower would make a full leader: its cache is warm, its access to the bucket has not failed, and
+    /// it could store all the users and ACLs that its settings declare.
     pub(super) fn can_lead_at_once(&self) -> bool {
         self.is_warm() && self.eligibility() == Eligibility::Eligible && self.bucket_access() != BucketAccess::Fails
     }
@@ -413,27 +424,28 @@ impl Membership {
         }
     }
 
-    /// Why requests cannot be forwarded, once that has lasted longer than they are held. A leader that has died is
-    /// replaced before then.
+    /// Returns why this follower cannot reach the leader, once that has lasted for [`HOLD_MS`]. A shorter failure is
+    /// not reported, because a dead leader is replaced within that time.
     pub fn unreached(&self) -> Option<String> {
         let (lead, since_mono_ms, why) = self.unreached.lock().clone()?;
         (lead == self.lead() && self.timing.now().mono_ms - since_mono_ms >= HOLD_MS).then_some(why)
     }
 
-    /// Why clients should not be sent to this follower. That is also so until it has first reached a leader.
+    /// Returns why clients should not be sent to this follower: it cannot reach the leader, or has not reached any
+    /// leader yet.
     pub(super) fn isolation(&self) -> Option<String> {
         let is_untried = self.was_reached.get().is_none() && self.lead() != Lead::Recovering;
         self.unreached().or_else(|| is_untried.then(|| "the leader has not been reached yet".to_owned()))
     }
 
-    /// For a broker that does not lead yet.
+    /// Updates the metrics of a broker that is not yet serving as the leader.
     pub fn set_gauges(&self, metrics: &Metrics) {
         let is_warm = self.is_current() && self.can_lead_at_once() && self.lead() != Lead::Recovering;
         metrics.set_following(is_warm, self.unreached().is_some());
         metrics.set_ready(self.readiness().ready);
     }
 
-    /// For a broker that does not lead yet.
+    /// Returns the readiness of a broker that is not yet serving as the leader.
     pub fn readiness(&self) -> Readiness {
         let view = self.view();
         if let Some(Ineligible { why, .. }) = self.ineligible.lock().clone().filter(|_| view.lead != Lead::Recovering) {

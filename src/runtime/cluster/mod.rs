@@ -1,15 +1,21 @@
-//! Says when the steps of `store::cluster` are due. The server's threads and the simulator call these types, which start no
-//! thread themselves.
+//! Schedules the work of `oncelog_cluster`, whose README defines the journal, frames, claims, leases and checkpoints.
+//! These types start no thread: the server's threads and the simulator call them.
 //!
-//! - [`Candidate`] follows the journal, and claims the lead after a lease of silence.
-//!   `eligibility.rs` says whether its settings allow that, and `election_check.rs` whether the database does.
-//! - [`Warming`] keeps a follower's cache ready for that, and [`LogFollower`] the [`FollowedLogs`] that consumers read there.
-//! - [`Membership`] is what the ports know about the cluster, and [`Leadership`] what the running broker knows about its lead.
-//!   `outage.rs` says what both do with clients while they have no lease.
+//! The *roster* is the table in the database that has a row for each broker. An *announcement* renews the broker's own
+//! row and reads the roster. A follower is *warm* if its cache has all that a take-over needs.
+//!
+//! - [`Candidate`] follows the journal, and claims the lead when the leader has appended nothing for a lease.
+//!   `eligibility.rs` checks that the broker's settings allow a claim, and `election_check.rs` that the database has
+//!   lost nothing.
+//! - [`Warming`] keeps a follower warm, and [`LogFollower`] updates the [`FollowedLogs`] that consumers fetch from a
+//!   follower.
+//! - [`Membership`] is every broker's view of the cluster, and [`Leadership`] is the leader's state. `outage.rs`
+//!   decides what happens to clients while a broker has no lease.
 //! - [`Checkpointer`] takes checkpoints, trims the journal and collects garbage.
-//! - [`IdleLogs`] gives logs a recovery point when their writes have paused.
-//! - [`BucketHeartbeat`] shows in the bucket that a leader lives, and [`EmergencySnapshotter`] saves its state there when the database is away.
-//! - [`BucketProbe`] shows a leader without the bucket that a follower has it.
+//! - [`IdleLogs`] gives a log a recovery point when its writes have paused.
+//! - [`BucketHeartbeat`] uploads the leader's heartbeat object, and [`EmergencySnapshotter`] saves the leader's state
+//!   to the bucket during an outage of the database.
+//! - [`BucketProbe`] tests whether a follower reaches the bucket while the leader does not.
 
 mod applied_rules;
 mod bucket_heartbeat;
@@ -57,7 +63,8 @@ use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_metrics::{ClusterGauges, Metrics};
 
-/// The time of a real process. Leases follow the system's clock even where a test sets the broker's.
+/// The [`Timing`] outside the simulator. Leases use the system's monotonic clock, even if a test sets the broker's
+/// clock.
 pub struct RealTiming {
     system: Clock,
     wall: Clock,
@@ -83,17 +90,17 @@ impl Timing for RealTiming {
     }
 }
 
-/// What a broker may spend on requests to the bucket.
+/// Returns the limits on uploads and downloads that fit the broker's memory limit.
 pub fn transfers(config: &Config) -> Transfers {
     Transfers::within(u64::try_from(config.memory.limit_bytes).into_iter().find(|bytes| *bytes > 0).unwrap_or(u64::MAX))
 }
 
-/// The pause between two announcements. Each renews a follower's lease.
+/// Returns the pause between two announcements. A follower needs an announcement to renew its lease.
 fn announce_ms(lease_ms: i64) -> i64 {
     (lease_ms / 4).min(1_000)
 }
 
-/// Publishes what leaders and followers both know.
+/// Updates the cluster metrics and the `Membership` after an announcement by a leader or a follower.
 fn report(replicated_state: &ReplicatedState, roster: Option<&Roster>, membership: &Membership, metrics: &Metrics) {
     let counts = replicated_state.counts();
     let served = membership.logs.served();

@@ -1,19 +1,23 @@
-//! What a broker does with its clients while it has no lease. It serves none of them, because its state may be out of date.
+//! Decides what happens to clients while a broker has no lease. The broker serves no request then, because its state
+//! may be outdated.
 //!
-//! While the database is slow or away for all members, no other broker can serve them either. Their requests then wait, because
-//! many clients do not survive the loss of all connections. Otherwise they are sent away to look for another broker.
+//! If the database is slow or unavailable for all members, no other broker can serve the clients either. The broker
+//! then holds their requests, because many clients do not survive the loss of all connections. Otherwise the broker
+//! *sends its clients away*: it closes their connections, so that they look for another broker.
 //!
-//! Followers that lack the database tell the leader so, and learn its verdict in return (`net/tunnel/dial.rs`).
+//! A follower that cannot reach the database reports that to the leader. The leader's reply says whether all members
+//! have the same outage (`net/tunnel/dial.rs`).
 
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// How long requests wait in any case. The leases of the members pass at slightly different times, and a process that was
-/// stopped needs a moment to renew its own.
+/// The broker holds requests at least this long before it disconnects clients. The members' leases end at slightly
+/// different times, and a process that was paused needs a moment to renew its lease.
 pub(super) const GRACE_MS: i64 = 500;
-/// How long a connection that begins while clients are sent away stays open, so that it gets its error codes first.
+/// How long a new connection stays open while the broker is disconnecting clients, so that the client gets error codes
+/// first.
 const REDIRECTING: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -29,14 +33,15 @@ enum Phase {
 #[derive(Default)]
 pub(super) struct OutageWatch {
     phase: Mutex<Phase>,
-    /// Wakes the requests that wait, after each check.
+    /// Wakes the held requests after each `check`.
     checked: Notify,
-    /// Wakes all connections, after each check at which clients are sent away.
+    /// Wakes all connections after each `check` that decides to disconnect the clients.
     alarm: Notify,
 }
 
 impl OutageWatch {
-    /// `outage` says why the broker has no lease, and `is_shared` whether no other broker can serve either.
+    /// Moves to the next `Phase`. `outage` is the reason why the broker has no lease, or `None` if it has one.
+    /// `is_shared` is true if no other broker can serve clients either.
     pub(super) fn check(&self, outage: Option<String>, is_shared: bool, mono_ms: i64) {
         let mut phase = self.phase.lock();
         let before = *phase;
@@ -70,15 +75,15 @@ impl OutageWatch {
         *self.phase.lock() == Phase::SendingAway
     }
 
-    /// Resolves at the first check after which `holds` is false.
+    /// Resolves after the first `check` at which `holds` returns false.
     pub(super) async fn released(&self, holds: impl Fn() -> bool) {
         while holds() {
             self.checked.notified().await;
         }
     }
 
-    /// Resolves with the reason when a connection must close. One that begins during an outage must close too, because
-    /// its address may lead to the next leader.
+    /// Resolves with the reason when a client's connection must close. A connection that was opened during the outage
+    /// must close too, because after a reconnect the same address may lead to the new leader.
     pub(super) async fn cut_off(&self, outage: impl Fn() -> Option<String>) -> String {
         if self.sends_away() {
             tokio::time::sleep(REDIRECTING).await;

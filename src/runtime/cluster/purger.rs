@@ -1,15 +1,18 @@
-//! Runs a leader's purges when they are due.
+//! Schedules the leader's purges. A [`Purge`] has the bucket's objects that contain deleted records rewritten without
+//! those records.
 //!
-//! Deleted bytes wait up to half a history for the next purge, and their objects stay for one history after it. That leaves
-//! the purge half a history until the deadline.
+//! Deleted records must be erased within about twice `cluster.history_ms`. They wait up to half of `cluster.history_ms`
+//! for the next purge, and the old objects stay for `cluster.history_ms` after that purge. So the purge itself may take
+//! the remaining half.
 
 use oncelog_cluster::{Purge, PurgeNeed, Writer};
 use oncelog_engine::Now;
 use oncelog_store::StoreError;
 
-/// A purge runs this many steps between two looks at what else is due.
+/// A purge runs this many steps before the `Checkpointer` checks what else is due.
 const STEPS: usize = 32;
-/// The interval of checkpoints while they have objects to repack, and once the purge has used half of its time.
+/// The checkpoint interval while a purge waits for checkpoints to rewrite objects. `LATE_MS` applies instead once the
+/// purge has used half of its time.
 const REPACKING_MS: i64 = 5_000;
 const LATE_MS: i64 = 500;
 const RETRY_MS: i64 = 1_000;
@@ -21,7 +24,8 @@ pub(super) struct Purger {
 }
 
 enum Stage {
-    /// A checkpoint shows that a new leader has the right bucket, and stores the note of the last purge.
+    /// No purge begins before the next checkpoint. That checkpoint proves that a new leader has the right bucket, and
+    /// stores the `PurgeNote` of the last purge.
     AwaitingCheckpoint,
     Idle,
     Running {
@@ -50,7 +54,7 @@ impl Purger {
         matches!(self.stage, Stage::Running { .. })
     }
 
-    /// The longest interval between checkpoints that suits the purge.
+    /// Returns the longest checkpoint interval that lets the purge make progress.
     pub(super) fn interval_ms(&self, usual_ms: i64, now: Now) -> i64 {
         match self.stage {
             Stage::AwaitingCheckpoint => usual_ms,
@@ -61,7 +65,7 @@ impl Purger {
         }
     }
 
-    /// Runs a few steps if a purge is due or under way, and returns whether the next can follow at once.
+    /// Runs a few steps if a purge is due or running, and returns whether the caller should call again without a pause.
     pub(super) fn step(&mut self, writer: &Writer, now: Now) -> Result<bool, StoreError> {
         if now.mono_ms < self.not_before_mono_ms {
             return Ok(false);
@@ -78,7 +82,7 @@ impl Purger {
                 *need = next;
                 return Ok(next == PurgeNeed::Step);
             }
-            // The next checkpoint reports a bucket that is away.
+            // No warning is needed, because the next checkpoint reports an unavailable bucket.
             Err(StoreError::Busy(_)) => self.not_before_mono_ms = now.mono_ms + RETRY_MS,
             Err(error @ StoreError::Damaged(_)) => {
                 tracing::warn!(%error, "deleted records may stay in the bucket until a later purge");
@@ -90,14 +94,16 @@ impl Purger {
         Ok(false)
     }
 
-    /// The last purge may be an earlier leader's, so frequent take-overs cannot put the next one off.
+    /// A purge is due by the age of the last one, even if an earlier leader ran that one. Otherwise frequent take-overs
+    /// could postpone purges for ever.
     fn is_due(&self, writer: &Writer, now: Now) -> bool {
         let Some(last) = writer.last_purge_note().filter(|last| last.is_complete) else { return true };
         !(0..self.history_ms / 2).contains(&now.wall_ms.saturating_sub(last.began_wall_ms))
     }
 }
 
-/// It stops at the end of a window's pages, so that a garbage collection can begin.
+/// Runs up to `STEPS` steps. Stops early when the purge has finished reading the checkpoint's pages, because garbage
+/// collection can begin only while the purge reads none.
 fn run_steps(purge: &mut Purge, writer: &Writer) -> Result<PurgeNeed, StoreError> {
     for _ in 0..STEPS {
         let was_reading = purge.is_reading_pages();

@@ -1,4 +1,5 @@
-//! Says when a follower warms its cache.
+//! Schedules the warming of a follower's cache, which downloads what the follower would need to take over as the
+//! leader.
 
 use std::sync::Arc;
 
@@ -6,7 +7,8 @@ use oncelog_cluster::{ReplicatedState, Warmer};
 
 use super::Membership;
 
-/// A pass can download the same bytes again if the cache is too small, so passes are rare.
+/// The pause between two passes of warming over all logs. It is long because each pass may download the same bytes
+/// again if the cache is too small.
 pub const PASS_MS: u64 = 60_000;
 const RETRY_MS: u64 = 1_000;
 const CATCH_UP_MS: u64 = 20;
@@ -21,9 +23,11 @@ impl Warming {
         Self { warmer: Warmer::new(replicated_state), membership }
     }
 
-    /// Returns the pause before the next step. A failure of the cache also shows in the follower's next poll.
+    /// Runs one step of warming, and returns the pause in milliseconds before the next call. An error only marks the
+    /// follower as cold: if the cache's disk has failed, the next poll of the journal fails too.
     pub fn step(&mut self) -> u64 {
-        // The journal's newer frames decide what a log needs.
+        // Wait until the follower has caught up with the journal, because the unread frames change which bytes a log
+        // needs.
         if !self.membership.is_warm() && !self.membership.is_current() {
             return CATCH_UP_MS;
         }

@@ -10,7 +10,7 @@ use oncelog_cluster::findings::Finding;
 
 use super::Leadership;
 
-/// The work that keeps the journal small.
+/// The two jobs that keep the journal from growing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Upkeep {
     Checkpoint,
@@ -20,7 +20,7 @@ pub enum Upkeep {
 impl Upkeep {
     const ALL: [Self; 2] = [Self::Checkpoint, Self::Trim];
 
-    /// What to say when it begins to fail, and when it works again.
+    /// Returns the log messages for when this job begins to fail, and for when the job works again.
     fn phrases(self) -> (&'static str, &'static str) {
         match self {
             Self::Checkpoint => ("a checkpoint cannot go on", "checkpoints work again"),
@@ -34,7 +34,8 @@ pub(super) struct AlarmState {
     lacks_standby: AtomicBool,
     checkpoint_problem: Mutex<Option<String>>,
     trim_problem: Mutex<Option<String>>,
-    /// One sentence for each kind of declaration that the take-over could not apply.
+    /// One warning for each kind of declared object, such as users or ACLs, that this leader could not store at its
+    /// take-over.
     skipped: Mutex<Vec<String>>,
 }
 
@@ -69,7 +70,7 @@ impl Leadership {
         }
     }
 
-    /// Why the last step of that work has failed, if it has.
+    /// Returns the error of this job's last step, if that step has failed.
     pub fn problem(&self, upkeep: Upkeep) -> Option<String> {
         self.problem_of(upkeep).lock().clone()
     }
@@ -79,7 +80,7 @@ impl Leadership {
         self.alarms.skipped.lock().push(warning);
     }
 
-    /// Says what is wrong with the database and the bucket.
+    /// Returns the problems of the database and the bucket, one sentence each.
     pub fn problems(&self) -> Vec<String> {
         let standby = self.alarms.lacks_standby.load(Ordering::Relaxed).then(|| Finding::NoStandby.to_string());
         let rescue = self.writer.waiting_rescue().and_then(|frame| RescueFate::Waiting.sentence(frame));

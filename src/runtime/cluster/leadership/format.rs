@@ -6,12 +6,14 @@ use super::Leadership;
 use crate::cluster::Description;
 
 impl Leadership {
-    /// Returns a warning until the cluster is upgraded to this release's format. No new kind of row may be stored before.
+    /// Returns a warning while the cluster writes an older format than this release's. Until the cluster is upgraded,
+    /// the leader must not store a kind of row that the older format lacks.
     pub fn outdated_format(&self) -> Option<String> {
         oncelog_cluster::outdated_format(self.writer.replicated_state().format())
     }
 
-    /// Sends the claim of the newest format that a member knows, and returns that format. Fails if another lacks it.
+    /// Raises the cluster's format to the newest that any member supports, and returns that format. Fails if another
+    /// member does not support that format.
     pub fn upgrade(&self) -> Result<u8, String> {
         let members = self.membership.view().members;
         let current = self.writer.replicated_state().format();

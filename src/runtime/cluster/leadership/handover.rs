@@ -14,9 +14,9 @@ use crate::cluster::{Description, KnownMembers, Standing};
 
 const ROSTER_WAIT: Duration = Duration::from_millis(1_500);
 
-/// What has become of the lead after a resignation.
+/// Who leads the cluster after this broker has resigned.
 pub enum NextLeader {
-    /// A follower may still claim it, or has claimed it and recovers.
+    /// A follower may still claim the lead, or has claimed it and is still recovering.
     Pending,
     Serves(Box<Description>),
     Nobody,
@@ -25,14 +25,14 @@ pub enum NextLeader {
 #[derive(Default)]
 pub(super) struct HandoverState {
     pub(super) requested: Notify,
-    /// The node id that a hand-over has named.
+    /// The node id of the follower that the operator has named as the next leader.
     pub(super) successor: Mutex<Option<i32>>,
     bucket_loss: Mutex<BucketLoss>,
 }
 
 impl Leadership {
-    /// Asks the process to resign and to start over as a follower. Returns the node ids that can take over at once, or the
-    /// one that is named to.
+    /// Asks this process to resign and to restart as a follower. Returns the node ids of the warm followers that can
+    /// take over, or only `named` if the operator has named a successor.
     pub async fn request_handover(&self, named: Option<i32>) -> Result<Vec<i32>, String> {
         let warm = |view: &KnownMembers| -> Vec<i32> {
             let warm = view.followers().filter(|(member, _)| member.condition.standing == Standing::Warm);
@@ -43,7 +43,7 @@ impl Leadership {
         if named == Some(own_node) {
             return Err(format!("node {own_node} leads already"));
         }
-        // A follower is ready before the leader has read that.
+        // Read the roster again, because a follower may have become warm since the last announcement.
         self.refresh_members();
         let view = tokio::time::timeout(ROSTER_WAIT, self.membership.view_when(|view| !warm(view).is_empty())).await;
         let nodes = view.as_ref().map(warm).unwrap_or_default();
@@ -55,7 +55,8 @@ impl Leadership {
                 None => "no follower with another node id is ready to take over".to_owned(),
             });
         }
-        // The others learn the name from this leader's row, which they read when they find the resignation.
+        // The successor must be in this leader's row of the roster before the resignation, because the followers look
+        // for the name there.
         *self.handover.successor.lock() = named;
         self.refresh_members();
         let is_announced =
@@ -69,7 +70,8 @@ impl Leadership {
         Ok(nodes)
     }
 
-    /// Reads the roster after a resignation, and renews this broker's row if asked to. This blocks.
+    /// Reads the roster to find the next leader after this broker has resigned. With `renews`, this broker's row is
+    /// renewed too. This function blocks.
     pub fn next_leader(&self, renews: bool) -> Result<NextLeader, Unavailable> {
         let renewal = renews.then(|| Condition { successor: *self.handover.successor.lock(), ..Condition::default() });
         let members = self.writer.remaining_members(renewal)?;
@@ -91,8 +93,9 @@ impl Leadership {
         *self.handover.bucket_loss.lock() != BucketLoss::None
     }
 
-    /// Whether this leader lacks the bucket, and a follower has it. Unless the journal's limit is near, it waits for a warm
-    /// one, and makes sure that the bucket has not just come back for all.
+    /// Whether this leader must hand over because it cannot reach the bucket and a follower can. Normally the follower
+    /// must be warm, and the loss must be `BucketLoss::Alone`. Neither is required once the journal is above half of
+    /// its size limit.
     pub fn must_make_way(&self) -> bool {
         let loss = *self.handover.bucket_loss.lock();
         let is_urgent = self.writer.journal_bytes() > self.writer.replicated_state().limits().journal_bytes / 2;

@@ -1,4 +1,5 @@
-//! Whether a leader still has its lease, and whether it holds its clients' requests or sends its clients away without one.
+//! Tracks the leader's lease. Without a lease, the leader either holds its clients' requests or disconnects the
+//! clients.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
@@ -14,17 +15,19 @@ use crate::cluster::{Description, KnownMembers, RESIGNING, announce_ms};
 #[derive(Default)]
 pub(super) struct LeaseState {
     outage_watch: OutageWatch,
-    /// The certificate of each other member, by its node id. A member whose row may only have expired in an outage stays.
+    /// The tunnel certificate of each other member, by node id. A member stays here if its row in the roster may have
+    /// expired only because of an outage of the database.
     others: Mutex<SortedMap<i32, Option<[u8; 32]>>>,
-    /// When each member last said that it lacks the database, by its certificate.
+    /// When each follower last reported that it cannot reach the database, by the follower's certificate.
     without_database: Mutex<SortedMap<[u8; 32], i64>>,
-    /// Whether the bucket suggests that a process outside the last roster has taken over.
+    /// Whether the bucket suggests that a broker which was not in the last roster has become the leader.
     may_be_replaced: AtomicBool,
-    /// When the roster was last read, unless it showed a successor.
+    /// When the roster was last read. It is `None` if that roster showed a newer leader.
     unreplaced_in_roster_mono_ms: Mutex<Option<i64>>,
-    /// When the bucket was last asked for a successor, if it answered that there is none.
+    /// When the bucket last showed that no newer leader has uploaded a heartbeat object. It is `None` after any other
+    /// result.
     unreplaced_in_bucket_mono_ms: Mutex<Option<i64>>,
-    /// The last frame of the last rescue.
+    /// The number of the last frame that an `EmergencySnapshot` has saved to the bucket.
     saved_frame: AtomicI64,
 }
 
@@ -33,23 +36,23 @@ impl Leadership {
         Duration::from_millis(self.lease_ms.unsigned_abs())
     }
 
-    /// Whether no append has succeeded for a lease, so that another broker may be leading. Safety does not depend on this.
-    /// It only sends clients to look for that broker.
+    /// Whether no append to the journal has succeeded for a lease, so that another broker may be the leader by now.
+    /// Safety does not depend on this check, which only makes clients look for the new leader.
     pub fn is_cut_off(&self) -> bool {
         self.writer.silent_ms() > self.lease_ms
     }
 
-    /// Resolves with the reason at a [`check_lease`](Self::check_lease) that sends clients away.
+    /// Resolves with the reason when [`check_lease`](Self::check_lease) decides to disconnect the clients.
     pub async fn cut_off(&self) -> String {
         self.lease.outage_watch.cut_off(|| self.outage()).await
     }
 
-    /// Whether requests must wait for the database.
+    /// Whether clients' requests must wait until the database responds again.
     pub fn holds_requests(&self) -> bool {
         self.is_cut_off() && self.keeps_clients()
     }
 
-    /// Resolves when they no longer must.
+    /// Resolves when [`holds_requests`](Self::holds_requests) has become false.
     pub async fn released(&self) {
         self.lease.outage_watch.released(|| self.holds_requests()).await;
     }
@@ -58,7 +61,8 @@ impl Leadership {
         !self.membership.is_resigning() && !self.lease.outage_watch.sends_away()
     }
 
-    /// Call this often, on a thread that never waits for the database.
+    /// Decides whether to serve, hold or disconnect clients. Call this often, on a thread that never waits for the
+    /// database.
     pub fn check_lease(&self) {
         let mono_ms = self.writer.replicated_state().now().mono_ms;
         let outage = self.is_cut_off().then(|| self.outage()).flatten();
@@ -66,12 +70,14 @@ impl Leadership {
         self.lease.outage_watch.check(outage, is_shared, mono_ms);
     }
 
-    /// Whether appends are slow, and no other broker has taken over. The roster can be read during a slow flush, unless a trim
-    /// occupies its connection. A former primary would show no successor either, so the bucket must agree.
+    /// Whether the database is merely slow, and no other broker has become the leader. A recent read of the roster
+    /// shows that, because reads work during a slow flush, unless a trim occupies their connection. But a PostgreSQL
+    /// primary that has been replaced would not show a new leader either. So the bucket must also show no new leader.
     fn is_only_slow(&self, mono_ms: i64) -> bool {
         let confirmed_mono_ms = self.writer.confirmed_mono_ms();
         let overdue_ms = mono_ms - confirmed_mono_ms - self.lease_ms - GRACE_MS;
-        // An append can wait for another session's flush before its own.
+        // Allow the current append as much extra time as the last one took, because an append can wait for another
+        // database session's flush before its own.
         let last_append_ms = (confirmed_mono_ms - self.writer.renewed_mono_ms()).min(2 * self.lease_ms);
         let is_recent =
             |read_ms: &Mutex<Option<i64>>| read_ms.lock().is_some_and(|read_ms| mono_ms - read_ms < self.lease_ms);
@@ -83,7 +89,9 @@ impl Leadership {
         member.leads && member.position > self.writer.position()
     }
 
-    /// A member's word counts for one lease. One that has the database again waits at least that long before it claims.
+    /// Whether every other member has reported within the last lease that it cannot reach the database either. A report
+    /// is valid that long because a follower that regains the database waits at least one lease before it claims the
+    /// lead.
     fn is_outage_shared(&self, mono_ms: i64) -> bool {
         let without_database = self.lease.without_database.lock();
         let has_told = |certificate: &Option<[u8; 32]>| {
@@ -110,8 +118,8 @@ impl Leadership {
         }
     }
 
-    /// Records a member's word that it lacks the database. Returns whether it should keep its clients, because this
-    /// leader lacks the database too and keeps its own.
+    /// Records a follower's report that it cannot reach the database. Returns whether the follower should keep its
+    /// clients connected, which it should if this leader cannot reach the database either and keeps its own clients.
     pub fn note_without_database(&self, certificate: [u8; 32]) -> bool {
         let mono_ms = self.writer.replicated_state().now().mono_ms;
         let mut without_database = self.lease.without_database.lock();
@@ -120,10 +128,11 @@ impl Leadership {
         self.writer.silent_ms() > self.lease_ms / 2 && self.keeps_clients()
     }
 
-    /// A broker that has joined during the outage is in no roster that this leader has read, and neither is a standby with
-    /// its node id. Only their signs of life show that they lead. This blocks, and returns the pause before the next call.
+    /// Checks the bucket for a heartbeat object of a newer leader. Only that object reveals a leader that this broker
+    /// has never seen in the roster: one that joined during the outage, or a standby with this broker's node id. This
+    /// function blocks, and returns the pause in milliseconds before the next call.
     pub fn look_for_successor(&self) -> u64 {
-        // The answer is needed when the lease ends.
+        // Ask the bucket after half of the lease already, so that the result is known when the lease ends.
         let later_sign = (self.writer.silent_ms() > self.lease_ms / 2).then(|| self.writer.has_later_sign());
         let mono_ms = self.writer.replicated_state().now().mono_ms;
         *self.lease.unreplaced_in_bucket_mono_ms.lock() = matches!(later_sign, Some(Ok(false))).then_some(mono_ms);
@@ -136,7 +145,7 @@ impl Leadership {
         announce_ms(self.lease_ms).unsigned_abs()
     }
 
-    /// Whether a rescue has the last confirmed frame.
+    /// Whether an `EmergencySnapshot` has saved the last confirmed frame to the bucket.
     pub(in crate::cluster) fn is_saved(&self) -> bool {
         self.lease.saved_frame.load(Ordering::Relaxed) >= self.writer.position()
     }
@@ -145,7 +154,7 @@ impl Leadership {
         self.lease.saved_frame.store(frame, Ordering::Relaxed);
     }
 
-    /// Why the broker cannot serve, if it cannot.
+    /// Returns the reason why this leader cannot serve clients, or `None` if it can.
     pub fn outage(&self) -> Option<String> {
         if self.membership.is_resigning() {
             return Some(RESIGNING.to_owned());

@@ -55,8 +55,8 @@ impl Leadership {
         leadership
     }
 
-    /// Confirms a frame unless one was confirmed since `seen`, and returns the new position. Followers then see that this
-    /// leader lives.
+    /// Appends a frame to the journal, unless one was confirmed since position `seen`, so that followers see that the
+    /// leader is alive. Returns the journal's new position.
     pub fn heartbeat(&self, seen: i64) -> Result<i64, StoreError> {
         if self.writer.position() == seen {
             self.writer.confirm()?;
@@ -64,9 +64,10 @@ impl Leadership {
         Ok(self.writer.position())
     }
 
-    /// While consumers read from followers, they must not wait for a heartbeat to see the last records. This is a heartbeat
-    /// for them. It returns the new position, and the pause before the next call. It leaves the journal to a writer that
-    /// `is_writing`.
+    /// Appends an extra heartbeat frame while consumers fetch from followers. A follower applies a frame only after it
+    /// has read the next one, so those consumers would otherwise wait for the regular heartbeat. Nothing is appended if
+    /// the journal's writer `is_writing` a frame anyway. Returns the journal's new position, and the pause in
+    /// milliseconds before the next call.
     pub fn show_confirmed(&self, seen: i64, is_writing: bool) -> Result<(i64, u64), StoreError> {
         let has_readers = |member: &Description| member.condition.served.is_some_and(|served| served.partitions > 0);
         match (self.membership.view().members.iter().any(has_readers), is_writing || self.writer.has_shown_all()) {
@@ -76,7 +77,7 @@ impl Leadership {
         }
     }
 
-    /// Whether every member has applied the ACLs and credentials of this frame, or has lost its lease.
+    /// Whether every member has either applied the ACLs and credentials of this frame or lost its lease.
     pub fn are_rules_in_force(&self, frame: i64) -> bool {
         self.applied_rules.are_rules_in_force(frame)
     }

@@ -13,15 +13,15 @@ use oncelog_store::StoreError;
 use super::Leadership;
 use crate::cluster::{BucketAccess, KnownMembers, Lead, Standing, announce_ms, report};
 
-/// The pause between announcements while somebody waits for the roster.
+/// The pause between two announcements while a request waits for a fresh roster.
 const URGENT_MS: u64 = 10;
 const UNREGISTER_WAIT: Duration = Duration::from_secs(5);
-/// How long a broker that has stopped still counts as a replica.
+/// How long a stopped broker is still listed as a replica.
 pub const REGISTERED_MS: i64 = 86_400_000;
 
 #[derive(Default)]
 pub(super) struct RosterState {
-    /// Whether the next announcement is wanted soon.
+    /// Whether a request waits for a fresh roster, so that the next announcement should come early.
     is_wanted: Mutex<bool>,
     wanted: Condvar,
     gaps: Mutex<RosterGaps>,
@@ -35,7 +35,8 @@ impl RosterState {
     }
 }
 
-/// All rows expire during an outage of the database. The members need a moment to renew them afterwards.
+/// Detects gaps between reads of the roster. During an outage of the database all rows of the roster expire, so the
+/// roster is incomplete until the members have renewed their rows.
 #[derive(Default)]
 struct RosterGaps {
     last_read_mono_ms: Option<i64>,
@@ -43,7 +44,8 @@ struct RosterGaps {
 }
 
 impl RosterGaps {
-    /// Returns whether every member that lives has had the time to be in this roster.
+    /// Notes a read of the roster. Returns whether every live member has had time to renew its row since the last
+    /// outage.
     fn note_roster(&mut self, mono_ms: i64) -> bool {
         if self.last_read_mono_ms.replace(mono_ms).is_some_and(|last_ms| mono_ms - last_ms > MEMBER_MS / 2) {
             self.whole_from_mono_ms = Some(mono_ms + 2 * MEMBER_MS);
@@ -53,7 +55,8 @@ impl RosterGaps {
 }
 
 impl Leadership {
-    /// Renews this broker's row, and exports the state. An outage is left to the appends to report.
+    /// Renews this leader's row in the roster, acts on the other rows, and updates the metrics. An outage of the
+    /// database is no error here, because the appends to the journal report it.
     pub fn announce(&self, metrics: &Metrics) -> Result<(), StoreError> {
         self.applied_rules.begin(&self.writer);
         let successor = *self.handover.successor.lock();
@@ -75,7 +78,8 @@ impl Leadership {
             let is_roster_whole = self.roster.gaps.lock().note_roster(mono_ms);
             self.note_roster(&view, is_roster_whole, mono_ms);
             self.update_strictness(roster, &view, is_roster_whole)?;
-            // This leader has outlived a fail-over, so the next one need not be in doubt.
+            // Store the PostgreSQL timeline, so that the next leader does not suspect lost commits after a database
+            // failover that this leader has survived.
             self.writer.note_timeline(roster.timeline)?;
             self.writer.note_standby(roster.has_synchronous_standby)?;
             if self.must_make_way() {
@@ -85,7 +89,7 @@ impl Leadership {
                 tracing::debug!(%why, "the row of a broker that has stopped is changed later");
             }
         }
-        // The ports go by this lease until recovery has ended.
+        // The client ports use the lease in `Membership` until this leader has finished its recovery.
         self.membership.renew(self.writer.renewed_mono_ms().saturating_add(self.lease_ms));
         metrics.set_checkpoint_missing(self.writer.replicated_state().missing_checkpoint().is_some());
         metrics.set_database_behind(self.writer.waiting_rescue().is_some(), self.writer.waiting_rescue());
@@ -96,8 +100,8 @@ impl Leadership {
         self.writer.check()
     }
 
-    /// The cluster becomes stricter once all its live members are. It becomes less strict under a leader that is, which
-    /// only `cluster.relax_acls` allows.
+    /// Updates how strictly the cluster enforces ACLs. The stored `Strictness` rises once all live members are
+    /// stricter. It falls to that of a less strict leader, and such a broker can lead only with `cluster.relax_acls`.
     fn update_strictness(&self, roster: &Roster, view: &KnownMembers, is_roster_whole: bool) -> Result<(), StoreError> {
         let stored = self.writer.replicated_state().strictness();
         let own = self.membership.settings().strictness;
@@ -118,7 +122,8 @@ impl Leadership {
         }
     }
 
-    /// A stopped broker lingers first, is then only registered, and is forgotten in the end.
+    /// Ages the rows of stopped brokers. A row keeps the broker's address for `LINGER_MS`, then keeps only the node id,
+    /// and is deleted after [`REGISTERED_MS`] or at an operator's request.
     fn tidy_roster(&self, roster: &Roster, view: &KnownMembers) -> Result<(), Unavailable> {
         let requested = std::mem::take(&mut *self.roster.to_unregister.lock());
         let wall_ms = self.writer.replicated_state().now().wall_ms;
@@ -134,7 +139,8 @@ impl Leadership {
         Ok(())
     }
 
-    /// Ends the registration of a broker that has stopped. Returns false if that has not happened in time.
+    /// Removes a stopped broker from the roster. Returns false if the broker is still registered after
+    /// `UNREGISTER_WAIT`.
     pub async fn unregister(&self, node: i32) -> bool {
         self.roster.to_unregister.lock().insert(node);
         self.refresh_members();
@@ -142,7 +148,8 @@ impl Leadership {
         tokio::time::timeout(UNREGISTER_WAIT, self.membership.view_when(is_gone)).await.is_ok()
     }
 
-    /// Blocks until the next announcement is wanted, and returns how long to pause before it.
+    /// Blocks until the next announcement is due or wanted early. Returns a further pause in milliseconds that the
+    /// caller must make.
     pub fn await_announcement(&self) -> u64 {
         let mut is_wanted = self.roster.is_wanted.lock();
         let pause = announce_ms(self.lease_ms).unsigned_abs();
@@ -152,7 +159,7 @@ impl Leadership {
         if self.writer.outage().is_some() { pause } else { URGENT_MS }
     }
 
-    /// Has the roster read again soon.
+    /// Asks for an early announcement, which reads the roster again.
     pub fn refresh_members(&self) {
         *self.roster.is_wanted.lock() = true;
         self.roster.wanted.notify_one();
