@@ -2,8 +2,8 @@
 //!
 //! This crate must not know how anything is stored, nor Kafka's messages.
 //!
-//! Each port checks where a request comes from and who sent it, then `router` finds its route in the tables that stand
-//! beside the handlers. [`admin_client`] and [`probe`] are the other end, which the commands use. In cluster
+//! Each port checks where a request comes from and who sent it, then [`routes`] finds its
+//! handler. [`admin_client`] and [`probe`] are the other end, which the commands use. In cluster
 //! mode, `member` stands before both ports, and forwards to the leader.
 
 pub mod admin;
@@ -19,7 +19,7 @@ mod query;
 mod request_body;
 mod response;
 mod rights;
-mod router;
+pub mod routes;
 mod sessions;
 pub mod v1;
 

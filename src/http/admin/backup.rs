@@ -9,14 +9,20 @@ use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_runtime::owners::backup::{BackupFiles, BackupPoint, BackupRefusal, LEASE_MS, TailCut, identity_of};
 
 use super::Ops;
-use super::routes::{Call, Right, Route, RouteResult, ok, post};
 use crate::ApiError;
+use crate::console::ApiResult;
 use crate::query::{Parameter, Query, decoded};
+use crate::routes::{ADMIN, Audit, Route, Sent, Site, change};
 use crate::v1::{Requester, SHUTTING_DOWN};
 
 /// Kafka has no such request, so a backup needs Alter on the cluster, which can grant all other rights.
-pub(super) const ROUTES: &[Route] =
-    &[post("/v1/backup/{step..}", Right::OnCluster(Operation::Alter), |call| Box::pin(execute(call)))];
+pub(super) const ROUTES: &[Route] = &[ADMIN.post("/v1/backup/{step..}", |site, caller, [step, ..], sent| {
+    change(
+        Audit::new("backup", step).only_if_denied(),
+        caller.needs_on_cluster(Operation::Alter),
+        execute(site, step, sent),
+    )
+})];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BackupStep {
@@ -125,10 +131,10 @@ impl BackupStep {
 }
 
 /// Executes one step. The beginning and the end are logged with the operator's name.
-async fn execute(call: Call) -> RouteResult {
-    let Requester { operator, address } = call.requester()?;
-    let step = BackupStep::of(&call.name, call.query()).map_err(ApiError::invalid)?;
-    let ops = call.ops()?;
+async fn execute(site: &Site, name: &str, sent: Sent<'_>) -> ApiResult {
+    let Requester { operator, address } = sent.requester;
+    let step = BackupStep::of(name, sent.query()).map_err(ApiError::invalid)?;
+    let ops = site.ops()?;
     match step {
         BackupStep::Begin => {
             let snapshot = ops.broker.begin_backup().await.map_err(backup_error)?;
@@ -136,7 +142,7 @@ async fn execute(call: Call) -> RouteResult {
             let pause_ms = snapshot.pause.as_secs_f64() * 1_000.0;
             tracing::info!(backup, operator, address, pause_ms, "a backup begins");
             match ops.describe_snapshot(snapshot) {
-                Ok(start) => ok(&start),
+                Ok(start) => site.reply(start),
                 Err(why) => {
                     ops.broker.end_backup(backup).map_err(backup_error)?;
                     Err(ApiError::unavailable(why))
@@ -145,12 +151,12 @@ async fn execute(call: Call) -> RouteResult {
         }
         BackupStep::Renew { backup, meta_copied } => {
             ops.broker.renew_backup(backup, meta_copied).map_err(backup_error)?;
-            ok(&BackupLease::default())
+            site.reply(BackupLease::default())
         }
         BackupStep::End { backup } => {
             let cut = ops.broker.end_backup(backup).map_err(backup_error)?;
             tracing::info!(backup, operator, "a backup ends");
-            ok(&BackupLease { cut: cut.into_iter().map(cut_segment).collect() })
+            site.reply(BackupLease { cut: cut.into_iter().map(cut_segment).collect() })
         }
     }
 }

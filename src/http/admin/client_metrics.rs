@@ -10,27 +10,30 @@ use oncelog_engine::client_metrics::Report;
 use oncelog_engine::{Refusal, SortedMap};
 use oncelog_wire::otlp::{self, SampleKind};
 
-use super::State;
-use super::routes::{Call, Right, Route, RouteResult, get, ok};
 use crate::ApiError;
+use crate::console::ApiResult;
+use crate::routes::{ADMIN, Route, Site, read};
 use crate::v1::Page;
 
 pub(super) const ROUTES: &[Route] = &[
-    get("/v1/client-metrics", Right::OnCluster(Operation::Describe), |call| Box::pin(list(call))),
-    get("/v1/client-metrics/{id..}", Right::OnCluster(Operation::Describe), |call| Box::pin(describe(call))),
+    ADMIN
+        .get("/v1/client-metrics", |site, caller, _, _| read(caller.needs_on_cluster(Operation::Describe), list(site))),
+    ADMIN.get("/v1/client-metrics/{id..}", |site, caller, [id, ..], _| {
+        read(caller.needs_on_cluster(Operation::Describe), describe(site, id))
+    }),
 ];
 
-async fn list(call: Call) -> RouteResult {
-    let mut items: Vec<_> = reports(&call.state).iter().map(|report| ReportingClient::of(report)).collect();
+async fn list(site: &Site) -> ApiResult {
+    let mut items: Vec<_> = reports(site).iter().map(|report| ReportingClient::of(report)).collect();
     items.sort_by(|a, b| a.client_id.cmp(&b.client_id));
-    ok(&Page::whole(items))
+    site.reply(Page::whole(items))
 }
 
-async fn describe(call: Call) -> RouteResult {
+async fn describe(site: &Site, id: &str) -> ApiResult {
     // librdkafka logs its instance id in the other alphabet of base64.
-    let id = call.id()?.replace('+', "-").replace('/', "_");
-    match reports(&call.state).iter().find(|report| report.client.id == id).map(|report| ClientReport::of(report)) {
-        Some(Ok(report)) => ok(&report),
+    let id = id.replace('+', "-").replace('/', "_");
+    match reports(site).iter().find(|report| report.client.id == id).map(|report| ClientReport::of(report)) {
+        Some(Ok(report)) => site.reply(report),
         Some(Err(why)) => {
             Err(ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, format!("the metrics cannot be read: {why}")))
         }
@@ -38,11 +41,8 @@ async fn describe(call: Call) -> RouteResult {
     }
 }
 
-fn reports(state: &State) -> Vec<Arc<Report>> {
-    match state {
-        State::Running(ops) => ops.broker.client_reports().current(ops.broker.clock().now()),
-        State::Waiting { .. } => Vec::new(),
-    }
+fn reports(site: &Site) -> Vec<Arc<Report>> {
+    site.ops().map_or_else(|_| Vec::new(), |ops| ops.broker.client_reports().current(ops.broker.clock().now()))
 }
 
 /// A client that has pushed its metrics recently.

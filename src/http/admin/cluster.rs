@@ -6,16 +6,22 @@ use serde::{Deserialize, Serialize};
 use oncelog_engine::access::Operation;
 use oncelog_runtime::cluster::{Description, Leadership};
 
-use super::routes::{Call, Right, Route, RouteResult, get, ok, post};
 use crate::ApiError;
+use crate::console::ApiResult;
 use crate::query::Query;
-use crate::response::json;
-use crate::v1::{Requester, SHUTTING_DOWN};
+use crate::routes::{ADMIN, Audit, Route, Sent, Site, change, read};
+use crate::v1::SHUTTING_DOWN;
 
 pub(super) const ROUTES: &[Route] = &[
-    get("/v1/cluster", Right::OnCluster(Operation::Describe), |call| Box::pin(describe(call))),
-    post("/v1/cluster/handover", Right::OnCluster(Operation::Alter), |call| Box::pin(hand_over(call))),
-    post("/v1/cluster/upgrade", Right::OnCluster(Operation::Alter), |call| Box::pin(upgrade(call))),
+    ADMIN.get("/v1/cluster", |site, caller, _, _| {
+        read(caller.needs_on_cluster(Operation::Describe), async { site.reply(ClusterView::of(leadership(site)?)) })
+    }),
+    ADMIN.post("/v1/cluster/handover", |site, caller, _, sent| {
+        change(Audit::new("handover", "cluster"), caller.needs_on_cluster(Operation::Alter), hand_over(site, sent))
+    }),
+    ADMIN.post("/v1/cluster/upgrade", |site, caller, _, _| {
+        change(Audit::new("upgrade", "cluster"), caller.needs_on_cluster(Operation::Alter), upgrade(site))
+    }),
 ];
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -96,24 +102,10 @@ impl ClusterView {
     }
 }
 
-fn leadership(call: &Call) -> Result<&Leadership, ApiError> {
+fn leadership(site: &Site) -> Result<&Leadership, ApiError> {
     let leadership =
-        call.ops()?.broker.leadership().ok_or_else(|| ApiError::conflict("this broker is a single node"))?;
+        site.ops()?.broker.leadership().ok_or_else(|| ApiError::conflict("this broker is a single node"))?;
     leadership.outage().map_or(Ok(leadership), |why| Err(ApiError::unavailable(why)))
-}
-
-fn audit<T>(Requester { operator, address }: &Requester, action: &str, done: Result<T, String>) -> Result<T, ApiError> {
-    match &done {
-        Ok(_) => tracing::warn!(target: "oncelog::audit", action, operator, address, "operator action"),
-        Err(why) => {
-            tracing::warn!(target: "oncelog::audit", action, operator, address, why, "operator action refused")
-        }
-    }
-    done.map_err(ApiError::conflict)
-}
-
-async fn describe(call: Call) -> RouteResult {
-    ok(&ClusterView::of(leadership(&call)?))
 }
 
 fn successor(mut query: Query<'_>) -> Result<Option<i32>, String> {
@@ -124,24 +116,26 @@ fn successor(mut query: Query<'_>) -> Result<Option<i32>, String> {
     named.map(|node| node.parse().map_err(|_| format!("to={node} is not a node id"))).transpose()
 }
 
-async fn hand_over(call: Call) -> RouteResult {
-    let leadership = leadership(&call)?;
-    let requester = call.requester()?;
-    let named = successor(call.query()).map_err(ApiError::invalid)?;
-    let candidates = audit(&requester, "handover", leadership.request_handover(named).await)?;
-    Ok(json(StatusCode::ACCEPTED, &Handover { from: leadership.writer.replicated_state().node_id(), candidates }))
+async fn hand_over(site: &Site, sent: Sent<'_>) -> ApiResult {
+    let leadership = leadership(site)?;
+    let named = successor(sent.query()).map_err(ApiError::invalid)?;
+    let candidates = leadership.request_handover(named).await.map_err(ApiError::conflict)?;
+    site.reply_with(StatusCode::ACCEPTED, Handover { from: leadership.writer.replicated_state().node_id(), candidates })
 }
 
-async fn upgrade(call: Call) -> RouteResult {
-    let leadership = leadership(&call)?;
-    let requester = call.requester()?;
+async fn upgrade(site: &Site) -> ApiResult {
+    let leadership = leadership(site)?;
     let previous_format = leadership.writer.replicated_state().format();
-    let format = audit(&requester, "upgrade", leadership.upgrade())?;
-    let ops = call.ops()?;
+    let format = leadership.upgrade().map_err(ApiError::conflict)?;
+    let ops = site.ops()?;
     // The next leader can then tell that a declaration has changed.
     let unstored = |why| ApiError::unavailable(format!("the declarations are not stored ({why}): repeat the upgrade"));
     ops.broker.store_declarations(&ops.config.create_topics).await.map_err(unstored)?;
     ops.broker.store_declared_access(&ops.config).await.map_err(unstored)?;
     let is_confirmed = ops.broker.confirm_lead().await;
-    if is_confirmed { ok(&Upgrade { previous_format, format }) } else { Err(ApiError::unavailable(SHUTTING_DOWN)) }
+    if is_confirmed {
+        site.reply(Upgrade { previous_format, format })
+    } else {
+        Err(ApiError::unavailable(SHUTTING_DOWN))
+    }
 }

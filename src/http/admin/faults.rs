@@ -10,19 +10,25 @@ use oncelog_runtime::broker::declared::planned;
 use oncelog_runtime::owners::faults::{ActiveFault, Fault, FaultSpec, MAX_FAULTS, RequestPattern};
 use oncelog_wire::{Api, codes};
 
+use super::Ops;
 use super::fault_request::FaultRequest;
-use super::routes::{Call, Right, Route, RouteResult, get, ok, post, refused};
 use super::transactions::unavailable;
 use super::verdicts::ProbeReport;
-use super::{Ops, State};
-use crate::ApiError;
+use crate::console::ApiResult;
+use crate::routes::{ADMIN, Audit, Route, Sent, Site, change, read};
 use crate::v1::{ActionReport, OpsError, Page, Requester};
+use crate::{ApiError, Caller};
 
 /// Kafka has no such requests, so faults need Alter on the cluster, which can grant all other rights.
 pub(super) const ROUTES: &[Route] = &[
-    get("/v1/faults", Right::OnCluster(Operation::Alter), |call| Box::pin(list(call))),
-    get("/v1/faults/probe", Right::OnCluster(Operation::Alter), |call| Box::pin(verdicts(call))),
-    post("/v1/faults/{name..}", Right::OnCluster(Operation::Alter), |call| Box::pin(inject(call))),
+    ADMIN.get("/v1/faults", |site, caller, _, _| {
+        read(caller.needs_on_cluster(Operation::Alter), async { site.reply(Page::whole(active(site)?)) })
+    }),
+    ADMIN.get("/v1/faults/probe", |site, caller, _, _| read(caller.needs_on_cluster(Operation::Alter), verdicts(site))),
+    ADMIN.post("/v1/faults/{name..}", |site, caller, [name, ..], sent| {
+        let audit = Audit::new("fault", name).only_if_denied();
+        change(audit, caller.needs_on_cluster(Operation::Alter), inject(site, name, sent, caller))
+    }),
 ];
 
 /// The error message when fault injection is disabled.
@@ -103,29 +109,24 @@ impl FaultView {
     }
 }
 
-async fn list(call: Call) -> RouteResult {
-    ok(&Page::whole(active(&call.state)?))
+async fn verdicts(site: &Site) -> ApiResult {
+    active(site)?;
+    site.reply(ProbeReport::of(&site.ops()?.broker).await.map_err(|why| site.refused(why))?)
 }
 
-async fn verdicts(call: Call) -> RouteResult {
-    active(&call.state)?;
-    ok(&ProbeReport::of(&call.ops()?.broker).await.map_err(refused)?)
-}
-
-async fn inject(call: Call) -> RouteResult {
-    active(&call.state)?;
-    let requester = call.requester()?;
-    let request = FaultRequest::of(&call.name, call.query()).map_err(ApiError::invalid)?;
-    let mut done = call.ops()?.execute_fault(request, requester).await.map_err(refused)?;
+async fn inject(site: &Site, name: &str, sent: Sent<'_>, caller: &Caller) -> ApiResult {
+    active(site)?;
+    let request = FaultRequest::of(name, sent.query()).map_err(ApiError::invalid)?;
+    let mut done = site.ops()?.execute_fault(request, sent.requester.clone()).await.map_err(|why| site.refused(why))?;
     if let FaultResponse::Acted(acted) = &mut done {
-        call.caller.redact(&mut acted.transaction);
+        caller.redact(&mut acted.transaction);
     }
-    ok(&done)
+    site.reply(done)
 }
 
 /// Fails if fault injection is disabled.
-fn active(state: &State) -> Result<Vec<FaultView>, ApiError> {
-    let State::Running(ops) = state else { return Ok(Vec::new()) };
+fn active(site: &Site) -> Result<Vec<FaultView>, ApiError> {
+    let Ok(ops) = site.ops() else { return Ok(Vec::new()) };
     let faults = ops.broker.faults().ok_or_else(|| ApiError::forbidden(DISABLED))?;
     let now = ops.broker.clock().now();
     Ok(faults.active(now).into_iter().map(|active| FaultView::of(active, now)).collect())

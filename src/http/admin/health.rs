@@ -6,14 +6,14 @@ use oncelog_engine::access::Operation;
 use oncelog_runtime::events::readiness::Readiness;
 
 use super::State;
-use super::routes::{Endpoint, Route};
 use crate::Caller;
 use crate::response::{FullResponse, build_response, text};
+use crate::routes::{ADMIN, Route, Target};
 
 pub(super) const ROUTES: &[Route] = &[
-    Route { method: "GET", path: "/livez", target: Endpoint::Live },
-    Route { method: "GET", path: "/readyz", target: Endpoint::Ready },
-    Route { method: "GET", path: "/metrics", target: Endpoint::Metrics },
+    ADMIN.route("GET", "/livez", Target::Live),
+    ADMIN.route("GET", "/readyz", Target::Ready),
+    ADMIN.route("GET", "/metrics", Target::Metrics),
 ];
 
 /// Reasons name partitions and paths, so they need the right of DescribeLogDirs.

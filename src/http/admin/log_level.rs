@@ -5,9 +5,10 @@ use serde::{Deserialize, Serialize};
 use oncelog_broker::telemetry::{LevelError, LogLevel};
 use oncelog_engine::access::Operation;
 
-use super::routes::{Call, Right, Route, RouteResult, get, ok, post};
 use crate::ApiError;
+use crate::console::ApiResult;
 use crate::query::Query;
+use crate::routes::{ADMIN, Audit, Route, Sent, Site, change, read};
 use crate::v1::Requester;
 
 pub const PATH: &str = "/v1/log-level";
@@ -15,8 +16,13 @@ const DEFAULT_DURATION_MS: i64 = 900_000;
 
 /// Kafka asks for the same rights for its loggers.
 pub(super) const ROUTES: &[Route] = &[
-    get(PATH, Right::OnCluster(Operation::DescribeConfigs), |_| Box::pin(async { show() })),
-    post(PATH, Right::OnCluster(Operation::AlterConfigs), |call| Box::pin(change(call))),
+    ADMIN.get(PATH, |site, caller, _, _| {
+        read(caller.needs_on_cluster(Operation::DescribeConfigs), async { show(site) })
+    }),
+    ADMIN.post(PATH, |site, caller, _, sent| {
+        let audit = Audit::new("change log level", "").only_if_denied();
+        change(audit, caller.needs_on_cluster(Operation::AlterConfigs), set(site, sent))
+    }),
 ];
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -32,10 +38,10 @@ fn log_level() -> Result<&'static LogLevel, ApiError> {
     LogLevel::of_process().ok_or_else(|| ApiError::conflict("this broker writes no log"))
 }
 
-fn show() -> RouteResult {
+fn show(site: &Site) -> ApiResult {
     let log_level = log_level()?;
     let configured = log_level.configured.clone();
-    ok(&match log_level.temporary() {
+    site.reply(match log_level.temporary() {
         Some(temporary) => {
             LogLevelView { level: temporary.level, configured, until_unix_ms: Some(temporary.until_wall_ms) }
         }
@@ -55,14 +61,14 @@ fn parameters(mut query: Query<'_>) -> Result<(String, i64), String> {
     }
 }
 
-async fn change(call: Call) -> RouteResult {
-    let Requester { operator, address } = call.requester()?;
-    let (level, duration_ms) = parameters(call.query()).map_err(ApiError::invalid)?;
+async fn set(site: &Site, sent: Sent<'_>) -> ApiResult {
+    let Requester { operator, address } = sent.requester;
+    let (level, duration_ms) = parameters(sent.query()).map_err(ApiError::invalid)?;
     log_level()?.change(&level, duration_ms).map_err(|error| match error {
         LevelError::Level | LevelError::Duration | LevelError::Directive(_) => ApiError::invalid(error.to_string()),
         LevelError::Timer(_) | LevelError::Reload(_) => ApiError::unavailable(error.to_string()),
     })?;
     // A JSON line has a field `level` of its own.
     tracing::warn!(target: "oncelog::audit", log_level = level, duration_ms, operator, address, "log level changed");
-    show()
+    show(site)
 }

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
+use serde::Deserialize;
 
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::Catalog;
@@ -13,28 +14,50 @@ use oncelog_metrics::OperatorAction;
 use oncelog_runtime::replay::{Found, Replay, ReplayError};
 
 use super::Ops;
-use super::routes::{Call, Right, Route, RouteResult, get, ok, post};
 use super::transactions::{named, unavailable};
-use crate::query::Query;
+use crate::routes::{Audit, BOTH, Change, FILTERED, Route, Sent, Site, change, read};
 use crate::v1::{DEFAULT_LIMIT, LostCommit, LostPartition, LostState, Page, Requester};
 use crate::{ApiError, Caller};
 
 pub(super) const ROUTES: &[Route] = &[
-    get("/v1/lost-commits", Right::ByHandler, |call| Box::pin(list(call))),
-    get("/v1/lost-commits/{number}", Right::ByHandler, |call| Box::pin(inspect(call))),
-    post("/v1/lost-commits/{number}/replay", Right::ByHandler, |call| Box::pin(replay(call))),
-    post("/v1/lost-commits/{number}/dismiss", Right::ByHandler, |call| Box::pin(dismiss(call))),
+    BOTH.get("/v1/lost-commits", |site, caller, _, given| {
+        let prefix = given.text("prefix")?;
+        let id = Some(given.text("transactional_id")?).filter(|id| !id.is_empty());
+        read(FILTERED, async move { site.reply(site.ops()?.lost_commits(id.as_deref(), &prefix, caller).await?) })
+    }),
+    BOTH.get("/v1/lost-commits/{number}", |site, caller, [name, ..], _| {
+        let number = number(name)?;
+        read(FILTERED, async move { site.reply(site.ops()?.inspect_lost_commit(number, caller).await?) })
+    }),
+    BOTH.post("/v1/lost-commits/{number}/replay", |site, caller, [name, ..], sent| {
+        let Options { force } = sent.json()?;
+        let mut query = sent.query();
+        let forced = query.parsed("force", "true or false")?.unwrap_or(force);
+        query.finish()?;
+        remedy(site, caller, name, Remedy::Replay { forced }, sent)
+    }),
+    BOTH.post("/v1/lost-commits/{number}/dismiss", |site, caller, [name, ..], sent| {
+        sent.no_fields()?;
+        remedy(site, caller, name, Remedy::Dismiss, sent)
+    }),
 ];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Options {
+    #[serde(default)]
+    force: bool,
+}
 
 /// What an operator does with a lost commit.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Remedy {
+enum Remedy {
     Replay { forced: bool },
     Dismiss,
 }
 
 impl Remedy {
-    pub(crate) fn name(self) -> &'static str {
+    fn name(self) -> &'static str {
         match self {
             Self::Replay { .. } => "replay",
             Self::Dismiss => "dismiss",
@@ -65,48 +88,26 @@ impl RunningReplays {
     }
 }
 
-async fn list(call: Call) -> RouteResult {
-    let mut query = call.query();
-    let prefix = query.take("prefix").map_err(ApiError::invalid)?.unwrap_or_default();
-    let id = only_parameter(query, "transactional_id")?;
-    ok(&call.ops()?.lost_commits(id.as_deref(), &prefix, &call.caller).await?)
+fn remedy<'a>(
+    site: &'a Site,
+    caller: &'a Caller,
+    name: &str,
+    remedy: Remedy,
+    sent: Sent<'a>,
+) -> Result<Change<'a>, ApiError> {
+    let number = number(name)?;
+    let work = async move { site.reply(site.ops()?.remedy_lost_commit(number, remedy, sent.requester, caller).await?) };
+    // The rights depend on the lost commit, so the work checks them and writes its own audit lines.
+    change(Audit::new(remedy.name(), name).only_if_denied(), FILTERED, work)
 }
 
-async fn inspect(call: Call) -> RouteResult {
-    ok(&call.ops()?.inspect_lost_commit(number(&call.id()?)?, &call.caller).await?)
-}
-
-async fn replay(call: Call) -> RouteResult {
-    let force = only_parameter(call.query(), "force")?;
-    let forced =
-        force.map_or(Ok(false), |text| text.parse()).map_err(|_| ApiError::invalid("force is true or false"))?;
-    remedy(&call, Remedy::Replay { forced }).await
-}
-
-async fn dismiss(call: Call) -> RouteResult {
-    remedy(&call, Remedy::Dismiss).await
-}
-
-async fn remedy(call: &Call, remedy: Remedy) -> RouteResult {
-    let requester = call.requester()?;
-    ok(&call.ops()?.remedy_lost_commit(number(&call.id()?)?, remedy, &requester, &call.caller).await?)
-}
-
-fn only_parameter(mut query: Query<'_>, name: &str) -> Result<Option<String>, ApiError> {
-    let value = query.take(name).map_err(ApiError::invalid)?;
-    query
-        .0
-        .first()
-        .map_or(Ok(value), |other| Err(ApiError::invalid(format!("{} is not a parameter: use {name}", other.name))))
-}
-
-pub(crate) fn number(text: &str) -> Result<u64, ApiError> {
+fn number(text: &str) -> Result<u64, ApiError> {
     text.parse().map_err(|_| ApiError::invalid(format!("{text:?} is not the number of a lost commit")))
 }
 
 impl Ops {
     /// Lists the commits that are lost, oldest first. For one id, it lists all its transactions that are kept.
-    pub(crate) async fn lost_commits(
+    async fn lost_commits(
         &self,
         id: Option<&str>,
         prefix: &str,
@@ -126,7 +127,7 @@ impl Ops {
     }
 
     /// Reads the records that a replay would write. It needs the same rights as the replay.
-    pub(crate) async fn inspect_lost_commit(&self, number: u64, caller: &Caller) -> Result<LostCommit, ApiError> {
+    async fn inspect_lost_commit(&self, number: u64, caller: &Caller) -> Result<LostCommit, ApiError> {
         let lost = self.find_lost_commit(number, caller).await?;
         self.may_replay(&lost, caller)?;
         let found = Replay::new(&*self.broker, &lost).inspect().await.map_err(|error| self.replay_error(error))?;
@@ -134,7 +135,7 @@ impl Ops {
     }
 
     /// Writes the request and its result to the audit log. The future must run to completion even if the client disconnects.
-    pub(crate) async fn remedy_lost_commit(
+    async fn remedy_lost_commit(
         &self,
         number: u64,
         remedy: Remedy,

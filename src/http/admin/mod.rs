@@ -1,6 +1,6 @@
 //! The admin port, which serves metrics, health checks and `/v1` over HTTP/1.1. The console has its own port.
 //!
-//! HTTP clients cannot stall the broker: request bodies are not read, heads are limited in size and time, and the
+//! HTTP clients cannot stall the broker: heads and bodies are limited in size and time, and the
 //! number of connections is bounded.
 //!
 //! Gauges and `/v1` are computed on request, from the partitions' published values and a query to the coordinator. Ages
@@ -9,6 +9,7 @@
 pub mod backup;
 pub mod client_metrics;
 pub mod cluster;
+mod dispatch;
 mod fault_request;
 pub mod faults;
 mod gate;
@@ -17,10 +18,9 @@ mod health;
 pub mod history;
 pub(super) mod lags;
 pub mod log_level;
-pub(crate) mod lost_commits;
+mod lost_commits;
 mod named_ids;
 mod ops;
-mod routes;
 pub(super) mod transactions;
 pub mod verdicts;
 mod watchdog;
@@ -42,12 +42,27 @@ use oncelog_runtime::cluster::Membership;
 use super::caller::Identity;
 use super::connections::{self, Listening, Remote};
 use super::response::FullResponse;
+use super::routes::Route;
 pub use gate::Gate;
 use gate::Purpose;
 pub(crate) use health::redacted;
 pub use lags::open_queued_partitions;
 pub use ops::Ops;
 pub use watchdog::watch_open_transactions;
+
+pub(crate) const ROUTES: &[&[Route]] = &[
+    health::ROUTES,
+    transactions::ROUTES,
+    lost_commits::ROUTES,
+    whole::ROUTES,
+    history::ROUTES,
+    ops::ROUTES,
+    client_metrics::ROUTES,
+    faults::ROUTES,
+    backup::ROUTES,
+    cluster::ROUTES,
+    log_level::ROUTES,
+];
 
 /// Further connections wait in the listen backlog.
 pub(super) const MAX_CONNECTIONS: usize = 64;
@@ -96,7 +111,7 @@ impl Port {
     }
 
     pub(super) async fn respond(self: Arc<Self>, request: Request<Incoming>, remote: Remote) -> FullResponse {
-        routes::route(self.state.clone(), &self.gate, request, &remote).await
+        dispatch::route(self.state.clone(), &self.gate, request, &remote).await
     }
 }
 

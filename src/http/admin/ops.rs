@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hyper::StatusCode;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
@@ -14,21 +15,25 @@ use oncelog_runtime::broker::Broker;
 use oncelog_runtime::events::readiness::Readiness;
 use oncelog_runtime::events::timelines::Timelines;
 
-use super::State;
 use super::lags::EndsCache;
 use super::lost_commits::RunningReplays;
-use super::routes::{Call, Right, Route, RouteResult, get, ok};
+use crate::ApiError;
+use crate::console::ApiReply;
+use crate::routes::{BOTH, Route, Site, read};
 use crate::v1::ListenerView;
 
-pub(super) const ROUTES: &[Route] =
-    &[get("/v1/listeners", Right::OnCluster(Operation::DescribeConfigs), |call| Box::pin(listeners(call)))];
-
-async fn listeners(call: Call) -> RouteResult {
-    match call.state {
-        State::Running(ops) => ok(&ops.listeners()),
-        State::Waiting { .. } => ok(&Vec::<ListenerView>::new()),
-    }
-}
+pub(super) const ROUTES: &[Route] = &[BOTH.get("/v1/listeners", |site, caller, _, _| {
+    read(caller.needs_on_cluster(Operation::DescribeConfigs), async move {
+        let listeners = site.ops().map_or_else(|_| Vec::new(), |ops| ops.listeners());
+        match site {
+            Site::Admin(_) => site.reply(listeners),
+            // An array has no field for the broker's time.
+            Site::Console(_) => {
+                Ok(ApiReply::Json(StatusCode::OK, serde_json::to_vec(&listeners).map_err(ApiError::internal)?))
+            }
+        }
+    })
+})];
 
 /// The methods are grouped by job. A scrape calls `gauges` and then `lags`. `transactions`, `faults` and `backup` serve
 /// their routes, and `watchdog` runs on a timer.

@@ -118,14 +118,16 @@ async fn each_route_returns_its_response() {
         ("GET", "/v1/listeners", "HTTP/1.1 200 OK", "\"bind\": \"127.0.0.1:2\""),
         ("GET", "/v1/transactions/a/abort", "allow: POST\r\n", "only POST"),
         ("GET", "/v1/faults", "HTTP/1.1 403 Forbidden", "faults.enabled"),
-        ("POST", "/v1/faults/probe", "HTTP/1.1 403 Forbidden", "faults.enabled"),
         ("GET", "/v1/faults/probe", "HTTP/1.1 403 Forbidden", "faults.enabled"),
-        ("POST", "/v1/faults/reset", "HTTP/1.1 403 Forbidden", "faults.enabled"),
         ("POST", "/v1/transactions/a/abort", "HTTP/1.1 403 Forbidden", "x-oncelog-operator"),
     ];
     for (method, path, head, body) in table {
         let response = running.request(method, path).await;
         assert!(response.contains(head) && response.contains(body), "{method} {path}: {response}");
+    }
+    for path in ["/v1/faults/probe", "/v1/faults/reset"] {
+        let response = running.change(path).await;
+        assert!(response.starts_with("HTTP/1.1 403") && response.contains("faults.enabled"), "{path}: {response}");
     }
     broker.running.crash().await;
 }

@@ -16,24 +16,30 @@ use oncelog_runtime::owners::partition::published::{OldestOpen, Published};
 
 use super::Ops;
 use super::gauges::{held_ms, holds_back};
-use super::routes::{Call, Right, Route, RouteResult, get, ok, post, refused};
-use crate::response::json;
+use crate::console::ApiResult;
+use crate::routes::{Audit, BOTH, Change, FILTERED, Route, Sent, Site, change, read};
 use crate::v1::{
     AbortCause, Action, ActionReport, BlockedPartition, Client, Filter, Holder, OpsError, Page, PastAbort, Requester,
     SHUTTING_DOWN, TakenOver, TopicPartition, Transaction,
 };
-use crate::{ApiError, Caller, request_body, rights};
+use crate::{ApiError, Caller, rights};
 
 /// The maximum number of blocked partitions that are listed. The others are only counted.
 const MAX_BLOCKED_LISTED: usize = 1_000;
-const MAX_BODY_BYTES: usize = 16 << 10;
 
 pub(super) const ROUTES: &[Route] = &[
-    get("/v1/transactions", Right::ByHandler, |call| Box::pin(list(call))),
-    get("/v1/transactions/{id}", Right::DescribeId, |call| Box::pin(describe(call))),
-    post("/v1/transactions/{id}/abort", Right::ByHandler, |call| Box::pin(act(call, Action::Abort))),
-    post("/v1/transactions/{id}/fence", Right::ByHandler, |call| Box::pin(act(call, Action::Fence))),
-    get("/v1/partitions/blocked", Right::ByHandler, |call| Box::pin(blocked(call))),
+    BOTH.get("/v1/transactions", |site, caller, _, given| {
+        let filter = given.filter()?;
+        read(FILTERED, async move { site.reply(site.ops()?.list_transactions(filter, caller).await?) })
+    }),
+    BOTH.get("/v1/transactions/{id}", |site, caller, [id, ..], _| {
+        read(caller.needs(Operation::Describe, ResourceType::TransactionalId, id), describe(site, id.clone(), caller))
+    }),
+    BOTH.post("/v1/transactions/{id}/abort", |site, caller, [id, ..], sent| act(site, caller, Action::Abort, id, sent)),
+    BOTH.post("/v1/transactions/{id}/fence", |site, caller, [id, ..], sent| act(site, caller, Action::Fence, id, sent)),
+    BOTH.get("/v1/partitions/blocked", |site, caller, _, _| {
+        read(FILTERED, async move { site.reply(site.ops()?.blocked(caller).await?) })
+    }),
 ];
 
 /// Unlike the console's port, the admin port ignores other fields.
@@ -43,38 +49,39 @@ struct ActionBody {
     started_unix_ms: Option<i64>,
 }
 
-async fn list(call: Call) -> RouteResult {
-    let filter = Filter::of(&call.query().0).map_err(ApiError::invalid)?;
-    ok(&call.ops()?.list_transactions(filter, &call.caller).await?)
+async fn describe(site: &Site, id: String, caller: &Caller) -> ApiResult {
+    if let Site::Console(console) = site {
+        return console.get_transaction(id, caller).await;
+    }
+    let mut transaction = site.ops()?.describe_transaction(id).await.map_err(|why| site.refused(why))?;
+    caller.redact(&mut transaction);
+    site.reply(transaction)
 }
 
-async fn describe(call: Call) -> RouteResult {
-    let mut transaction = call.ops()?.describe_transaction(call.id()?).await.map_err(refused)?;
-    call.caller.redact(&mut transaction);
-    ok(&transaction)
-}
-
-async fn act(call: Call, action: Action) -> RouteResult {
-    let requester = call.requester()?;
-    let id = call.id()?;
-    let ops = Arc::clone(call.ops()?);
-    let body = request_body::read(call.body, MAX_BODY_BYTES, "The body is larger than 16 KiB.").await?;
-    // Released versions accept any body here, so only a body that names a field must be valid.
-    let text = String::from_utf8_lossy(&body);
-    let seen = if text.contains("producer_epoch") || text.contains("started_unix_ms") {
-        let ActionBody { producer_epoch, started_unix_ms } = request_body::parse_json(&body)?;
-        SeenTxn { producer_epoch, started_unix_ms }
-    } else {
-        SeenTxn::default()
+fn act<'a>(
+    site: &'a Site,
+    caller: &'a Caller,
+    action: Action,
+    id: &'a str,
+    sent: Sent<'a>,
+) -> Result<Change<'a>, ApiError> {
+    let text = String::from_utf8_lossy(sent.body);
+    let seen = match site {
+        Site::Console(_) => sent.json()?,
+        // The admin port accepts any body, so only a body that names a field must be valid.
+        Site::Admin(_) if text.contains("producer_epoch") || text.contains("started_unix_ms") => {
+            let ActionBody { producer_epoch, started_unix_ms } = sent.json()?;
+            SeenTxn { producer_epoch, started_unix_ms }
+        }
+        Site::Admin(_) => SeenTxn::default(),
     };
-    // Permissions may have been revoked while a slow client sent the body.
-    let caller = call.caller.renewed(&ops.broker)?;
-    let acted = ops.execute_action(action, id, seen, requester, &caller).await.map_err(refused)?;
-    Ok(json(acted.status(), &acted))
-}
-
-async fn blocked(call: Call) -> RouteResult {
-    ok(&call.ops()?.blocked(&call.caller).await?)
+    let work = async move {
+        let acted = site.ops()?.execute_action(action, id.to_owned(), seen, sent.requester.clone(), caller).await;
+        let acted = acted.map_err(|why| site.refused(why))?;
+        site.reply_with(acted.status(), acted)
+    };
+    // An action that is allowed writes its own audit lines.
+    change(Audit::new(action.name(), id).only_if_denied(), rights::to_act(caller, action, id), work)
 }
 
 impl Ops {
@@ -229,7 +236,6 @@ impl Ops {
         operator: &str,
         caller: &Caller,
     ) -> Result<ActionReport, OpsError> {
-        rights::to_act(caller, action, id).map_err(|why| OpsError::Forbidden(why.sentence))?;
         let before = self.describe_transaction(id.to_owned()).await?;
         rights::to_end(caller, &before).map_err(|why| OpsError::Forbidden(why.sentence))?;
         let key = TransactionalId::from(id);

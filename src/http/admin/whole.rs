@@ -17,22 +17,18 @@ use oncelog_runtime::waiting::futures::blocking;
 
 use super::Ops;
 use super::history::query::{HistoryQuery, Place};
-use super::routes::{Call, Right, Route, RouteResult, get, ok};
 use super::transactions::{is_visible, named};
 use crate::query::{Query, parse};
+use crate::routes::{BOTH, FILTERED, Route, read};
 use crate::v1::{PastTransaction, SentOffset, TopicPartition, WholeTransaction, WrittenPartition};
 use crate::{ApiError, Caller};
 
 const MARKER_SEARCH_TIME: Duration = Duration::from_secs(5);
 
-pub(super) const ROUTES: &[Route] = &[get("/v1/transaction-of-record", Right::ByHandler, |call| Box::pin(show(call)))];
-
-async fn show(call: Call) -> RouteResult {
-    let mut query = call.query();
-    let record = Place::of(&mut query)?;
-    query.finish()?;
-    ok(&call.ops()?.whole_transaction(record, &call.caller).await?)
-}
+pub(super) const ROUTES: &[Route] = &[BOTH.get("/v1/transaction-of-record", |site, caller, _, given| {
+    let record = given.record()?;
+    read(FILTERED, async move { site.reply(site.ops()?.whole_transaction(record, caller).await?) })
+})];
 
 impl Place {
     pub(crate) fn of(query: &mut Query<'_>) -> Result<Self, ApiError> {

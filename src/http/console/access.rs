@@ -15,35 +15,34 @@ use oncelog_engine::{Refusal, SortedMap};
 use oncelog_runtime::audit::Author;
 
 use super::parameters::Listing;
-use super::routes::{Audit, ChangeRoute, ReadRoute, change, get, on, read};
 use super::{ApiError, ApiResult, Console};
 use crate::caller::resource_words;
+use crate::routes::{Audit, CONSOLE, Route, change, read};
 
 const MAX_PASSWORD_BYTES: usize = 1_024;
 
-pub(super) const READS: &[ReadRoute] = &[get("/v1/access", |console, caller, _, given| {
-    let listing = given.listing()?;
-    let list = async move { console.blocking(move |console| console.get_access(&listing)).await? };
-    read(caller.needs_on_cluster(Operation::Describe), list)
-})];
-
-pub(super) const CHANGES: &[ChangeRoute] = &[
-    on("PUT", "/v1/users/{user}", |console, caller, [user, ..], sent| {
+pub(super) const ROUTES: &[Route] = &[
+    CONSOLE.get("/v1/access", |console, caller, _, given| {
+        let listing = given.listing()?;
+        let list = async move { console.blocking(move |console| console.get_access(&listing)).await? };
+        read(caller.needs_on_cluster(Operation::Describe), list)
+    }),
+    CONSOLE.on("PUT", "/v1/users/{user}", |console, caller, [user, ..], sent| {
         // The parser's own message could quote the password.
         let new: NewPassword = sent.json().map_err(|_| ApiError::invalid("The body needs the string password."))?;
         let allowed = caller.needs_on_cluster(Operation::Alter);
         change(Audit::of_refusal("set password", user), allowed, console.set_password(user, new.password, sent.author))
     }),
-    on("DELETE", "/v1/users/{user}", |console, caller, [user, ..], sent| {
+    CONSOLE.on("DELETE", "/v1/users/{user}", |console, caller, [user, ..], sent| {
         sent.no_fields()?;
         let allowed = caller.needs_on_cluster(Operation::Alter);
         change(Audit::of_refusal("remove user", user), allowed, console.remove_user(user, sent.author))
     }),
-    on("POST", "/v1/rules", |console, caller, _, sent| {
+    CONSOLE.on("POST", "/v1/rules", |console, caller, _, sent| {
         let rule: Rule = sent.json()?;
         change(rule.audit("add rule"), caller.needs_on_cluster(Operation::Alter), console.add_rule(rule, sent.author))
     }),
-    on("DELETE", "/v1/rules", |console, caller, _, sent| {
+    CONSOLE.on("DELETE", "/v1/rules", |console, caller, _, sent| {
         let rule: Rule = sent.json()?;
         change(
             rule.audit("remove rule"),

@@ -1,6 +1,5 @@
 //! Describes the broker: listeners, storage, durability and versions.
 
-use hyper::StatusCode;
 use oncelog_metrics::Metrics;
 use serde_json::{Value, json};
 
@@ -9,22 +8,15 @@ use oncelog_engine::coordinator::describe::{KafkaTxnState, TxnFilter};
 use oncelog_runtime::cluster::Leadership;
 use oncelog_wire::Api;
 
-use super::routes::{FILTERED, ReadRoute, get, read};
-use super::{ApiError, ApiReply, ApiResult, Console};
+use super::{ApiError, ApiResult, Console};
 use crate::Caller;
 use crate::admin::cluster::ClusterView;
 use crate::admin::gauges::holds_back;
 use crate::admin::transactions::is_visible;
+use crate::routes::{CONSOLE, FILTERED, Route, read};
 
-pub(super) const READS: &[ReadRoute] = &[
-    get("/v1/broker", |console, caller, _, _| read(FILTERED, console.get_broker(caller))),
-    get("/v1/listeners", |console, caller, _, _| {
-        read(caller.needs_on_cluster(Operation::DescribeConfigs), async move {
-            let list = serde_json::to_vec(&console.ops.listeners()).map_err(ApiError::internal)?;
-            Ok(ApiReply::Json(StatusCode::OK, list))
-        })
-    }),
-];
+pub(super) const ROUTES: &[Route] =
+    &[CONSOLE.get("/v1/broker", |console, caller, _, _| read(FILTERED, console.get_broker(caller)))];
 
 fn back_ends(leadership: &Leadership, metrics: &Metrics) -> Value {
     let writer = &leadership.writer;

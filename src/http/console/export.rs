@@ -23,10 +23,10 @@ use oncelog_runtime::reading::transactions::OpenTxns;
 
 use super::outcomes::open_in;
 use super::parameters::{Rows, Start};
-use super::routes::{ReadRoute, get, read};
 use super::stream::Piece;
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
+use crate::routes::{CONSOLE, Route, read};
 
 pub(super) const MAX_EXPORTS: usize = 2;
 const PIECE_BYTES: usize = 128 << 10;
@@ -40,13 +40,17 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long one slice waits for schemas. A file is not reloaded like a page, so it outlasts a lookup.
 const REGISTRY_PATIENCE: Duration = Duration::from_secs(6);
 
-pub(super) const READS: &[ReadRoute] = &[get("/v1/topics/{topic}/export", |console, caller, [topic, ..], given| {
-    let format = given.take("format", "jsonl or csv")?.unwrap_or(Format::JsonLines);
-    let from = given.start()?;
-    let partition = given.partition()?;
-    let rows = given.filter_of_rows()?;
-    read(caller.needs_on_topic(Operation::Read, topic), console.export(topic, partition, from, rows, format, caller))
-})];
+pub(super) const ROUTES: &[Route] =
+    &[CONSOLE.get("/v1/topics/{topic}/export", |console, caller, [topic, ..], given| {
+        let format = given.take("format", "jsonl or csv")?.unwrap_or(Format::JsonLines);
+        let from = given.start()?;
+        let partition = given.partition()?;
+        let rows = given.filter_of_rows()?;
+        read(
+            caller.needs_on_topic(Operation::Read, topic),
+            console.export(topic, partition, from, rows, format, caller),
+        )
+    })];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Format {

@@ -19,16 +19,16 @@ use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap};
 use oncelog_runtime::audit::Author;
 use oncelog_runtime::owners::partition::readable::whole_bounds;
 
-use super::routes::{Audit, ChangeRoute, change, on};
 use super::topic_changes::{Settings, written};
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
+use crate::routes::{Audit, CONSOLE, Route, change};
 
 /// A redrive commits what it has sent by then, so that the browser gets its answer.
 const REDRIVE_TIME: Duration = Duration::from_secs(8);
 
-pub(super) const CHANGES: &[ChangeRoute] = &[
-    on("POST", "/v1/groups/{id}/reset", |console, caller, [id, ..], sent| {
+pub(super) const ROUTES: &[Route] = &[
+    CONSOLE.on("POST", "/v1/groups/{id}/reset", |console, caller, [id, ..], sent| {
         let reset: Reset = sent.json()?;
         let targets: Vec<String> = reset.items.iter().map(ResetItem::target).collect();
         let audit = Audit::of_refusal("reset offsets", id).details(&targets.join(", "));
@@ -41,23 +41,23 @@ pub(super) const CHANGES: &[ChangeRoute] = &[
             console.reset(sent.author, id, reset),
         )
     }),
-    on("DELETE", "/v1/groups/{id}", |console, caller, [id, ..], sent| {
+    CONSOLE.on("DELETE", "/v1/groups/{id}", |console, caller, [id, ..], sent| {
         sent.no_fields()?;
         let allowed = caller.needs(Operation::Delete, ResourceType::Group, id);
         change(Audit::of_refusal("delete group", id), allowed, console.delete_group(sent.author, id))
     }),
-    on("POST", "/v1/groups/{id}/remove-member", |console, caller, [id, ..], sent| {
+    CONSOLE.on("POST", "/v1/groups/{id}/remove-member", |console, caller, [id, ..], sent| {
         let StaticMember { instance_id } = sent.json()?;
         let audit = Audit::new("remove member", id).details(&instance_id);
         change(audit, caller.needs(Operation::Read, ResourceType::Group, id), console.remove_member(id, instance_id))
     }),
-    on("PATCH", "/v1/groups/{id}/settings", |console, caller, [id, ..], sent| {
+    CONSOLE.on("PATCH", "/v1/groups/{id}/settings", |console, caller, [id, ..], sent| {
         let settings: Settings = sent.json()?;
         let audit = Audit::of_refusal("change group settings", id).details(&written(&settings));
         let allowed = caller.needs(Operation::AlterConfigs, ResourceType::Group, id);
         change(audit, allowed, console.configure(sent.author, ResourceKind::GROUP, id, settings))
     }),
-    on("POST", "/v1/groups/{id}/redrive", |console, caller, [id, ..], sent| {
+    CONSOLE.on("POST", "/v1/groups/{id}/redrive", |console, caller, [id, ..], sent| {
         let asked: SendBack = sent.json()?;
         let audit = Audit::new("redrive", id).details(if asked.skip_lost { "skipping lost records" } else { "all" });
         // Kafka's requests check the other rights.

@@ -18,22 +18,23 @@ use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::messages::ShareDetails;
 
 use super::parameters::Listing;
-use super::routes::{FILTERED, ReadRoute, get, read};
 use super::share_groups::{Queue, QueueJson};
 use super::streams_groups::{self, StreamsJson};
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
+use crate::routes::{CONSOLE, FILTERED, Route, read};
 use crate::v1::{Holder, Page};
 
 /// Groups that the coordinator describes in one turn.
 const GROUPS_AT_ONCE: usize = 64;
 
-pub(super) const READS: &[ReadRoute] = &[
-    get("/v1/groups", |console, caller, _, given| read(FILTERED, console.list_groups(given.listing()?, caller))),
-    get("/v1/groups/{id}", |console, caller, [id, ..], _| {
+pub(super) const ROUTES: &[Route] = &[
+    CONSOLE
+        .get("/v1/groups", |console, caller, _, given| read(FILTERED, console.list_groups(given.listing()?, caller))),
+    CONSOLE.get("/v1/groups/{id}", |console, caller, [id, ..], _| {
         read(caller.needs(Operation::Describe, ResourceType::Group, id), console.get_group(id, caller))
     }),
-    get("/v1/groups/{id}/settings", |console, caller, [id, ..], _| {
+    CONSOLE.get("/v1/groups/{id}/settings", |console, caller, [id, ..], _| {
         read(caller.needs(Operation::DescribeConfigs, ResourceType::Group, id), console.get_group_settings(id))
     }),
 ];

@@ -16,11 +16,11 @@ use oncelog_runtime::waiting::futures::first;
 
 use super::parameters::{MAX_ROWS, Positions, Rows};
 use super::records::Bounds;
-use super::routes::{ReadRoute, get, read};
 use super::scan::{Cursor, Direction};
 use super::stream::{Piece, event};
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
+use crate::routes::{CONSOLE, Route, read};
 
 pub(super) const MAX_STREAMS: usize = 16;
 /// The rate limit allows one row in this time (200 a second), with bursts of up to one page.
@@ -30,7 +30,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// A quiet stream looks for new partitions this often, and repeats `ends` so that proxies keep it open.
 const KEEP_ALIVE: Duration = Duration::from_secs(2);
 
-pub(super) const READS: &[ReadRoute] = &[get("/v1/topics/{topic}/live", |console, caller, [topic, ..], given| {
+pub(super) const ROUTES: &[Route] = &[CONSOLE.get("/v1/topics/{topic}/live", |console, caller, [topic, ..], given| {
     let resume = given.resume()?;
     let partition = given.partition()?;
     let cut = given.cut()?;

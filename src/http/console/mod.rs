@@ -17,13 +17,11 @@ mod groups;
 pub(super) mod guard;
 mod items;
 mod live;
-mod lost_commits;
 mod outcomes;
-mod parameters;
+pub(crate) mod parameters;
 pub(super) mod port;
 mod quotas;
 mod records;
-mod routes;
 mod scan;
 mod send;
 mod share_groups;
@@ -53,13 +51,30 @@ use oncelog_runtime::owners::partition::published::Published;
 
 use super::ApiError;
 use super::admin::Ops;
+use super::routes::Route;
 pub use port::serve;
 
 const TIMELINES_BYTES: usize = 5 << 20;
 
-type ApiResult = Result<ApiReply, ApiError>;
+pub(crate) const ROUTES: &[&[Route]] = &[
+    sign_in::ROUTES,
+    access::ROUTES,
+    broker::ROUTES,
+    export::ROUTES,
+    group_changes::ROUTES,
+    groups::ROUTES,
+    live::ROUTES,
+    quotas::ROUTES,
+    records::ROUTES,
+    send::ROUTES,
+    topic_changes::ROUTES,
+    topics::ROUTES,
+    transactions::ROUTES,
+];
 
-enum ApiReply {
+pub(crate) type ApiResult = Result<ApiReply, ApiError>;
+
+pub(crate) enum ApiReply {
     Json(StatusCode, Vec<u8>),
     Download { file_name: String, bytes: Vec<u8> },
     Events(mpsc::Receiver<stream::Piece>),
@@ -68,11 +83,11 @@ enum ApiReply {
 
 /// The state of the console's API.
 ///
-/// A request passes `port` and `routes`, and reaches the module of its resource: `broker`, `topics` (with `counts`),
+/// A request passes `port`, and reaches the module of its resource: `broker`, `topics` (with `counts`),
 /// `topic_changes`, `groups` (with `share_groups`), `group_changes`, `transactions`, `access`, `quotas`, `send`, `export`,
 /// `records` or `live`. The last two read rows with `scan`, and then find each row's transaction with `outcomes`.
 pub struct Console {
-    ops: Arc<Ops>,
+    pub(crate) ops: Arc<Ops>,
     broker: Arc<Broker>,
     network: Arc<Network>,
     scans: records::Scans,
@@ -139,7 +154,7 @@ impl Console {
     }
 
     /// Adds the broker's time to every response, because pages compute ages from it.
-    fn json(&self, body: impl Serialize) -> Result<Vec<u8>, ApiError> {
+    pub(crate) fn json(&self, body: impl Serialize) -> Result<Vec<u8>, ApiError> {
         #[derive(Serialize)]
         struct Stamped<T> {
             now_unix_ms: i64,

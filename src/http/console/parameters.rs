@@ -1,4 +1,4 @@
-//! The query parameters of the console's routes.
+//! The query parameters of the routes that change nothing.
 
 use std::fmt;
 use std::str::FromStr;
@@ -98,19 +98,19 @@ impl fmt::Display for Positions {
 }
 
 /// The parameters of a request that its route has not taken yet.
-pub(super) struct Parameters<'a> {
+pub(crate) struct Parameters<'a> {
     pub(super) request: &'a Parts,
     query: Query<'a>,
 }
 
 impl<'a> Parameters<'a> {
-    pub(super) fn of(request: &'a Parts) -> Result<Self, ApiError> {
+    pub(crate) fn of(request: &'a Parts) -> Result<Self, ApiError> {
         let query = Query::of(request.uri.query().unwrap_or_default());
         query.0.iter().try_for_each(|parameter| parameter.value().map(drop)).map_err(ApiError::invalid)?;
         Ok(Self { request, query })
     }
 
-    fn text(&mut self, name: &str) -> Result<String, ApiError> {
+    pub(crate) fn text(&mut self, name: &str) -> Result<String, ApiError> {
         self.query.take(name).map(Option::unwrap_or_default).map_err(ApiError::invalid)
     }
 
@@ -170,16 +170,16 @@ impl<'a> Parameters<'a> {
         Ok(from.unwrap_or(Start::Newest))
     }
 
-    pub(super) fn record(&mut self) -> Result<Place, ApiError> {
+    pub(crate) fn record(&mut self) -> Result<Place, ApiError> {
         Place::of(&mut self.query)
     }
 
-    pub(super) fn history(&mut self) -> Result<HistoryQuery, ApiError> {
+    pub(crate) fn history(&mut self) -> Result<HistoryQuery, ApiError> {
         HistoryQuery::of(&mut self.query)
     }
 
     /// Takes all parameters. A form sends its empty fields too, and they filter nothing.
-    pub(super) fn filter(&mut self) -> Result<Filter, ApiError> {
+    pub(crate) fn filter(&mut self) -> Result<Filter, ApiError> {
         let filled: Vec<_> = self.query.0.drain(..).filter(|parameter| parameter.written != Some("")).collect();
         Filter::of(&filled).map_err(ApiError::invalid)
     }
@@ -190,7 +190,7 @@ impl<'a> Parameters<'a> {
         last.map(|id| parse("Last-Event-ID", id, "the id of an event")).transpose()
     }
 
-    pub(super) fn finish(self) -> Result<(), ApiError> {
+    pub(crate) fn finish(self) -> Result<(), ApiError> {
         self.query.finish()
     }
 }

@@ -16,15 +16,16 @@ use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tokio::time::timeout;
 
 use oncelog_auth::tls::Acceptor;
+use oncelog_broker::net::tunnel::HttpPort;
 use oncelog_runtime::reading::log_reads::Reads;
 
-use super::routes::{self, Sent};
+use super::parameters::Parameters;
 use super::sign_in::SignIn;
 use super::{ApiError, ApiReply, Console, files, guard, stream};
 use crate::connections::{self, Listening, Remote};
 use crate::request_body::read;
 use crate::response::build_response;
-use crate::router::run_detached;
+use crate::routes::{self, NoRoute, Sent, Site, Target, run_detached};
 use crate::v1::SHUTTING_DOWN;
 
 /// A browser keeps up to six connections open.
@@ -87,7 +88,11 @@ impl Port {
         let (head, body) = request.into_parts();
         let settings = &self.console.ops.config.console;
         guard::admit(&head, peer, settings)?;
-        if head.uri.path() == "/v1/session" && matches!(head.method, Method::POST | Method::DELETE) {
+        let is_read = matches!(head.method, Method::GET | Method::HEAD);
+        let method = if is_read { "GET" } else { head.method.as_str() };
+        let found = routes::find(HttpPort::Console, method, head.uri.path()).map_err(|why| why.error(&head));
+        let site = Site::Console(Arc::clone(&self.console));
+        if let Ok((Target::Session, _)) = found {
             guard::admit_change(&head)?;
             let body = read(body, MAX_SIGN_IN_BYTES, "The user name or the password is too long.").await?;
             let response = match head.method {
@@ -95,7 +100,7 @@ impl Port {
                 _ => self.sign_in.end(&head.headers, peer),
             };
             Ok(response?.map(Either::Left))
-        } else if head.method != Method::GET && head.method != Method::HEAD {
+        } else if !is_read {
             let caller = self.sign_in.identify(&head.headers, peer)?;
             if settings.read_only {
                 return Err(ApiError::forbidden(READ_ONLY));
@@ -105,17 +110,37 @@ impl Port {
             let _permit = acquire(&self.changes).await?;
             let too_large = "The request is larger than 1 MiB. Send large records with a Kafka client.";
             let body = read(body, MAX_BODY_BYTES, too_large).await?;
-            let (changer, names) = routes::find_change(&head)?;
+            Parameters::of(&head)?.finish()?;
+            let (target, names) = found?;
             // Rights are read again, because they may have been revoked while a slow client sent the body.
             let caller = caller.renewed(&self.console.broker)?;
             let author = caller.author(&requester);
-            let change =
-                changer(&self.console, &caller, &names, Sent { body: &body, requester: &requester, author: &author })?;
+            let sent = Sent { query: "", body: &body, requester: &requester, author: &author };
+            let change = match target {
+                Target::Change(changer) => changer(&site, &caller, &names, sent)?,
+                Target::ConsoleChange(changer) => changer(&self.console, &caller, &names, sent)?,
+                Target::Live
+                | Target::Ready
+                | Target::Metrics
+                | Target::Session
+                | Target::Read(_)
+                | Target::ConsoleRead(_) => return Err(NoRoute::UnknownPath.error(&head)),
+            };
             self.respond(change.run(&requester).await?, &head.headers).await
         } else if head.uri.path().starts_with("/v1/") {
             let caller = self.sign_in.identify(&head.headers, peer)?;
-            let (reader, names, mut parameters) = routes::find_read(&head)?;
-            let query = reader(&self.console, &caller, &names, &mut parameters)?;
+            let (target, names) = found?;
+            let mut parameters = Parameters::of(&head)?;
+            let query = match target {
+                Target::Read(reader) => reader(&site, &caller, &names, &mut parameters)?,
+                Target::ConsoleRead(reader) => reader(&self.console, &caller, &names, &mut parameters)?,
+                Target::Live
+                | Target::Ready
+                | Target::Metrics
+                | Target::Session
+                | Target::Change(_)
+                | Target::ConsoleChange(_) => return Err(NoRoute::UnknownPath.error(&head)),
+            };
             parameters.finish()?;
             let _permit = acquire(if query.is_search { &self.searches } else { &self.queries }).await?;
             self.respond(query.run().await?, &head.headers).await

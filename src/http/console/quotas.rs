@@ -9,24 +9,26 @@ use oncelog_engine::access::Operation;
 use oncelog_engine::quota::{Entity, QuotaChange, Rates};
 use oncelog_runtime::audit::Author;
 
-use super::routes::{Audit, ChangeRoute, ReadRoute, change, get, on, read};
 use super::topic_changes::{Settings, written};
 use super::{ApiError, ApiResult, Console};
+use crate::routes::{Audit, CONSOLE, Route, change, read};
 use crate::v1::{DEFAULT_LIMIT, MAX_LIMIT, Page};
 
-pub(super) const READS: &[ReadRoute] = &[get("/v1/quotas", |console, caller, _, given| {
-    let limit = given.bounded("limit", DEFAULT_LIMIT, MAX_LIMIT)?;
-    let list = async move { console.blocking(move |console| console.list_quotas(limit)).await? };
-    read(caller.needs_on_cluster(Operation::DescribeConfigs), list)
-})];
-
-pub(super) const CHANGES: &[ChangeRoute] = &[on("PATCH", "/v1/quotas", |console, caller, _, sent| {
-    let quota: Quota = sent.json()?;
-    let whose = quota.entity.iter().map(|(kind, name)| format!("{kind}={}", name.as_deref().unwrap_or("<default>")));
-    let audit =
-        Audit::of_refusal("change quota", &whose.collect::<Vec<_>>().join(", ")).details(&written(&quota.rates));
-    change(audit, caller.needs_on_cluster(Operation::AlterConfigs), console.change_quota(quota, sent.author))
-})];
+pub(super) const ROUTES: &[Route] = &[
+    CONSOLE.get("/v1/quotas", |console, caller, _, given| {
+        let limit = given.bounded("limit", DEFAULT_LIMIT, MAX_LIMIT)?;
+        let list = async move { console.blocking(move |console| console.list_quotas(limit)).await? };
+        read(caller.needs_on_cluster(Operation::DescribeConfigs), list)
+    }),
+    CONSOLE.on("PATCH", "/v1/quotas", |console, caller, _, sent| {
+        let quota: Quota = sent.json()?;
+        let whose =
+            quota.entity.iter().map(|(kind, name)| format!("{kind}={}", name.as_deref().unwrap_or("<default>")));
+        let audit =
+            Audit::of_refusal("change quota", &whose.collect::<Vec<_>>().join(", ")).details(&written(&quota.rates));
+        change(audit, caller.needs_on_cluster(Operation::AlterConfigs), console.change_quota(quota, sent.author))
+    }),
+];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

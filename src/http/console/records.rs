@@ -22,12 +22,11 @@ use oncelog_runtime::waiting::futures::join_all;
 use super::items::Item;
 use super::outcomes::{self, Txn};
 use super::parameters::{MAX_PARTITIONS, NUMBER, Positions, Rows, Start};
-use super::routes::{ReadRoute, get, no_route, read};
 use super::scan::{Cursor, Direction, EndedBy, Scan, Scanned};
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
 use crate::query::parse;
-use crate::router::Names;
+use crate::routes::{CONSOLE, Names, NoRoute, Route, read};
 
 /// How long a scan may take, and how long a request waits for a permit.
 const SCAN_TIME: Duration = Duration::from_secs(2);
@@ -42,8 +41,8 @@ const PAGE_TRIES: u32 = 3;
 /// The size at which the key, the value and the headers of a single record are truncated in JSON.
 const RECORD_CUT_BYTES: usize = 1 << 20;
 
-pub(super) const READS: &[ReadRoute] = &[
-    get("/v1/topics/{topic}/records", |console, caller, [topic, ..], given| {
+pub(super) const ROUTES: &[Route] = &[
+    CONSOLE.get("/v1/topics/{topic}/records", |console, caller, [topic, ..], given| {
         let from = given.start()?;
         let partition = given.partition()?;
         let rows = given.rows()?;
@@ -54,20 +53,23 @@ pub(super) const READS: &[ReadRoute] = &[
         page.is_search = is_search;
         Ok(page)
     }),
-    get("/v1/topics/{topic}/partitions/{partition}/records/{offset}", |console, caller, names, _| {
+    CONSOLE.get("/v1/topics/{topic}/partitions/{partition}/records/{offset}", |console, caller, names, _| {
         let at = RecordAt::of(names)?;
         read(caller.needs_on_topic(Operation::Read, &at.topic), console.get_record(at, caller))
     }),
-    get("/v1/topics/{topic}/partitions/{partition}/records/{offset}/{field..}", |console, caller, names, given| {
-        let at = RecordAt::of(names)?;
-        let [.., field] = names;
-        let field = match field.as_str() {
-            "key" => Field::Key,
-            "value" => Field::Value,
-            _ => return Err(no_route(given.request)),
-        };
-        read(caller.needs_on_topic(Operation::Read, &at.topic), console.download(at, field))
-    }),
+    CONSOLE.get(
+        "/v1/topics/{topic}/partitions/{partition}/records/{offset}/{field..}",
+        |console, caller, names, given| {
+            let at = RecordAt::of(names)?;
+            let [.., field] = names;
+            let field = match field.as_str() {
+                "key" => Field::Key,
+                "value" => Field::Value,
+                _ => return Err(NoRoute::UnknownPath.error(given.request)),
+            };
+            read(caller.needs_on_topic(Operation::Read, &at.topic), console.download(at, field))
+        },
+    ),
 ];
 
 struct RecordAt {

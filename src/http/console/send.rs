@@ -20,11 +20,10 @@ use oncelog_engine::coordinator::describe::{KafkaTxnState, SeenTxn, TxnDescripti
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{Outcome, TopicId, TransactionalId};
 
-use super::routes::{Audit, ChangeRoute, change, on};
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
 use crate::rights::{self, CLIENT_ID, id_prefix, ids_of};
-use crate::router::Pending;
+use crate::routes::{Audit, CONSOLE, Pending, Route, change};
 
 const TIMEOUT_MS: i32 = 60_000;
 /// Each takes less than 2 KiB, beside the name of its sender.
@@ -32,14 +31,14 @@ const KEPT_RESPONSES: usize = 64;
 const PIPE_BYTES: usize = 64 << 10;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 
-pub(super) const CHANGES: &[ChangeRoute] = &[
-    on("POST", "/v1/topics/{topic}/records", |console, caller, [topic, ..], sent| {
+pub(super) const ROUTES: &[Route] = &[
+    CONSOLE.on("POST", "/v1/topics/{topic}/records", |console, caller, [topic, ..], sent| {
         let allowed = caller.needs_on_topic(Operation::Write, topic);
         let new: NewRecord = sent.json()?;
         let audit = Audit::new("send", topic);
         change(if new.dry_run { audit.only_if_denied() } else { audit }, allowed, console.send(topic, new, caller))
     }),
-    on("POST", "/v1/transactions/{id}/commit", |console, caller, [id, ..], sent| {
+    CONSOLE.on("POST", "/v1/transactions/{id}/commit", |console, caller, [id, ..], sent| {
         let allowed = caller.needs(Operation::Write, ResourceType::TransactionalId, id);
         change(Audit::new("commit", id), allowed, console.commit(id, sent.json()?, caller))
     }),

@@ -19,7 +19,11 @@ use crate::attempts::Attempts;
 use crate::caller::{Caller, Identity};
 use crate::origin::{header, is_loopback};
 use crate::response::{FullResponse, json};
+use crate::routes::{CONSOLE, Route, Target};
 use crate::sessions::Sessions;
+
+pub(super) const ROUTES: &[Route] =
+    &[CONSOLE.route("POST", "/v1/session", Target::Session), CONSOLE.route("DELETE", "/v1/session", Target::Session)];
 
 type SignInResult = Result<FullResponse, ApiError>;
 

@@ -17,18 +17,18 @@ use oncelog_runtime::audit::Author;
 use oncelog_runtime::messages::TopicKey;
 use oncelog_runtime::waiting::futures::join_all;
 
-use super::routes::{Audit, ChangeRoute, change, on};
 use super::{ApiError, ApiResult, Console};
+use crate::routes::{Audit, CONSOLE, Route, change};
 
 const PURGED_AT_ONCE: usize = 64;
 
-pub(super) const CHANGES: &[ChangeRoute] = &[
-    on("POST", "/v1/topics", |console, caller, _, sent| {
+pub(super) const ROUTES: &[Route] = &[
+    CONSOLE.on("POST", "/v1/topics", |console, caller, _, sent| {
         let new: NewTopic = sent.json()?;
         let allowed = if caller.may_on_cluster(Create) { Ok(()) } else { caller.needs_on_topic(Create, &new.name) };
         change(Audit::of_refusal("create topic", &new.name), allowed, console.create_topic(sent.author, new))
     }),
-    on("DELETE", "/v1/topics/{topic}", |console, caller, [topic, ..], sent| {
+    CONSOLE.on("DELETE", "/v1/topics/{topic}", |console, caller, [topic, ..], sent| {
         let SeenTopic { topic_id } = sent.json()?;
         change(
             Audit::of_refusal("delete topic", topic),
@@ -36,7 +36,7 @@ pub(super) const CHANGES: &[ChangeRoute] = &[
             console.delete_topic(sent.author, topic, topic_id),
         )
     }),
-    on("PATCH", "/v1/topics/{topic}/settings", |console, caller, [topic, ..], sent| {
+    CONSOLE.on("PATCH", "/v1/topics/{topic}/settings", |console, caller, [topic, ..], sent| {
         let settings: Settings = sent.json()?;
         let audit = Audit::of_refusal("change settings", topic).details(&written(&settings));
         change(
@@ -45,7 +45,7 @@ pub(super) const CHANGES: &[ChangeRoute] = &[
             console.configure(sent.author, ResourceKind::TOPIC, topic, settings),
         )
     }),
-    on("POST", "/v1/topics/{topic}/settings", |console, caller, [topic, ..], sent| {
+    CONSOLE.on("POST", "/v1/topics/{topic}/settings", |console, caller, [topic, ..], sent| {
         let asked: CheckedChange = sent.json()?;
         let audit = Audit::of_refusal("change settings", topic).details(&written(&asked.settings));
         change(
@@ -54,12 +54,12 @@ pub(super) const CHANGES: &[ChangeRoute] = &[
             console.configure_checked(sent.author, topic, asked),
         )
     }),
-    on("POST", "/v1/topics/{topic}/partitions", |console, caller, [topic, ..], sent| {
+    CONSOLE.on("POST", "/v1/topics/{topic}/partitions", |console, caller, [topic, ..], sent| {
         let PartitionCount { count, topic_id } = sent.json()?;
         let audit = Audit::of_refusal("add partitions", topic).details(&format!("{count} partitions"));
         change(audit, caller.needs_on_topic(Alter, topic), console.grow(sent.author, topic, count, topic_id))
     }),
-    on("POST", "/v1/topics/{topic}/purge", |console, caller, [topic, ..], sent| {
+    CONSOLE.on("POST", "/v1/topics/{topic}/purge", |console, caller, [topic, ..], sent| {
         let SeenTopic { topic_id } = sent.json()?;
         change(
             Audit::of_refusal("purge", topic),

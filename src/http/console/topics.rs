@@ -22,18 +22,19 @@ use oncelog_runtime::reading::aborted_reads::AbortedReader;
 
 use super::counts::SLICE;
 use super::parameters::Listing;
-use super::routes::{FILTERED, ReadRoute, get, read};
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
 use crate::admin::gauges::{held_ms, holds_back};
+use crate::routes::{CONSOLE, FILTERED, Route, read};
 use crate::v1::{MAX_LIMIT, Page};
 
-pub(super) const READS: &[ReadRoute] = &[
-    get("/v1/topics", |console, caller, _, given| read(FILTERED, console.list_topics(given.listing()?, caller))),
-    get("/v1/topics/{topic}", |console, caller, [topic, ..], _| {
+pub(super) const ROUTES: &[Route] = &[
+    CONSOLE
+        .get("/v1/topics", |console, caller, _, given| read(FILTERED, console.list_topics(given.listing()?, caller))),
+    CONSOLE.get("/v1/topics/{topic}", |console, caller, [topic, ..], _| {
         read(caller.needs_on_topic(Operation::Describe, topic), console.get_topic(topic, caller))
     }),
-    get("/v1/topics/{topic}/readers", |console, caller, [topic, ..], given| {
+    CONSOLE.get("/v1/topics/{topic}/readers", |console, caller, [topic, ..], given| {
         read(caller.needs_on_topic(Operation::Describe, topic), console.list_readers(topic, given.partition()?, caller))
     }),
 ];

@@ -5,9 +5,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use oncelog_engine::access::{Operation, ResourceType};
+use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::coordinator::describe::SeenTxn;
 use oncelog_engine::partition::{AdminMarker, TxnProtocol};
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Offset, Outcome, Producer, Refusal};
@@ -16,11 +15,11 @@ use oncelog_runtime::messages::MarkerStatus;
 
 use super::items::outcome_name;
 use super::parameters::NUMBER;
-use super::routes::{Audit, Change, ChangeRoute, FILTERED, ReadRoute, Sent, change, get, on, read, search};
-use super::{ApiError, ApiReply, ApiResult, Console};
+use super::{ApiError, ApiResult, Console};
 use crate::admin::transactions::{is_visible, named};
 use crate::query::parse;
-use crate::v1::{Action, BlockedPartition, DEFAULT_LIMIT, MAX_LIMIT, Requester, TopicPartition, Transaction};
+use crate::routes::{Audit, CONSOLE, FILTERED, Route, change, read};
+use crate::v1::{Action, BlockedPartition, DEFAULT_LIMIT, MAX_LIMIT, TopicPartition, Transaction};
 use crate::{Caller, rights};
 
 /// The maximum number of earlier transactions, and of fencings, on the page of one id.
@@ -28,47 +27,12 @@ const EARLIER: usize = 20;
 /// How many partitions of a transaction its timeline shows.
 const TIMELINE_PARTS: usize = 64;
 
-pub(super) const READS: &[ReadRoute] = &[
-    get("/v1/transactions", |console, caller, _, given| {
-        let filter = given.filter()?;
-        read(FILTERED, async move { console.reply(console.ops.list_transactions(filter, caller).await?) })
-    }),
-    get("/v1/transactions/{id}", |console, caller, [id, ..], _| {
-        let allowed = caller.needs(Operation::Describe, ResourceType::TransactionalId, id);
-        read(allowed, console.get_transaction(id.clone(), caller))
-    }),
-    get("/v1/transaction-of-record", |console, caller, _, given| {
-        let record = given.record()?;
-        read(FILTERED, async move { console.reply(console.ops.whole_transaction(record, caller).await?) })
-    }),
-    get("/v1/history", |console, caller, _, given| {
-        let query = given.history()?;
-        search(async move { console.reply(console.ops.past_transactions(query, caller).await?) })
-    }),
-    get("/v1/history-summary", |console, caller, _, given| {
-        let query = given.history()?;
-        search(async move { console.reply(console.ops.summarize_history(query, caller).await?) })
-    }),
-    get("/v1/history/{number}", |console, caller, [number, ..], _| {
-        read(FILTERED, async move { console.reply(console.ops.numbered_transaction(number, caller).await?) })
-    }),
-    get("/v1/partitions/blocked", |console, caller, _, _| {
-        read(FILTERED, async move { console.reply(console.ops.blocked(caller).await?) })
-    }),
-    get("/v1/fencings", |console, caller, _, given| {
+pub(super) const ROUTES: &[Route] = &[
+    CONSOLE.get("/v1/fencings", |console, caller, _, given| {
         let limit = given.bounded("limit", DEFAULT_LIMIT, MAX_LIMIT)?;
         read(FILTERED, async move { console.list_fencings(limit, caller) })
     }),
-];
-
-pub(super) const CHANGES: &[ChangeRoute] = &[
-    on("POST", "/v1/transactions/{id}/abort", |console, caller, [id, ..], sent| {
-        act(console, caller, Action::Abort, id, sent)
-    }),
-    on("POST", "/v1/transactions/{id}/fence", |console, caller, [id, ..], sent| {
-        act(console, caller, Action::Fence, id, sent)
-    }),
-    on("POST", "/v1/partitions/{topic}/{partition}/end", |console, caller, [topic, partition, ..], sent| {
+    CONSOLE.on("POST", "/v1/partitions/{topic}/{partition}/end", |console, caller, [topic, partition, ..], sent| {
         let partition = parse("partition", partition, NUMBER)?;
         let Hanging { producer_id } = sent.json()?;
         let audit = Audit::new("end hanging transaction", &format!("{topic}-{partition}"));
@@ -77,18 +41,6 @@ pub(super) const CHANGES: &[ChangeRoute] = &[
         change(audit.details(&format!("producer {producer_id}")), allowed, ending)
     }),
 ];
-
-fn act<'a>(
-    console: &'a Console,
-    caller: &'a Caller,
-    action: Action,
-    id: &'a str,
-    sent: Sent<'a>,
-) -> Result<Change<'a>, ApiError> {
-    // An action that is allowed writes its own audit lines, as on the admin port.
-    let audit = Audit::new(action.name(), id).only_if_denied();
-    change(audit, rights::to_act(caller, action, id), console.act(action, id, sent.json()?, sent.requester, caller))
-}
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -149,7 +101,7 @@ impl Console {
         self.reply(json!({ "total": all.len(), "items": items, "since_unix_ms": self.ops.started_wall_ms }))
     }
 
-    async fn get_transaction(&self, id: String, caller: &Caller) -> ApiResult {
+    pub(crate) async fn get_transaction(&self, id: String, caller: &Caller) -> ApiResult {
         let mut transaction = self.ops.describe_transaction(id.clone()).await?;
         let catalog = self.broker.catalog();
         caller.redact(&mut transaction);
@@ -180,11 +132,6 @@ impl Console {
             history_since_unix_ms: forgotten.unwrap_or(self.ops.started_wall_ms),
             fencings: self.fencings(Some(&id)).iter().take(EARLIER).map(fencing).collect(),
         })
-    }
-
-    async fn act(&self, action: Action, id: &str, seen: SeenTxn, requester: &Requester, caller: &Caller) -> ApiResult {
-        let acted = self.ops.execute_action(action, id.to_owned(), seen, requester.clone(), caller).await?;
-        Ok(ApiReply::Json(acted.status(), self.json(acted)?))
     }
 
     async fn end_hanging(&self, topic: &str, index: i32, producer_id: i64, caller: &Caller) -> ApiResult {

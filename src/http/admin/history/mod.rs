@@ -1,4 +1,4 @@
-//! Past transactions, from the topic `__transactions`. The console's port has the same routes.
+//! Past transactions, from the topic `__transactions`.
 //!
 //! There is no index. A request scans for a limited time, and returns the numbers that are left as a cursor.
 
@@ -16,7 +16,7 @@ use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::{Offset, SortedSet};
 
 use super::Ops;
-use super::routes::{Call, Right, Route, RouteResult, get, ok};
+use crate::routes::{BOTH, FILTERED, Route, read, search};
 use crate::v1::{GoneRecords, HistoryPage, HistorySummary, PastTransaction};
 use crate::{ApiError, Caller};
 use query::HistoryQuery;
@@ -27,30 +27,18 @@ use summary::Summary;
 const PAGE_BYTES: usize = 1 << 20;
 
 pub(super) const ROUTES: &[Route] = &[
-    get("/v1/history", Right::ByHandler, |call| Box::pin(list(call))),
-    get("/v1/history-summary", Right::ByHandler, |call| Box::pin(summarize(call))),
-    get("/v1/history/{number}", Right::ByHandler, |call| Box::pin(show(call))),
+    BOTH.get("/v1/history", |site, caller, _, given| {
+        let query = given.history()?;
+        search(async move { site.reply(site.ops()?.past_transactions(query, caller).await?) })
+    }),
+    BOTH.get("/v1/history-summary", |site, caller, _, given| {
+        let query = given.history()?;
+        search(async move { site.reply(site.ops()?.summarize_history(query, caller).await?) })
+    }),
+    BOTH.get("/v1/history/{number}", |site, caller, [number, ..], _| {
+        read(FILTERED, async move { site.reply(site.ops()?.numbered_transaction(number, caller).await?) })
+    }),
 ];
-
-async fn list(call: Call) -> RouteResult {
-    ok(&call.ops()?.past_transactions(query_of(&call)?, &call.caller).await?)
-}
-
-async fn summarize(call: Call) -> RouteResult {
-    ok(&call.ops()?.summarize_history(query_of(&call)?, &call.caller).await?)
-}
-
-async fn show(call: Call) -> RouteResult {
-    call.query().finish()?;
-    ok(&call.ops()?.numbered_transaction(&call.name, &call.caller).await?)
-}
-
-fn query_of(call: &Call) -> Result<HistoryQuery, ApiError> {
-    let mut parameters = call.query();
-    let query = HistoryQuery::of(&mut parameters)?;
-    parameters.finish()?;
-    Ok(query)
-}
 
 impl Caller {
     /// The rights with which a Kafka client reads the topic (T-634).

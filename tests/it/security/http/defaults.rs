@@ -2,6 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt;
 
+use oncelog_broker::net::tunnel::HttpPort;
 use oncelog_config::{AdminAuth, Config, Secret};
 
 use super::{REMOTE, admin, basic, console, ok, secure, text, try_sign_in};
@@ -15,6 +16,35 @@ fn by_default(config: &mut Config) {
     config.admin.auth = AdminAuth::Auto;
     config.admin.open_metrics = Config::builtin().admin.open_metrics;
     config.admin.metrics_token = SCRAPER.rsplit(' ').next().map(Secret::new);
+}
+
+#[test]
+fn only_the_probes_are_open_and_the_scraper_can_only_scrape() {
+    let broker = TestBroker::with(|config| {
+        by_default(config);
+        config.sasl.failure_delay_ms = 0;
+    });
+    let wrong_password = r#"{"user": "alice", "password": "wrong"}"#;
+    let mut admitted = Vec::new();
+    for route in oncelog_http::routes::all() {
+        let path: Vec<&str> = route.path.split('/').map(|it| if it.starts_with('{') { "0" } else { it }).collect();
+        let line = format!("{} {}", route.method, path.join("/"));
+        for (caller, headers) in [("local", &[][..]), ("remote", &[REMOTE]), ("scraper", &[REMOTE, SCRAPER])] {
+            for port in route.ports {
+                let answer = match port {
+                    HttpPort::Admin => admin(&broker, headers, &line),
+                    HttpPort::Console => console(&broker, headers, &line, wrong_password),
+                };
+                if answer.status != 401 {
+                    admitted.push(format!("{line} {caller} {}", answer.status));
+                }
+            }
+        }
+    }
+    let to_all = |line| ["local", "remote", "scraper"].map(|caller| format!("{line} {caller} 200")).to_vec();
+    let scrape = vec!["GET /metrics scraper 200".to_owned()];
+    // Signing out without a session only removes the cookie.
+    assert_eq!(admitted, [to_all("GET /livez"), to_all("GET /readyz"), scrape, to_all("DELETE /v1/session")].concat());
 }
 
 #[test]
