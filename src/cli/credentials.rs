@@ -67,7 +67,7 @@ impl Credentials {
 
     /// Returns the options for an admin port given with `--admin`. The token in the local settings is never sent there.
     pub(crate) fn named_admin(&self, address: &HostPort) -> Result<AdminPort, String> {
-        Ok(AdminPort { address: address.local(), tls: self.tls_config()?, authorization: self.authorization()? })
+        Ok(AdminPort { tls: self.tls_config()?, authorization: self.authorization()?, ..AdminPort::open(address) })
     }
 
     /// Returns the options for the admin port in `config`. Its token overrides the `ONCELOG_CLIENT_` variables, which
@@ -77,12 +77,13 @@ impl Credentials {
             Some(token) if self.user.is_none() && self.token_file.is_none() => {
                 Some(Authorization::Bearer(token.clone()))
             }
-            // An unsecured broker has no such file, and a secured one tells a caller without it what to do.
-            Some(_) | None => self
-                .authorization()?
-                .or_else(|| Secret::from_file(&config.data_dir.join(LOCAL_TOKEN)).ok().map(Authorization::Bearer)),
+            Some(_) | None => self.authorization()?,
         };
-        Ok(AdminPort { authorization, ..self.local_port(config)? })
+        Ok(AdminPort {
+            authorization,
+            local_token: Some(config.data_dir.join(LOCAL_TOKEN)),
+            ..self.local_port(config)?
+        })
     }
 
     /// Like [`Self::local_admin`], but without a token or password, which a health check does not need.

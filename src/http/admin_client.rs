@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::io;
 use std::net::ToSocketAddrs;
+use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -41,6 +42,9 @@ pub struct AdminPort {
     pub address: HostPort,
     pub tls: Option<Arc<ClientConfig>>,
     pub authorization: Option<Authorization>,
+    /// The file whose token is sent if there is no other credential. It is read for each request, because a leader that
+    /// hands over starts again, and writes another.
+    pub local_token: Option<PathBuf>,
 }
 
 #[derive(Debug, Clone)]
@@ -152,7 +156,7 @@ async fn exchange(
 impl AdminPort {
     /// Describes a port without TLS or authentication, given the address that it is bound to.
     pub fn open(bind: &HostPort) -> Self {
-        Self { address: bind.local(), tls: None, authorization: None }
+        Self { address: bind.local(), tls: None, authorization: None, local_token: None }
     }
 
     fn build(&self, request: &AdminRequest<'_>) -> hyper::http::Result<Request<Bytes>> {
@@ -161,7 +165,9 @@ impl AdminPort {
         if let Some(operator) = request.operator {
             builder = builder.header(OPERATOR_HEADER, operator);
         }
-        let credential = match &self.authorization {
+        // An unsecured broker has no such file, and a secured one tells a caller without it what to do.
+        let local = || Secret::from_file(self.local_token.as_ref()?).ok().map(Authorization::Bearer);
+        let credential = match self.authorization.clone().or_else(local) {
             None => return builder.body(Bytes::new()),
             Some(Authorization::Bearer(token)) => format!("Bearer {}", token.expose()),
             Some(Authorization::Basic(user, password)) => {
@@ -274,6 +280,18 @@ mod tests {
         let head = server.join().unwrap();
         assert!(head.starts_with("POST /a%2Fb?c=1 HTTP/1.1\n") && head.contains("x-oncelog-operator: zoë"), "{head}");
         result.map_or_else(|error| error.to_string(), |response| format!("{} {}", response.status, response.body))
+    }
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "the file that a broker would have written")]
+    fn the_local_token_is_read_for_each_request() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let port = AdminPort { local_token: Some(file.path().into()), ..AdminPort::open(&HostPort::new("::1", 1)) };
+        for token in ["first", "second"] {
+            std::fs::write(file.path(), token).unwrap();
+            let request = port.build(&AdminRequest { method: "GET", path: "/", operator: None }).unwrap();
+            assert_eq!(request.headers()[AUTHORIZATION], format!("Bearer {token}"));
+        }
     }
 
     #[test]
