@@ -9,6 +9,7 @@ use http_body_util::BodyExt;
 use http_body_util::combinators::UnsyncBoxBody;
 use hyper::body::{Body, Bytes, Incoming};
 use hyper::client::conn::http1;
+use hyper::header::HeaderValue;
 use hyper::{Method, Request, Response};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
@@ -21,7 +22,7 @@ use oncelog_config::{ClientAuth, Config};
 use oncelog_runtime::cluster::{Lead, Login};
 
 use super::connections::{self, Listening, Remote};
-use super::console::{Console, files, guard, port as console};
+use super::console::{Console, NEEDS_SESSION, files, guard, port as console};
 use super::{ApiError, admin};
 
 /// These describe the broker that is asked.
@@ -155,14 +156,17 @@ impl MemberPorts {
         ops.broker.leadership()?.outage().filter(|_| membership.is_resigning() || membership.view().members.len() > 1)
     }
 
-    /// A port that only reads, or that has its own host names, stays so whatever the leader's settings are.
+    /// A port that only reads, has its own host names or does not trust loopback stays so whatever the leader's settings are.
     fn admit(
         &self,
         port: HttpPort,
         request: Request<Incoming>,
         remote: &Remote,
     ) -> Result<Request<Incoming>, ApiError> {
-        let (head, body) = request.into_parts();
+        let (mut head, body) = request.into_parts();
+        if self.config.is_secured() && !self.config.trusts_loopback() {
+            head.headers.insert(NEEDS_SESSION, HeaderValue::from_static("true"));
+        }
         let is_change = !matches!(head.method, Method::GET | Method::HEAD);
         match port {
             HttpPort::Admin if is_change && self.config.admin.read_only => Err(ApiError::forbidden(admin::READ_ONLY)),

@@ -471,6 +471,15 @@ fn the_token_in_a_followers_data_directory_works_only_through_that_follower() {
 }
 
 #[test]
+fn a_leader_that_trusts_loopback_does_not_open_the_console_of_a_follower_that_does_not() {
+    let leader = leader(secure);
+    for (node_id, auth, status) in [(2, AdminAuth::Required, 200), (3, AdminAuth::Auto, 401)] {
+        let follower = follower_on(&leader, node_id, leader.back_ends.connect(), |config| config.admin.auth = auth);
+        assert_eq!(request(follower.console, "GET /v1/access", &["Host: localhost"], "").status, status);
+    }
+}
+
+#[test]
 fn a_follower_that_cannot_reach_the_leader_says_so_and_is_not_listed() {
     let leader = leader(|config| config.cluster.advertised.port = Some(free_port()));
     let follower = start_follower(&leader, 2, leader.back_ends.connect(), |_| {});

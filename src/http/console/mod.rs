@@ -53,6 +53,7 @@ use super::ApiError;
 use super::admin::Ops;
 use super::routes::Route;
 pub use port::serve;
+pub(crate) use sign_in::NEEDS_SESSION;
 
 const TIMELINES_BYTES: usize = 5 << 20;
 

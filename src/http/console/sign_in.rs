@@ -22,6 +22,9 @@ use crate::response::{FullResponse, json};
 use crate::routes::{CONSOLE, Route, Target};
 use crate::sessions::Sessions;
 
+/// A follower that does not trust loopback adds this header, so that a leader that does cannot admit its local callers.
+pub(crate) const NEEDS_SESSION: &str = "x-oncelog-needs-session";
+
 pub(super) const ROUTES: &[Route] =
     &[CONSOLE.route("POST", "/v1/session", Target::Session), CONSOLE.route("DELETE", "/v1/session", Target::Session)];
 
@@ -59,7 +62,10 @@ impl SignIn {
             self.secrets(headers).find_map(|secret| self.sessions.resume(&self.broker, secret))
         {
             Identity::SignedIn(Principal::user(&session.user), Arc::downgrade(&session))
-        } else if self.config.trusts_loopback() && is_loopback(headers, address, None) {
+        } else if self.config.trusts_loopback()
+            && !headers.contains_key(NEEDS_SESSION)
+            && is_loopback(headers, address, None)
+        {
             Identity::Loopback
         } else {
             return Err(ApiError::unauthorized("Sign in first."));
