@@ -76,7 +76,7 @@ impl Secret {
         if has_between("${", "}") || has_between("{{", "}}") || is_variable {
             return Err(format!(
                 "{what} looks like a placeholder for a variable, which is not expanded: write the secret itself, or \
-                 name a file that holds it"
+                 choose another secret if this is it"
             ));
         }
         if text.trim() != text {
