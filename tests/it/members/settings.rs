@@ -162,7 +162,10 @@ fn a_follower_is_no_way_around_the_certificate_that_the_leaders_admin_port_requi
             config.admin.auth = AdminAuth::Required;
             config.admin.tls = Some(Tls { client_auth, ..Tls::dev(&config.data_dir) });
         });
-        let plain = |config: &mut Config| (config.dev_certs, config.admin.tls) = (None, None);
+        let plain = |config: &mut Config| {
+            (config.dev_certs, config.admin.tls) = (None, None);
+            config.admin.auth = AdminAuth::Auto;
+        };
         let follower = follower_on(&leader, 2, leader.back_ends.connect(), plain);
         assert_eq!(request(follower.admin, "GET /v1/transactions", &[LOCAL], "").status, status);
         assert!(page(&follower.admin.to_string(), "/readyz").unwrap().contains("differ in admin.client_auth"));
