@@ -178,17 +178,20 @@ no_restarts() {
     kubectl get pods -l app.kubernetes.io/component=broker -o 'jsonpath={..containerStatuses[0].restartCount}' | grep -x '0 0 0'
 }
 
-# Stands in for cert-manager: signs a certificate with the names that the chart's Certificate asks for.
-secure() {
+# certificate REPLICAS: stands in for cert-manager, and signs a certificate with the names that the chart's Certificate asks for.
+certificate() {
     local names key=(-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1)
     names=$(helm template "$release" helm/oncelog --kube-version "$version" -f "$work/values.yaml" \
-        --set replicas=3,security.tls.certManager.issuerRef.name=ca --show-only templates/certificate.yaml |
+        --set "replicas=$1,security.tls.certManager.issuerRef.name=ca" --show-only templates/certificate.yaml |
         sed -n '/dnsNames:/,/ipAddresses:/s/^ *- /DNS:/p' | paste -sd,)
     openssl req -x509 "${key[@]}" -subj /CN=ca -keyout "$work/ca.key" -out "$work/ca.crt" &&
         openssl req -x509 "${key[@]}" -subj /CN=brokers -CA "$work/ca.crt" -CAkey "$work/ca.key" -keyout "$work/tls.key" \
             -out "$work/tls.crt" -addext "subjectAltName=$names" -addext basicConstraints=CA:FALSE &&
-        kubectl create secret generic tls --from-file "$work/tls.crt,$work/tls.key,$work/ca.crt" &&
-        kubectl create secret generic users --from-literal "shop=$(openssl rand -hex 16)" &&
+        kubectl create secret generic tls --from-file "$work/tls.crt,$work/tls.key,$work/ca.crt"
+}
+
+secure() {
+    certificate 3 && kubectl create secret generic users --from-literal "shop=$(openssl rand -hex 16)" &&
         upgrade --set security.tls.existingSecret=tls,security.users.existingSecret=users,test.user=shop,listeners.external.enabled=false
 }
 
