@@ -55,8 +55,8 @@ impl AppliedRules {
         !self.are_rules_in_force(self.awaited.load(Ordering::Relaxed))
     }
 
-    /// Returns a future that resolves when `frame` is in force. `is_awaited` sees the wait even before the future is
-    /// polled.
+    /// Returns a future that resolves when no member can serve clients with rules from before `frame`. `is_awaited`
+    /// returns true even before the future is polled.
     pub(crate) fn wait_for(&self, frame: i64) -> impl Future<Output = ()> {
         self.awaited.fetch_max(frame, Ordering::Relaxed);
         let mut in_force = self.in_force.subscribe();

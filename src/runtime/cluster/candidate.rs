@@ -348,8 +348,8 @@ impl Candidate {
         let roster = self.follower.announce(self.condition())?;
         self.election_check.timeline = roster.timeline;
         report(self.follower.replicated_state(), Some(&roster), &self.membership, &self.metrics);
-        // Every claim directly follows an announcement, so the eligibility is assessed on the very state that the claim
-        // takes over.
+        // A follower claims the lead only right after it has written its row here. The eligibility is therefore assessed
+        // on the very state that the claim takes over.
         let access = self.membership.rules().map(|rules| Arc::clone(&rules.access));
         self.membership.set_ineligible(assess(
             &self.config,

@@ -14,8 +14,8 @@ use oncelog_store::error::Damage;
 use super::purger::Purger;
 use super::{Leadership, Upkeep};
 
-/// A checkpoint is due early when the journal has grown by its size limit divided by this number, or by
-/// [`MAX_INTERVAL_BYTES`]. The database keeps the frames of two or three checkpoint intervals, and of a fourth during a
+/// A checkpoint is due early when the journal has grown by its size limit divided by this number. That growth is capped
+/// at [`MAX_INTERVAL_BYTES`]. The database keeps the frames of two or three checkpoint intervals, and of a fourth during a
 /// slow upload.
 const INTERVAL_DIVISOR: u64 = 6;
 const MAX_INTERVAL_BYTES: u64 = 1 << 30;

@@ -94,7 +94,7 @@ pub struct Membership {
     current_until_mono_ms: AtomicI64,
     /// When half of the lease will have passed. A follower that can reach the database renews its lease before then.
     half_lease_mono_ms: AtomicI64,
-    /// When the leader's last report expires that no member can reach the database. Until then, this follower holds
+    /// The leader has reported that no member can reach the database. Until that report expires, this follower holds
     /// requests instead of disconnecting its clients.
     shared_outage_until_mono_ms: AtomicI64,
     outage_watch: OutageWatch,

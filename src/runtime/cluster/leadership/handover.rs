@@ -94,8 +94,8 @@ impl Leadership {
     }
 
     /// Whether this leader must hand over because it cannot reach the bucket and a follower can. Normally the follower
-    /// must be warm, and the loss must be `BucketLoss::Alone`. Neither is required once the journal is above half of
-    /// its size limit.
+    /// must be warm, and an upload must have failed after the follower reached the bucket (`BucketLoss::Alone`). Neither
+    /// is required once the journal is above half of its size limit.
     pub fn must_make_way(&self) -> bool {
         let loss = *self.handover.bucket_loss.lock();
         let is_urgent = self.writer.journal_bytes() > self.writer.replicated_state().limits().journal_bytes / 2;
