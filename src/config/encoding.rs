@@ -10,26 +10,38 @@ pub struct DecodedText<R> {
     input: R,
     decoder: Decoder,
     text: Cursor<String>,
-    is_invalid: bool,
-    has_ended: bool,
+    after_text: Next,
+}
+
+#[derive(Clone, Copy)]
+enum Next {
+    More,
+    End,
+    Invalid(&'static str),
 }
 
 impl<R: BufRead> DecodedText<R> {
     pub fn new(input: R) -> Self {
-        Self { input, decoder: UTF_8.new_decoder(), text: Cursor::default(), is_invalid: false, has_ended: false }
+        Self { input, decoder: UTF_8.new_decoder(), text: Cursor::default(), after_text: Next::More }
     }
 
     fn decode_more(&mut self) -> io::Result<()> {
         let bytes = self.input.fill_buf()?;
-        self.has_ended = bytes.is_empty();
+        let has_ended = bytes.is_empty();
         // The decoder stops when the text is full, and needs room for at least one character.
         let mut text = String::with_capacity(bytes.len() + 16);
-        let (result, read) = self.decoder.decode_to_string_without_replacement(bytes, &mut text, self.has_ended);
+        let (result, read) = self.decoder.decode_to_string_without_replacement(bytes, &mut text, has_ended);
         self.input.consume(read);
         // No text has a NUL, but UTF-32 and unmarked UTF-16 decode to many.
-        let nul = text.find('\0');
-        text.truncate(nul.unwrap_or(text.len()));
-        self.is_invalid = nul.is_some() || matches!(result, DecoderResult::Malformed(..));
+        if let Some(nul) = text.find('\0') {
+            text.truncate(nul);
+            self.after_text =
+                Next::Invalid("it has a NUL, so it is binary, UTF-32 or unmarked UTF-16: save it as UTF-8");
+        } else if matches!(result, DecoderResult::Malformed(..)) {
+            self.after_text = Next::Invalid("it is neither UTF-8 nor UTF-16 with a byte order mark: save it as UTF-8");
+        } else if has_ended {
+            self.after_text = Next::End;
+        }
         self.text = Cursor::new(text);
         Ok(())
     }
@@ -38,14 +50,11 @@ impl<R: BufRead> DecodedText<R> {
 impl<R: BufRead> Read for DecodedText<R> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         while self.text.fill_buf()?.is_empty() {
-            if self.is_invalid {
-                let why = "it is neither UTF-8 nor UTF-16 with a byte order mark: save it as UTF-8";
-                return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+            match self.after_text {
+                Next::More => self.decode_more()?,
+                Next::End => break,
+                Next::Invalid(why) => return Err(io::Error::new(io::ErrorKind::InvalidData, why)),
             }
-            if self.has_ended {
-                break;
-            }
-            self.decode_more()?;
         }
         self.text.read(into)
     }

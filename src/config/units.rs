@@ -13,7 +13,8 @@ pub fn duration_ms(text: &str) -> Result<i64, String> {
 
 /// A retention of three minutes in place of three months would delete the records. In ISO 8601, a `T` tells them apart.
 fn may_mean_months(text: &str) -> bool {
-    !text.contains('T') && text.split(|c: char| !c.is_alphabetic()).any(|unit| unit == "M")
+    let has_time_part = text.starts_with(['P', 'p']) && text.contains(['T', 't']);
+    !has_time_part && text.split(|c: char| !c.is_alphabetic()).any(|unit| unit == "M")
 }
 
 /// Parses a number of bytes, or a size such as `10MB` or `1.5GiB`. A bare `M` is refused, because tools disagree about it.

@@ -226,7 +226,7 @@ impl Source {
 
 fn unreadable(error: io::Error) -> String {
     if error.kind() == io::ErrorKind::InvalidData {
-        format!("{error}; {RAW}")
+        format!("{error}; without --json, {RAW}")
     } else {
         format!("standard input cannot be read: {error}")
     }
