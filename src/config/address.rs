@@ -105,6 +105,9 @@ impl Advertised {
 
 /// Splits `host`, `host:port`, `[v6]` or `[v6]:port`.
 fn split(text: &str) -> Result<(String, Option<u16>), String> {
+    if text.contains('@') {
+        return Err("an address has no user or password".to_owned());
+    }
     let (host, port) = match text.strip_prefix('[') {
         Some(rest) => {
             let (host, after) = rest.split_once(']').ok_or_else(|| format!("{text:?} has no closing bracket"))?;

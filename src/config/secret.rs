@@ -12,19 +12,30 @@ pub(super) const BYTE_ORDER_MARK: char = '\u{feff}';
 /// flag, so this is applied to all that is printed about them. The example `USER:PASSWORD` of a message stays.
 pub fn hide_url_secrets(text: &str) -> String {
     let hide = |word: &str| {
-        let Some((scheme, rest)) = word.split_once("://") else { return word.to_owned() };
+        let (scheme, rest) = match word.find("://") {
+            Some(at) => word.split_at(at + "://".len()),
+            None if lacks_only_scheme(word) => word.split_at(word.len() - word.trim_start_matches(['"', '\'']).len()),
+            None => return word.to_owned(),
+        };
         let (user, place) = match rest.rsplit_once('@') {
             // The `@` may be in the query, whose end would then pass for the host.
-            Some((user, _)) if user.contains('?') => return format!("{scheme}://{HIDDEN}{}", punctuation(rest)),
+            Some((user, _)) if user.contains('?') => return format!("{scheme}{HIDDEN}{}", punctuation(rest)),
             Some(("USER:PASSWORD", _)) | None => (String::new(), rest),
             Some((_, place)) => (format!("{HIDDEN}@"), place),
         };
         match place.split_once('?') {
-            Some((page, query)) => format!("{scheme}://{user}{page}?{HIDDEN}{}", punctuation(query)),
-            None => format!("{scheme}://{user}{place}"),
+            Some((page, query)) => format!("{scheme}{user}{page}?{HIDDEN}{}", punctuation(query)),
+            None => format!("{scheme}{user}{place}"),
         }
     };
     text.split_inclusive(char::is_whitespace).map(hide).collect()
+}
+
+/// Whether it is like `team:secret@host` or `host/keys?key=secret`. A principal such as `User:ann@example.com` is not.
+fn lacks_only_scheme(word: &str) -> bool {
+    let is_login = |user: &str| user.contains(':') && !user.contains("User:") && !user.contains(HIDDEN);
+    let has_query = word.split_once('?').is_some_and(|(page, query)| page.contains('/') && query.contains('='));
+    has_query || word.rsplit_once('@').is_some_and(|(user, _)| is_login(user))
 }
 
 /// Returns the end of a word that belongs to the sentence around it.

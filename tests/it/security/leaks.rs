@@ -103,6 +103,9 @@ fn check_settings(dir: &Path, place: &str) {
     for key in keys {
         let is_among = |ends: &[&str]| ends.iter().any(|end| key.ends_with(end));
         let mut values = vec![url.as_str()];
+        if is_among(&["bind", "jwks", "registry"]) {
+            values.extend([&url, &query].map(|it| it.trim_start_matches("http://")));
+        }
         if is_among(&["endpoint", "jwks", "registry", "bucket", "database"]) {
             values.push(&query);
         }
@@ -113,6 +116,8 @@ fn check_settings(dir: &Path, place: &str) {
             config(&["--set", &format!("{key}={value}")], &[]);
         }
     }
+    let said = run(oncelog(dir).args(["txn", "list", "--admin", &format!("http://team:{SECRET}@{place}")]));
+    assert_hidden("--admin", &said.stderr);
     let jaas = format!("PlainLoginModule required username=\"a\" password=\"{SECRET}\" user_a=\"{SECRET}\";");
     let pem = format!("-----BEGIN PRIVATE KEY-----\n{SECRET}\n-----END PRIVATE KEY-----");
     let variables = [
