@@ -38,7 +38,12 @@ pub(super) fn or_dash(number: Option<i64>) -> String {
 pub(super) fn json(output: &impl Serialize) -> Result<String, String> {
     let text =
         serde_json::to_string_pretty(output).map_err(|error| format!("it cannot be written as JSON: {error}"))?;
-    Ok(text + "\n")
+    // JSON escapes only the control characters below a space, and terminals also obey those from DEL on.
+    let mut escaped = String::with_capacity(text.len() + 1);
+    for c in text.chars().chain(['\n']) {
+        if c.is_control() && c > ' ' { escaped += &format!("\\u{:04x}", u32::from(c)) } else { escaped.push(c) }
+    }
+    Ok(escaped)
 }
 
 /// Reports a completed action as a sentence or as JSON.
@@ -93,6 +98,11 @@ pub(crate) fn warn(sentence: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn json_holds_no_control_character() {
+        assert_eq!(json(&"\u{1b}\u{9b}ü").unwrap(), "\"\\u001b\\u009bü\"\n");
+    }
 
     #[test]
     fn times_are_short() {

@@ -11,7 +11,7 @@ use oncelog_http::v1::{LostCommit, LostPartition, LostState, Page};
 
 use super::{Id, more, partition_name, response_body};
 use crate::cli::size;
-use crate::cli::table::{escape, table, time};
+use crate::cli::table::{escape, json, table, time};
 
 /// The broker reads all records before it answers, and sets no limit on the time that a replay takes.
 const REPLAY_TIMEOUT: Duration = Duration::from_secs(7 * 86_400);
@@ -173,7 +173,7 @@ impl LostCommits<'_> {
 
     fn output(&self, all: &[LostCommit], verb: &str, ending: &str) -> Result<String, String> {
         if self.json {
-            return serde_json::to_string_pretty(all).map(|json| json + "\n").map_err(|error| error.to_string());
+            return json(&all);
         }
         Ok(all.iter().map(|lost| describe(lost, verb)).collect::<String>() + ending)
     }
