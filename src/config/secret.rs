@@ -117,6 +117,10 @@ mod tests {
             ("http://c:4318/v1 and User:a@b?", "http://c:4318/v1 and User:a@b?"),
             ("is \"https://a:p@/s@c/x?k=v\": write", "is \"https://[hidden]@c/x?[hidden]\": write"),
             ("http://c?k=a@b, file:///x?k", "http://[hidden], file:///x?[hidden]"),
+            (
+                "is 'a:p@c:1' or c/x?k=v, not a@b:[hidden],c@d",
+                "is '[hidden]@c:1' or c/x?[hidden], not a@b:[hidden],c@d",
+            ),
             ("such as postgres://USER:PASSWORD@HOST", "such as postgres://USER:PASSWORD@HOST"),
         ] {
             assert_eq!(super::hide_url_secrets(text), shown);
