@@ -541,6 +541,11 @@ SCRAPES: list[tuple[dict[str, Any], dict[str, str] | None, list[str]]] = [
     ({"security": TLS}, None, []),
     ({"security": USERS}, GENERATED, ["shop", "monitoring"]),
     ({"config": {"admin": {"auth": "always"}}}, GENERATED, ["shop", "monitoring"]),
+    (
+        {"security": {"tls": {"existingSecret": "tls", "admin": True, "clientCaSecret": "ca"}}, "config": {"admin": {"client_auth": "requested"}}},
+        GENERATED,
+        ["shop", "monitoring"],
+    ),
     ({"security": USERS, "config": {"admin": {"open_metrics": True}}}, None, []),
     ({"security": USERS | OWN_TOKEN}, {"name": "own", "key": "bearer"}, []),
     ({"security": OWN_TOKEN}, {"name": "own", "key": "bearer"}, []),

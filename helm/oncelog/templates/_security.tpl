@@ -51,7 +51,8 @@ listeners:
   {{- fail "security.acl.rules would not be enforced: set security.acl.enabled" }}
 {{- end }}
 {{- $auth := dig "admin" "auth" "auto" $config }}
-{{- $secured := not (empty (or $authenticates $acl.enabled $token (has $auth (list "required" "always")))) }}
+{{- $asksForCertificate := ne (dig "admin" "client_auth" "none" $config) "none" }}
+{{- $secured := not (empty (or $authenticates $acl.enabled $token $asksForCertificate (has $auth (list "required" "always")))) }}
 {{- $guardsMetrics := and $secured (ne $auth "off") (not (dig "admin" "open_metrics" false $config)) }}
 {{- $ownMetricsToken := dig "metricsToken" "existingSecret" "" $given }}
 secured: {{ $secured }}
