@@ -190,6 +190,7 @@ mod tests {
             ("postgres://u:hunter2", "port"),
             ("postgres://u:hunter2%ff@db", "%25"),
             ("postgres://u:hunter2@d*b/log", "valid host"),
+            ("host=db:5432 user=u password=hunter2", "valid host"),
             ("postgres://db/log?password=hunter2", "no user"),
             ("postgres://u@db/log?password=a&hunter2", "unknown parameter"),
             ("postgres://u:hunter2@db/log?pgbouncer=true", "parameter pgbouncer"),
