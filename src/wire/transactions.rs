@@ -11,6 +11,7 @@ type EncodedIndex = [u8; 4];
 
 /// The codec lacks version 6 of this request, which has the flags of two-phase commit (KIP-939).
 #[derive(Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are the fields of the request")]
 pub struct InitProducerId<'a> {
     pub transactional_id: Option<&'a str>,
     pub timeout_ms: i32,
