@@ -171,12 +171,9 @@ fn c_34_an_owner_asked_for_twice() {
     let mut scene = Scene::new();
     let mut client = scene.connect();
     let first = client.owner("id");
-    let lost = |expected: Pid| {
-        let mut gone = scene.connect();
-        gone.send(4, &crate::raw::txn::init_producer_request(Some("id"), 60_000, expected));
-    };
-    lost(first);
     let second = Pid { epoch: 1, ..first };
+    // The client never sees this response. The test waits for it, or the request could overtake one of the repeats.
+    assert_eq!(scene.connect().init_in(4, Some("id"), first), (0, second));
     let mut repeat = || Some(client.init_in(4, Some("id"), first)).filter(|it| it.0 != COORDINATOR_LOAD_IN_PROGRESS);
     assert_eq!(eventually("the repeat", &mut repeat), (0, second));
     assert_eq!(client.init_in(3, Some("id"), first), (0, second), "and once more");
