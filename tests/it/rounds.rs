@@ -68,8 +68,14 @@ fn a_transaction_alone_stays_within_its_budget() {
     for sequence in 0..8 * TRIES {
         commit(sequence);
     }
-    let (turns, writes) =
-        lowest((8 * TRIES..10 * TRIES).map(|sequence| counted(&server, &process, || commit(sequence))));
+    let (turns, _) = lowest((8 * TRIES..10 * TRIES).map(|sequence| counted(&server, &process, || commit(sequence))));
+    // Writes are counted without scrapes between the transactions, which leave a slow machine's broker idle for long.
+    let count_writes = |sequence| {
+        let before = process.io().unwrap().syscw;
+        commit(sequence);
+        process.io().unwrap().syscw - before
+    };
+    let writes = (10 * TRIES..40 * TRIES).map(count_writes).min().unwrap();
     assert!(turns <= 3.0 && writes <= 13, "{turns} turns, {writes} writes");
 }
 
