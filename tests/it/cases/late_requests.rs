@@ -3,7 +3,7 @@
 use oncelog_clock::Clock;
 use oncelog_test_support::error_codes::{
     CONCURRENT_TRANSACTIONS, COORDINATOR_LOAD_IN_PROGRESS, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE,
-    NOT_ENOUGH_REPLICAS, PRODUCER_FENCED,
+    KAFKA_STORAGE_ERROR, NOT_ENOUGH_REPLICAS, PRODUCER_FENCED,
 };
 
 use super::invariants::check_invariants;
@@ -118,7 +118,9 @@ fn c_15_the_next_transaction_begins_when_the_last_one_has_ended() {
         let ending = client.send_end("id", owner, true);
         until("the decision", || other.state_of("id").as_deref() == Ok("PrepareCommit"));
         let early = Batch::transactional(owner, n + 1, 1);
-        assert_eq!(other.produce(HELD, 0, Some("id"), &early).code, NOT_ENOUGH_REPLICAS, "transaction {n}");
+        // The marker is held by a full disk, which the broker may have noticed by now. Clients retry both errors.
+        let code = other.produce(HELD, 0, Some("id"), &early).code;
+        assert!([NOT_ENOUGH_REPLICAS, KAFKA_STORAGE_ERROR].contains(&code), "transaction {n}: {code}");
         if n == 0 {
             other = scene.connect();
             assert_eq!(other.add_offsets("id", owner, "group"), CONCURRENT_TRANSACTIONS);
