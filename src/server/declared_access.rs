@@ -115,7 +115,7 @@ async fn declare_acls(broker: &Broker, config: &Config) -> Result<(), StartError
     Ok(())
 }
 
-/// Whoever keeps users and ACLs in the settings may take that list for the whole.
+/// An operator who declares users and ACLs may assume that no others exist.
 fn warn_of_undeclared(broker: &Broker, config: &Config) {
     let access = broker.access();
     let names: SortedSet<_> = config.users.iter().map(|user| user.name.as_str()).collect();

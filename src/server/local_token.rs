@@ -1,6 +1,6 @@
-//! The token with which `oncelog` commands use the admin port of a secured broker on the same machine. Whoever can read
-//! it can read the records and credentials beside it too. Each startup generates another, so a token that was copied, or
-//! sent to a program that had taken the port, is worth nothing afterwards.
+//! The token with which `oncelog` commands use the admin port of a secured broker on the same machine. A user who can
+//! read the token can also read the records and credentials beside it. Each startup generates a new token, so a copied
+//! token is invalid after a restart.
 
 use std::fs::{File, Permissions};
 use std::io::{self, Write};
