@@ -96,7 +96,7 @@ impl<'a> WholeReader<'a> {
                     )));
                 }
                 Record::Entry(entry) if self.selects(&entry) => entry,
-                Record::Entry(_) => continue,
+                Record::Entry(_) | Record::Moved(_) | Record::Fenced(_) => continue,
             };
             let printed = match self.fetch_whole(&entry).await {
                 Ok(pieces) => {
@@ -214,6 +214,7 @@ impl<'a> WholeReader<'a> {
         while let Some((_, record)) = self.next(all.end).await? {
             let is_whole = match &record {
                 Record::Gap(_) => false,
+                Record::Moved(_) | Record::Fenced(_) => true,
                 Record::Entry(entry) if entry.outcome == Ended::Aborted => true,
                 Record::Entry(entry) => self
                     .written(entry)

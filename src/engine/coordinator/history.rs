@@ -212,6 +212,8 @@ impl CoordinatorState {
             client: client.and_then(|client| client.client_id.clone()),
             address: client.map(|client| client.address.clone()),
             read,
+            moved: SortedMap::new(),
+            expired: SortedMap::new(),
             wrote,
             topic_ids,
             cut: false,

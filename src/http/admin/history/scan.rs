@@ -203,7 +203,7 @@ impl Scan<'_> {
                     (self.take)(Found { number, entry: *entry, is_whole, bytes: value.len() })?;
                 }
             }
-            Record::Entry(_) => {}
+            Record::Entry(_) | Record::Moved(_) | Record::Fenced(_) => {}
         }
         let is_late = self.scanned.entries.is_multiple_of(DEADLINE_EVERY) && Instant::now() >= self.deadline;
         if is_late || self.scanned.gaps.len() >= MAX_GAPS { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }

@@ -46,6 +46,7 @@ pub fn check(harness: &Harness, stored: &[Commit], reasons: &Reasons) -> Recorde
                 let found = (at..stored.len()).find(|commit| take_decision(&mut unmatched[*commit], &entry));
                 found.unwrap_or_else(|| panic!("T-631: an entry is repeated, late or without its decision: {entry:?}"))
             }
+            Some(Record::Moved(_) | Record::Fenced(_)) => continue,
             None => stored.len() - 1,
         };
         let last_off = (at..=next).rfind(|commit| stored[*commit].history == HistorySetting::Off);

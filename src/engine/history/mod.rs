@@ -1,7 +1,11 @@
-//! The records of the topic `__transactions`, which has one entry for each decision (T-630 to T-635).
+//! The records of the topic `__transactions`, which has one entry for each decision, and records of what moves an offset
+//! or an owner outside a decision (T-630 to T-637).
 //!
 //! Their JSON is a released format, which `docs/reference/history.md` describes. `coordinator/history.rs` stores each record
 //! until it is in the topic.
+
+mod fencings;
+mod moves;
 
 use std::sync::Arc;
 
@@ -14,6 +18,8 @@ use crate::catalog::{CreateTopic, Creator};
 use crate::log::epochs::topic_id_text;
 use crate::txn::end::EndCause;
 use crate::{Epoch, Offset, Outcome, Producer, SortedMap, TopicId};
+pub use fencings::{FenceCause, Fenced};
+pub use moves::{Move, MoveCause, Moved};
 
 pub const TOPIC: &str = "__transactions";
 /// The client id of a reader that fetches entries' ranges uncommitted, and passes on no aborted record.
@@ -58,12 +64,32 @@ pub struct Entry {
     pub address: Option<String>,
     /// By group: from its previous offset to the one that the transaction has sent.
     pub read: SortedMap<String, Spans>,
+    /// By group: the offsets of a commit that did not move as `read` says, from their previous value to their new one.
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub moved: SortedMap<String, Spans>,
+    /// By group: the parts of `read` that were deleted before the decision. It is not known whether they were read.
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub expired: SortedMap<String, Spans>,
     /// Records of other producers may lie within these.
     pub wrote: Spans,
     pub topic_ids: SortedMap<String, String>,
-    /// Whether the three lists are left out, because they are too long.
+    /// Whether the lists are left out, because they are too long.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cut: bool,
+}
+
+/// Who has sent a request. What is not known is left out.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Client {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub address: Option<String>,
+    /// The name that a request to the console gives.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operator: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -117,16 +143,19 @@ struct GapRecord {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Record {
     Entry(Box<Entry>),
+    Moved(Box<Moved>),
+    Fenced(Box<Fenced>),
     Gap(Gap),
 }
 
 impl Record {
     /// Only a release without a history lets clients write to the topic, so any other value stands for a gap.
     pub fn read(value: &[u8]) -> Self {
-        match serde_json::from_slice(value) {
-            Ok(entry) => Self::Entry(entry),
-            Err(_) => Self::Gap(serde_json::from_slice(value).map_or(Gap::NotRecorded, |GapRecord { gap }| gap)),
-        }
+        (serde_json::from_slice(value).map(Self::Entry))
+            .or_else(|_| serde_json::from_slice(value).map(Self::Moved))
+            .or_else(|_| serde_json::from_slice(value).map(Self::Fenced))
+            .or_else(|_| serde_json::from_slice(value).map(|GapRecord { gap }| Self::Gap(gap)))
+            .unwrap_or(Self::Gap(Gap::NotRecorded))
     }
 }
 
@@ -152,8 +181,8 @@ impl Entry {
         if json.len() <= MAX_ENTRY_BYTES {
             return Ok(json);
         }
-        let (read, wrote, topic_ids) = Default::default();
-        serde_json::to_vec(&Self { read, wrote, topic_ids, cut: true, ..self })
+        let (read, moved, expired, wrote, topic_ids) = Default::default();
+        serde_json::to_vec(&Self { read, moved, expired, wrote, topic_ids, cut: true, ..self })
     }
 }
 
