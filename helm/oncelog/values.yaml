@@ -40,6 +40,8 @@ replicas: 1
 #     retention_ms: 30d
 #   create_topics:
 #     - {name: orders, partitions: 6, configs: {retention.ms: -1}}
+#     # The history of transactions, for 30 days whatever its size.
+#     - {name: __transactions, configs: {retention.ms: "2592000000", retention.bytes: -1}}
 config: {}
 
 listeners:

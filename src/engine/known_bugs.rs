@@ -232,6 +232,10 @@ pub enum Bug {
     EntryDroppedSilently,
     /// The history's writer does not pass over the records that an earlier run has written.
     EntriesWrittenAgain,
+    /// It is not stored that a group is on record, so a reset after a restart is missing from the history.
+    GroupLeavesTheRecord,
+    /// An entry does not say that its transaction has moved an offset back.
+    MoveBackNotRecorded,
 }
 
 /// Whether the bug is enabled, which it never is outside the simulator.

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use oncelog_engine::access::Principal;
 use oncelog_engine::catalog::{Catalog, Reassignment, Topic, TopicSettings};
 use oncelog_engine::coordinator::quotas::ChangedQuota;
+use oncelog_engine::history::Client;
 use oncelog_engine::partition::AdminMarker;
 use oncelog_engine::quota::Direction;
 use oncelog_engine::{Offset, Outcome, PartitionId, SortedMap, SortedSet, TransactionalId};
@@ -38,6 +39,13 @@ impl Author {
     /// The author of what the broker's settings declare.
     pub fn settings() -> Self {
         Self { principal: Principal::operator(), address: None, operator: None, is_consumer: false }
+    }
+}
+
+impl From<&Author> for Client {
+    fn from(Author { principal, address, operator, .. }: &Author) -> Self {
+        let user = (*principal != Principal::anonymous()).then(|| principal.as_str().to_owned());
+        Self { user, client: None, address: address.map(|it| it.to_string()), operator: operator.clone() }
     }
 }
 

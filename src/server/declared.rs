@@ -1,10 +1,10 @@
 //! Creates and updates the topics that the configuration declares, before clients are served.
 
 use oncelog_config::{Config, DeclaredTopic};
-use oncelog_engine::Refusal;
 use oncelog_engine::catalog::{
     Case, Catalog, CatalogError, CreateTopic, DeclarationPlan, Difference, TopicSettings, check_name,
 };
+use oncelog_engine::{Refusal, history};
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::broker::declared::{invalid_topic, topic_spec};
 use oncelog_runtime::cluster::{KnownMembers, Leadership};
@@ -20,6 +20,9 @@ pub(super) fn check(config: &Config) -> Result<(), StartError> {
     declared_access::check_each(config)?;
     config.create_topics.iter().map(topic_spec).try_for_each(|spec| {
         check_name(&spec.name).map_err(|why| invalid(&spec.name, &why.to_string()))?;
+        if config.transactions.history && spec.name == history::TOPIC && spec.partitions.is_some_and(|it| it != 1) {
+            return Err(invalid(&spec.name, "the history of transactions has one partition"));
+        }
         TopicSettings::of(&spec.configs, &defaults.levels).map(drop).map_err(|why| invalid(&spec.name, &why.message))
     })
 }

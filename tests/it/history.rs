@@ -108,7 +108,7 @@ fn each_kind_of_decision_has_one_entry_through_crashes_t_631() {
         ["slow", "aborted", "timeout"],
     ]);
     for _ in 0..2 {
-        let records = records(&broker);
+        let records: Vec<Value> = records(&broker).into_iter().filter(|it| it["outcome"].is_string()).collect();
         assert_eq!(records.iter().map(|it| fields(it, "id outcome cause")).collect::<Value>(), expected);
         assert_eq!(records[0]["wrote"], json!({"t": [[0, 0, 5], [1, 0, 2]]}));
         let address = client.own_address().to_string();

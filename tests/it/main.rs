@@ -41,6 +41,7 @@ mod full_disk;
 mod groups;
 mod hidden_aborts;
 mod history;
+mod history_records;
 mod hostile;
 mod import;
 mod journal;

@@ -18,8 +18,8 @@ pub const FORMAT: u8 = 3;
 pub fn outdated_format(format: u8) -> Option<String> {
     (format < FORMAT).then(|| {
         format!(
-            "the cluster writes format {format}, in which each new leader sets the configs of declared topics back to \
-             create_topics: run `oncelog cluster upgrade` once you no longer need to go back to the earlier release"
+            "the cluster writes format {format}, in which the history lacks resets and takeovers, and each new leader sets \
+             the configs of declared topics back to create_topics: run `oncelog cluster upgrade` once you no longer need to go back to the earlier release"
         )
     })
 }

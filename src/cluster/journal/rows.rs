@@ -8,7 +8,7 @@ use oncelog_engine::log::Incarnations;
 use oncelog_store::StoreError;
 use oncelog_store::meta::{CoordinatorStore, Startup, changes_rules, deletes_topic, encode_commit};
 
-use crate::journal::format::Entry;
+use crate::journal::format::{Entry, FORMAT};
 use crate::journal::writer::Writer;
 
 pub struct ClusterRows {
@@ -61,6 +61,10 @@ impl CoordinatorStore for ClusterRows {
 
     fn before_deletion_wall_ms(&self) -> Option<i64> {
         self.before_deletion_wall_ms
+    }
+
+    fn has_present_format(&self) -> bool {
+        self.writer.replicated_state.format() >= FORMAT
     }
 
     fn written(&self) -> u64 {

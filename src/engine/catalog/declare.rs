@@ -99,8 +99,8 @@ impl DeclarationPlan {
                 (Declarations::NotStored, _) => true,
                 (Declarations::Stored, Some(earlier)) => earlier.get(key) != Some(&*declared),
                 // Nothing tells whether the value or the declaration is the newer one. An operator may also have
-                // raised a retention by going back to the default.
-                (Declarations::Stored, None) => was.is_none() && !keeps_less(key),
+                // raised a retention by going back to the default. The broker itself has set the history's configs.
+                (Declarations::Stored, None) => (was.is_none() || topic.is_history()) && !keeps_less(key),
             };
             let topic = topic.name.clone();
             let key = key.clone();

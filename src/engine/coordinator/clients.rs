@@ -6,12 +6,17 @@ use std::sync::Arc;
 use super::CoordinatorState;
 use super::rows::{RowKey, RowValue};
 use crate::access::Principal;
+use crate::history::{Client, FenceCause, Fenced};
 use crate::txn::end::EndCause;
 use crate::{Now, TransactionalId};
 
 /// Longer client ids are truncated to this many characters.
 const MAX_CLIENT_ID_CHARS: usize = 128;
 const MAX_USER_CHARS: usize = 256;
+/// Two replicas that share an id can take it from each other thousands of times a second, which must not push other
+/// records out of the history.
+const TAKEOVERS_PER_WINDOW: u32 = 10;
+const TAKEOVER_WINDOW_MS: i64 = 60_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TxnClient {
@@ -55,6 +60,19 @@ pub struct LastAbort {
     pub cause: EndCause,
     pub open_ms: i64,
     pub at_wall_ms: i64,
+}
+
+/// The takeovers of an id that the history has got in the present window.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct RecentTakeovers {
+    until_mono_ms: i64,
+    count: u32,
+}
+
+impl From<&TxnClient> for Client {
+    fn from(TxnClient { client_id, address, user }: &TxnClient) -> Self {
+        Self { user: user.clone(), client: client_id.clone(), address: Some(address.clone()), operator: None }
+    }
 }
 
 impl TxnClient {
@@ -124,6 +142,23 @@ impl CoordinatorState {
             let next = LastClient { owns_id: false, row_state: ClientRowState::InMemory, ..known.clone() };
             self.put_client(id, next);
         }
+    }
+
+    /// Adds the fencing to this turn's commit, unless its id has had too many takeovers lately (T-637).
+    pub fn record_fencing(&mut self, id: &TransactionalId, mut fenced: Fenced, now: Now) {
+        if fenced.fenced == FenceCause::Takeover {
+            let fresh = RecentTakeovers { until_mono_ms: now.mono_ms.saturating_add(TAKEOVER_WINDOW_MS), count: 0 };
+            let recent = self.observed.takeovers.get(id).copied().filter(|it| now.mono_ms < it.until_mono_ms);
+            let RecentTakeovers { until_mono_ms, count } = recent.unwrap_or(fresh);
+            if count >= TAKEOVERS_PER_WINDOW {
+                return;
+            }
+            let count = count.saturating_add(1);
+            self.observed.takeovers.put(id.clone(), RecentTakeovers { until_mono_ms, count }, id.as_str().len());
+            let until_wall_ms = now.wall_ms.saturating_add(until_mono_ms.saturating_sub(now.mono_ms));
+            fenced.unlisted_until_unix_ms = (count == TAKEOVERS_PER_WINDOW).then_some(until_wall_ms);
+        }
+        self.record_json(serde_json::to_vec(&fenced), now);
     }
 
     /// Remembers an abort that is stored.

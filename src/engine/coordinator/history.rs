@@ -7,23 +7,24 @@
 use std::sync::Arc;
 
 use super::CoordinatorState;
+use super::moves::{TopicNames, position_of};
 use super::offsets::OffsetKey;
 use super::rows::{RowKey, RowValue};
-use crate::history::{self, Cause, Entry, Gap, Span, Spans, WaitingRow};
+use crate::history::{self, Cause, Entry, Gap, Spans, WaitingRow};
 use crate::known_bugs::{Bug, is_in};
 use crate::layered::Layered;
-use crate::log::epochs::topic_id_text;
 use crate::txn::lost::TxnRecords;
 use crate::txn::{StagedOffset, Txn};
-use crate::{Now, Offset, Outcome, PartitionId, SortedMap, TransactionalId};
+use crate::{GroupId, Now, Offset, Outcome, PartitionId, SortedMap, TransactionalId};
 
 /// The memory of a waiting row beside its JSON.
 const ROW_BYTES: usize = 128;
 /// A row of this size takes no further entry, because each one copies it.
 const FULL_ROW_BYTES: usize = 16 << 10;
-/// Waiting records take at most the reserve divided by this, so that on a full disk most of it is left for decisions.
+/// While the topic cannot be written, waiting records take at most the reserve divided by this, so that on a full disk most
+/// of it is left for decisions.
 const RESERVE_DIVISOR: u64 = 8;
-/// A small reserve must not cost a healthy broker its entries.
+/// A small reserve must not cost the entries of a short failure.
 const LEAST_LIMIT_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,6 +35,16 @@ pub enum HistoryRow {
         /// Whether a power cut can lose records that count as written.
         is_relaxed: bool,
     },
+    /// The moves of this group's offsets are on record.
+    Group(GroupId),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum WriterState {
+    #[default]
+    Working,
+    /// The topic cannot be written, so it is no use to wait for the writer.
+    Failing,
 }
 
 /// How a run records its decisions.
@@ -61,6 +72,11 @@ pub(super) struct History {
     tally: Layered<(), Tally>,
     /// The last row, while further entries may join it. It is not stored yet.
     open_row: Option<Arc<WaitingRow>>,
+    /// The groups that are on record, each with the key of its row.
+    pub(super) groups: Layered<GroupId, u64>,
+    writer: WriterState,
+    /// The records that the present step has dropped.
+    dropped: u64,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -77,12 +93,14 @@ impl History {
         self.open_row = None;
         self.waiting.commit();
         self.tally.commit();
+        self.groups.commit();
     }
 
     pub(super) fn discard(&mut self) {
         self.open_row = None;
         self.waiting.discard();
         self.tally.discard();
+        self.groups.discard();
     }
 
     fn tally(&self) -> Tally {
@@ -113,6 +131,7 @@ impl CoordinatorState {
                 HistoryRow::Unbroken { is_relaxed } => {
                     self.history.tally.put((), Tally { unbroken: Some((order, is_relaxed)), ..self.history.tally() });
                 }
+                HistoryRow::Group(group) => self.history.groups.put(group, order),
             }
         }
     }
@@ -131,7 +150,7 @@ impl CoordinatorState {
         let may_lack_records = unbroken.is_some_and(|(_, is_relaxed)| is_relaxed) && after != Interruption::Stop;
         if may_lack_records {
             // The records before these may be lost, and a reader must meet the gap before it passes them.
-            self.forget_history();
+            self.forget_waiting_rows();
         }
         let gap = match after {
             Interruption::Restore => Some(Gap::Restore),
@@ -151,11 +170,27 @@ impl CoordinatorState {
 
     /// Removes all rows of the history.
     pub(super) fn forget_history(&mut self) {
+        for group in self.history.groups.iter().map(|(group, _)| group.clone()).collect::<Vec<GroupId>>() {
+            self.take_off_record(&group);
+        }
+        self.forget_waiting_rows();
+    }
+
+    fn forget_waiting_rows(&mut self) {
         for order in self.history.waiting.iter().map(|(order, _)| *order).collect::<Vec<u64>>() {
             self.remove_row(order);
         }
         self.move_unbroken(None);
     }
+}
+
+/// What a commit would do to one offset of a group.
+struct Input {
+    /// Where the input begins. The group's offset says nothing about that if it was written later, or if the consumer has
+    /// gone back.
+    first: Option<Offset>,
+    from: Option<Offset>,
+    to: Option<Offset>,
 }
 
 /// Recording decisions.
@@ -179,12 +214,8 @@ impl CoordinatorState {
         self.recording()?;
         let txn @ Txn { producer, .. } = self.txns.get(id)?;
         let open = txn.ongoing()?;
-        let mut topic_ids = SortedMap::new();
-        let mut add = |spans: &mut Spans, part: PartitionId, first: Option<Offset>, end: Option<Offset>| {
-            let Some((topic, partition)) = self.catalog().part(part) else { return };
-            topic_ids.entry(topic.name.to_string()).or_insert_with(|| topic_id_text(topic.id));
-            spans.entry(topic.name.to_string()).or_default().push(Span { partition, first, end });
-        };
+        let mut names = TopicNames::default();
+        let mut add = |spans: &mut Spans, part, first, end| names.add(self, spans, part, first, end);
         let mut wrote = Spans::new();
         for &part in open.parts.iter() {
             match records(part) {
@@ -193,11 +224,24 @@ impl CoordinatorState {
                 TxnRecords::Unknown => add(&mut wrote, part, None, None),
             }
         }
-        let mut read: SortedMap<String, Spans> = SortedMap::new();
+        let [mut read, mut moved, mut expired]: [SortedMap<String, Spans>; 3] = Default::default();
         for (key, staged) in open.staged.iter() {
-            let first = self.input_start(key, staged);
-            if first.unwrap_or(0) < staged.position.offset {
-                add(read.entry(key.group.to_string()).or_default(), key.part, first, Some(staged.position.offset));
+            let mut add = |list: &mut SortedMap<String, Spans>, first, end| {
+                add(list.entry(key.group.to_string()).or_default(), key.part, first, end);
+            };
+            let Input { first, from, to } = self.input_of(key, staged);
+            let end = staged.position.offset;
+            let is_read = first.unwrap_or(0) < end;
+            if is_read {
+                add(&mut read, first, Some(end));
+            }
+            let is_told = if is_read { (first, Some(end)) == (from, to) } else { from == to };
+            if outcome == Outcome::Commit && !is_told && !is_in(Bug::MoveBackNotRecorded) {
+                add(&mut moved, from, to);
+            }
+            let kept_from = self.part(key.part).map_or(0, |row| row.log_start).min(end);
+            if first.is_some_and(|first| first < kept_from) {
+                add(&mut expired, first, Some(kept_from));
             }
         }
         let client = self.client_of(id).map(|last| &*last.client);
@@ -212,45 +256,67 @@ impl CoordinatorState {
             client: client.and_then(|client| client.client_id.clone()),
             address: client.map(|client| client.address.clone()),
             read,
-            moved: SortedMap::new(),
-            expired: SortedMap::new(),
+            moved,
+            expired,
             wrote,
-            topic_ids,
+            topic_ids: names.ids,
             cut: false,
         })
     }
 
-    /// The group's offset says nothing about the start if it was written later, or if the consumer has gone back.
-    fn input_start(&self, key: &OffsetKey, staged: &StagedOffset) -> Option<Offset> {
-        let before = self.offsets.get(key).filter(|before| before.order < staged.order)?;
-        Some(before.position.offset).filter(|first| (0..=staged.position.offset).contains(first))
+    fn input_of(&self, key: &OffsetKey, staged: &StagedOffset) -> Input {
+        let stored = self.offsets.get(key);
+        let from = stored.and_then(position_of);
+        if stored.is_some_and(|stored| stored.order > staged.order) {
+            // The later write wins (T-823).
+            return Input { first: None, from, to: from };
+        }
+        let to = Some(staged.position.offset).filter(|offset| *offset >= 0);
+        Input { first: from.filter(|_| from <= to), from, to }
     }
 
-    /// Adds the entry to this turn's commit. Returns false if a gap stands for it, because too much waits already.
-    pub fn record(&mut self, entry: Entry, now: Now) -> bool {
-        let Some(recording) = self.history.recording else { return true };
-        match entry.into_json() {
+    /// Adds the entry to this turn's commit.
+    pub fn record(&mut self, entry: Entry, now: Now) {
+        self.record_json(entry.into_json(), now);
+    }
+
+    /// Adds the record to this turn's commit, or a gap if too much waits already.
+    pub(super) fn record_json(&mut self, json: serde_json::Result<Vec<u8>>, now: Now) {
+        let Some(recording) = self.history.recording else { return };
+        match json {
             Ok(json) if self.history.tally().bytes < self.max_waiting_bytes(recording) => {
                 self.add_entry(recording, json, now);
-                true
             }
-            Ok(_) | Err(_) => {
-                self.record_gap(now);
-                false
-            }
+            Ok(_) | Err(_) => self.record_gap(now),
         }
     }
 
     fn max_waiting_bytes(&self, Recording { reserve_bytes, .. }: Recording) -> usize {
         let most = self.portions().waiting_history_bytes;
-        match usize::try_from(reserve_bytes / RESERVE_DIVISOR) {
-            Ok(0) | Err(_) => most,
-            Ok(share) => share.max(LEAST_LIMIT_BYTES).min(most),
+        match (self.history.writer, usize::try_from(reserve_bytes / RESERVE_DIVISOR)) {
+            (WriterState::Working, _) | (_, Ok(0) | Err(_)) => most,
+            (WriterState::Failing, Ok(share)) => share.max(LEAST_LIMIT_BYTES).min(most),
         }
     }
 
-    /// Adds a gap for an entry that has no space. One gap stands for all entries that are dropped in a row.
+    /// Whether decisions must let the writer catch up. The other half of the limit is for the records that cannot wait.
+    pub fn is_history_behind(&self) -> bool {
+        self.history.tally().bytes >= self.portions().waiting_history_bytes / 2
+            && self.history.writer == WriterState::Working
+    }
+
+    pub fn set_history_writer(&mut self, state: WriterState) {
+        self.history.writer = state;
+    }
+
+    /// Returns how many records were dropped since the last call.
+    pub fn take_dropped_records(&mut self) -> u64 {
+        std::mem::take(&mut self.history.dropped)
+    }
+
+    /// Adds a gap for a record that has no space. One gap stands for all records that are dropped in a row.
     pub fn record_gap(&mut self, now: Now) {
+        self.history.dropped = self.history.dropped.saturating_add(1);
         if let Some(recording) = self.history.recording
             && self.history.tally().last_gap.is_none()
             && !is_in(Bug::EntryDroppedSilently)

@@ -18,6 +18,7 @@ pub mod groups;
 pub mod history;
 pub mod invariants;
 pub mod memory;
+pub mod moves;
 mod notes;
 pub mod offsets;
 pub mod overtaking;
@@ -77,6 +78,7 @@ pub(crate) const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | A transaction from InitProducerId to its last marker | [`transactions`] |
 /// | Timeouts whose commit may still come, and lost commits | [`unfinished`] |
 /// | Entries that wait for the topic `__transactions` | [`history`] |
+/// | The moves of offsets that the history records | [`moves`] |
 /// | Group membership | [`groups`], `consumer_groups`, `streams_groups` |
 /// | Share groups | [`share_groups`], [`share_fetches`], [`dead_letters`], `share_ranges`, `share_wakeups` |
 /// | Configs of groups | `group_configs` |
@@ -179,7 +181,7 @@ pub struct Portions {
     pub letters_per_batch: i64,
     /// The fencing after a restore commits after this many rows, so that a commit does not grow with the state.
     pub rows_per_commit: usize,
-    /// While this much waits for the history, further entries are dropped.
+    /// While this much waits for the history, further records are dropped. Decisions wait from half of it.
     pub waiting_history_bytes: usize,
 }
 

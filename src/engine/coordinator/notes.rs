@@ -2,7 +2,7 @@
 //! outcome depends on it.
 
 use super::OffsetKey;
-use super::clients::LastAbort;
+use super::clients::{LastAbort, RecentTakeovers};
 use super::overtaking::Overtaking;
 use super::signs::AbortRun;
 use crate::counts::without;
@@ -15,6 +15,7 @@ const ENTRY_BYTES: usize = 160;
 #[derive(Debug, Default)]
 pub(super) struct Observed {
     pub(super) last_aborts: Notes<TransactionalId, LastAbort>,
+    pub(super) takeovers: Notes<TransactionalId, RecentTakeovers>,
     /// The aborts of transactions without offsets.
     pub(super) id_aborts: Notes<TransactionalId, AbortRun>,
     /// The aborts that would have moved an offset, and the value at which that offset has stayed.

@@ -18,6 +18,7 @@ use crate::group::share::Window;
 use crate::group::share::letters::{REDRIVE_SUFFIX, takes_letters};
 use crate::group::streams::StreamsGroup;
 use crate::group::{AnyGroup, CommitKind, GroupConfig, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
+use crate::history::MoveCause;
 use crate::txn::ConsumerOffset;
 use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, SortedMap, SortedSet, TransactionalId};
 
@@ -39,12 +40,14 @@ pub struct StoredOffset {
     pub last_move: LastMove,
 }
 
-/// How an offset got its value, as far as this run has seen it. It is not stored, and only explanations depend on it.
+/// How an offset got its value, as far as this run has seen it. It is not stored, and only explanations and the history depend on it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LastMove {
     /// When the offset last went forward, or 0.
     pub(super) wall_ms: i64,
     pub(super) by: Mover,
+    /// Whether the history has a plain commit as its last move, so that further forward ones need no record.
+    pub(super) is_in_run: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -216,7 +219,7 @@ impl CoordinatorState {
             && before
                 .is_some_and(|it| it.last_move.by == Mover::Unknown && it.position.offset == committed.position.offset);
         let wall_ms = if repeats_reset { 0 } else { moved_wall_ms(before, &committed) };
-        self.store_offset(key, committed, LastMove { wall_ms, by: mover });
+        self.store_offset(key, committed, LastMove { wall_ms, by: mover, is_in_run: false });
     }
 
     pub(super) fn store_offset(&mut self, key: OffsetKey, committed: StoredOffset, last_move: LastMove) {
@@ -418,7 +421,10 @@ impl CoordinatorState {
                 .saturating_add(self.stored_offsets(&id).count())
                 .saturating_add(self.windows_of(&id).count())
                 .saturating_add(1);
-            self.remove_offsets(self.expired_offsets(&id, retention_ms, now));
+            let expired = self.expired_offsets(&id, retention_ms, now);
+            let before = self.offsets_before(&id, &mut expired.iter().map(|key| key.part));
+            self.remove_offsets(expired);
+            self.record_moves(before, MoveCause::Expiry, None, now);
             self.remove_orphaned_windows(&id);
             let empty = self.parts_with_offsets(&id).is_empty() && self.windows_of(&id).next().is_none();
             if empty && self.groups.get(&id).is_some_and(AnyGroup::is_removable) {

@@ -400,7 +400,8 @@ impl CoordinatorState {
         self.masks.put(key.clone(), mask);
         if before.as_ref().is_none_or(|before| before.order < committed.order) {
             let wall_ms = moved_wall_ms(before.as_ref(), &committed);
-            self.store_offset(key, committed.clone(), LastMove { wall_ms, by: Mover::Transaction(id.clone()) });
+            let last_move = LastMove { wall_ms, by: Mover::Transaction(id.clone()), is_in_run: false };
+            self.store_offset(key, committed.clone(), last_move);
         }
         committed
     }

@@ -339,8 +339,8 @@ pub fn is_topic_id_text(text: &str) -> bool {
     text.get(..8) == topic_id_text(topic_id(TopicId([0; 16]))).get(..8)
 }
 
-/// Returns the request that creates the topic. A cluster's bucket has no size.
-pub fn new_topic(disk_bytes: Option<u64>) -> CreateTopic {
+/// Returns the request that creates the topic, with the declared configs in place of the defaults. A cluster's bucket has no size.
+pub fn new_topic(disk_bytes: Option<u64>, declared: &[(String, Option<String>)]) -> CreateTopic {
     let max_bytes = disk_bytes.map_or(MAX_TOPIC_BYTES, |disk| (disk / DISK_DIVISOR).min(MAX_TOPIC_BYTES));
     let segment_bytes = max_bytes.div_ceil(SEGMENTS).max(MIN_SEGMENT_BYTES);
     let configs = [
@@ -352,7 +352,8 @@ pub fn new_topic(disk_bytes: Option<u64>) -> CreateTopic {
         ("segment.bytes", segment_bytes.to_string()),
         ("segment.ms", (RETENTION_MS / SEGMENTS).to_string()),
     ];
-    let configs = configs.into_iter().map(|(key, value)| (key.to_owned(), Some(value))).collect();
+    let defaults = configs.into_iter().filter(|(key, _)| declared.iter().all(|(own, _)| own != key));
+    let configs = defaults.map(|(key, value)| (key.to_owned(), Some(value))).chain(declared.iter().cloned()).collect();
     CreateTopic { partitions: Some(1), configs, by: Creator::Broker, ..CreateTopic::by_defaults(TOPIC) }
 }
 
@@ -394,7 +395,7 @@ mod tests {
         for (disk_bytes, max_bytes) in
             [(None, 1 << 30), (Some(1 << 40), 1 << 30), (Some(5_000_000_000), 100_000_000), (Some(1_000), 1 << 20)]
         {
-            let configs: SortedMap<_, _> = new_topic(disk_bytes).configs.into_iter().collect();
+            let configs: SortedMap<_, _> = new_topic(disk_bytes, &[]).configs.into_iter().collect();
             let bytes = |key: &str| configs[key].as_ref().unwrap().parse::<u64>().unwrap();
             assert_eq!(bytes("retention.bytes") + bytes("segment.bytes"), max_bytes, "T-633: {disk_bytes:?}");
         }

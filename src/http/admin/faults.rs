@@ -169,8 +169,12 @@ impl Ops {
             }
             FaultRequest::Fence(id) => {
                 let max_timeout_ms = self.config.transactions.max_timeout_ms_of(&id);
-                let fencing =
-                    self.broker.fence_producer(TransactionalId::from(id.as_str()), SeenTxn::default(), max_timeout_ms);
+                let fencing = self.broker.fence_producer(
+                    None,
+                    TransactionalId::from(id.as_str()),
+                    SeenTxn::default(),
+                    max_timeout_ms,
+                );
                 let acted = self.run_action(&id, "fence", fencing).await?;
                 metrics.fault(FaultKind::Fence);
                 Ok(FaultResponse::Acted(Box::new(acted)))

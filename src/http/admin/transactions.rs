@@ -11,6 +11,7 @@ use oncelog_engine::coordinator::describe::{SeenTxn, TxnDescription, TxnFilter};
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Now, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId};
 use oncelog_metrics::{FencingReason, OperatorAction};
+use oncelog_runtime::audit::Author;
 use oncelog_runtime::events::timelines::PastFencing;
 use oncelog_runtime::owners::partition::published::{OldestOpen, Published};
 
@@ -205,12 +206,13 @@ impl Ops {
         caller: &Caller,
     ) -> Result<ActionReport, OpsError> {
         let name = action.name();
+        let author = caller.author(&requester);
         let Requester { operator, address } = requester;
         tracing::warn!(
             target: "oncelog::audit", action = name, transactional_id = id, operator, address,
             "requested by an operator"
         );
-        let result = self.act_on(action, &id, seen, &operator, caller).await;
+        let result = self.act_on(action, &id, seen, &author, caller).await;
         match &result {
             Ok(ActionReport { fenced, done, transaction, .. }) => {
                 let producer_id = transaction.producer_id;
@@ -233,18 +235,20 @@ impl Ops {
         action: Action,
         id: &str,
         seen: SeenTxn,
-        operator: &str,
+        author: &Author,
         caller: &Caller,
     ) -> Result<ActionReport, OpsError> {
         let before = self.describe_transaction(id.to_owned()).await?;
         rights::to_end(caller, &before).map_err(|why| OpsError::Forbidden(why.sentence))?;
         let key = TransactionalId::from(id);
         let (mut acted, counted) = match action {
-            Action::Abort => {
-                (self.run_action(id, action.name(), self.broker.abort_txn(key, seen)).await?, OperatorAction::Abort)
-            }
+            Action::Abort => (
+                self.run_action(id, action.name(), self.broker.abort_txn(Some(author), key, seen)).await?,
+                OperatorAction::Abort,
+            ),
             Action::Fence => {
-                let fencing = self.broker.fence_producer(key, seen, self.config.transactions.max_timeout_ms_of(id));
+                let fencing =
+                    self.broker.fence_producer(Some(author), key, seen, self.config.transactions.max_timeout_ms_of(id));
                 (self.run_action(id, action.name(), fencing).await?, OperatorAction::Fence)
             }
         };
@@ -254,7 +258,7 @@ impl Ops {
                 [&before, &acted.transaction].map(|txn| Producer { id: txn.producer_id, epoch: txn.producer_epoch });
             let wall_ms = self.broker.clock().now().wall_ms;
             let reason = FencingReason::Admin;
-            let operator = Some(operator.to_owned());
+            let operator = author.operator.clone();
             timelines.add_fencing(PastFencing { wall_ms, id: id.into(), reason, old, new, client: None, operator });
         }
         caller.redact(&mut acted.transaction);

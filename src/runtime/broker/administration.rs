@@ -15,10 +15,10 @@ use oncelog_engine::coordinator::unfinished::Numbered;
 use oncelog_engine::group::{GroupDescription, GroupListing};
 use oncelog_engine::log::incarnations::wall_ms_of;
 use oncelog_engine::partition::{AdminMarker, ProducerState};
-use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, TopicId, TopicName, TransactionalId};
+use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, TopicId, TopicName, TransactionalId, history};
 
 use crate::audit::{AuditLines, Author};
-use crate::broker::{Broker, expect_reply, new_topic_id, unexpected_reply};
+use crate::broker::{Broker, expect_reply, unexpected_reply};
 use crate::messages::{
     Command, CoordinatorGauges, CoordinatorMessage, CreateResult, Outgoing, PartitionMessage, Reply, StateQuery,
     TopicKey,
@@ -64,7 +64,7 @@ impl Broker {
         {
             self.router().partitions.warnings().replicas_refused(&spec.name, self.clock().now());
         }
-        let with_ids = specs.into_iter().map(|spec| (spec, new_topic_id())).collect();
+        let with_ids = specs.into_iter().map(|spec| self.identify(spec)).collect::<Result<_, _>>()?;
         expect_reply!(Reply::Created, self.request(Command::CreateTopics(with_ids).by(by)).await?)
     }
 
@@ -144,6 +144,11 @@ impl Broker {
         resources: Vec<ChangeConfigs>,
         validate_only: bool,
     ) -> Result<Vec<Result<(), CatalogError>>, Refusal> {
+        // An operator may set the history's retention before the first transaction.
+        let is_new_history = |one: &ChangeConfigs| one.name == history::TOPIC && self.catalog().history().is_none();
+        if !validate_only && resources.iter().any(is_new_history) {
+            self.create_history().await?;
+        }
         expect_reply!(Reply::Changed, self.request(Command::ChangeConfigs { resources, validate_only }.by(by)).await?)
     }
 
@@ -327,15 +332,21 @@ impl Broker {
     /// - `ConcurrentTransactions` if the markers take too long. The abort still completes later.
     /// - `KafkaStorageError` if a marker is waiting for a damaged partition.
     /// - `ProducerFenced` if the id has another producer or transaction than `seen`.
-    pub async fn abort_txn(&self, id: TransactionalId, seen: SeenTxn) -> Result<(), Refusal> {
-        self.request(Command::AbortTxn { id, seen }).await.map(drop)
+    pub async fn abort_txn(&self, by: Option<&Author>, id: TransactionalId, seen: SeenTxn) -> Result<(), Refusal> {
+        self.request(Command::AbortTxn { id, seen }.by(by)).await.map(drop)
     }
 
     /// Raises the id's epoch for an operator, and aborts its open transaction if there is one. Otherwise fails like
     /// [`abort_txn`](Self::abort_txn).
-    pub async fn fence_producer(&self, id: TransactionalId, seen: SeenTxn, max_timeout_ms: i32) -> Result<(), Refusal> {
+    pub async fn fence_producer(
+        &self,
+        by: Option<&Author>,
+        id: TransactionalId,
+        seen: SeenTxn,
+        max_timeout_ms: i32,
+    ) -> Result<(), Refusal> {
         let before = self.describe_txn(&id).await?;
-        match self.abort_txn(id.clone(), seen).await {
+        match self.abort_txn(by, id.clone(), seen).await {
             Ok(()) | Err(Refusal::InvalidTxnState) => {}
             refused @ Err(_) => return refused,
         }
@@ -344,7 +355,9 @@ impl Broker {
             return Ok(());
         }
         // No transaction was open, or the producer's own abort came first. Taking over the id raises the epoch.
-        self.init_producer(Some(id), now.timeout_ms.min(max_timeout_ms), None, None).await.map(drop)
+        let timeout_ms = now.timeout_ms.min(max_timeout_ms);
+        let init = Command::InitProducer { id: Some(id), timeout_ms, expected: None, client: None };
+        self.request(init.by(by)).await.map(drop)
     }
 
     /// Returns the transactions that ended without their producer and are still kept, oldest first.

@@ -1,8 +1,8 @@
 //! The topics, users and ACLs that the configuration declares. Startup creates them, and a reset creates the topics again.
 
 use oncelog_config::{Config, DeclaredTopic};
-use oncelog_engine::Refusal;
-use oncelog_engine::catalog::{Catalog, CatalogError, CreateTopic, Declarations, TopicPlan};
+use oncelog_engine::catalog::{Catalog, CatalogError, CreateTopic, Creator, Declarations, TopicPlan};
+use oncelog_engine::{Refusal, TopicId, history};
 
 use crate::audit::Author;
 use crate::broker::Broker;
@@ -12,7 +12,8 @@ use crate::policy::declared_access;
 
 pub fn topic_spec(topic: &DeclaredTopic) -> CreateTopic {
     let configs = topic.configs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))).collect();
-    CreateTopic { partitions: topic.partitions, configs, ..CreateTopic::by_defaults(&topic.name) }
+    let by = if topic.name == history::TOPIC { Creator::Broker } else { Creator::Client };
+    CreateTopic { partitions: topic.partitions, configs, by, ..CreateTopic::by_defaults(&topic.name) }
 }
 
 pub fn invalid_topic(name: &str, why: &str) -> String {
@@ -21,11 +22,12 @@ pub fn invalid_topic(name: &str, why: &str) -> String {
 
 /// Plans the declared topics for an empty catalog. This can fail although startup succeeded, because some declarations,
 /// such as that of an internal topic, are valid only if the topic exists.
-pub fn planned(broker: &Broker, topics: &[DeclaredTopic]) -> Result<Vec<(String, TopicPlan)>, String> {
-    let specs: Vec<CreateTopic> = topics.iter().map(topic_spec).collect();
+pub fn planned(broker: &Broker, topics: &[DeclaredTopic]) -> Result<Vec<(TopicId, String, TopicPlan)>, String> {
+    let identified = topics.iter().map(|topic| broker.identify(topic_spec(topic)).map_err(|why| why.to_string()));
+    let (specs, ids): (Vec<CreateTopic>, Vec<TopicId>) = identified.collect::<Result<_, _>>()?;
     let planned = Catalog::default().plan_create(&specs, |_| Ok(()), broker.defaults());
-    let validated = planned.into_iter().map(|(name, planned)| match planned {
-        Ok(planned) => Ok((name, planned)),
+    let validated = planned.into_iter().zip(ids).map(|((name, planned), id)| match planned {
+        Ok(planned) => Ok((id, name, planned)),
         Err(CatalogError { message, .. }) => Err(invalid_topic(&name, &message)),
     });
     validated.collect()

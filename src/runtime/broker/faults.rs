@@ -1,6 +1,6 @@
 //! The [`Broker`] methods of fault injection.
 
-use crate::broker::{Broker, expect_reply, new_topic_id};
+use crate::broker::{Broker, expect_reply};
 use crate::messages::CoordinatorFault;
 use crate::messages::{Command, Reply};
 use crate::owners::faults::ActiveFault;
@@ -8,7 +8,7 @@ use crate::owners::faults::Faults;
 use oncelog_engine::catalog::TopicPlan;
 use oncelog_engine::coordinator::diagnosis::Lag;
 use oncelog_engine::coordinator::reset::ResetSummary;
-use oncelog_engine::{Offset, PartitionId, Refusal, TransactionalId};
+use oncelog_engine::{Offset, PartitionId, Refusal, TopicId, TransactionalId};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -61,10 +61,9 @@ impl Broker {
 
     /// Deletes all topics, groups, offsets, open transactions and faults, and creates the `declared` topics in the same
     /// commit. The commit is on disk when this returns. Log files are removed later.
-    pub async fn reset(&self, declared: Vec<(String, TopicPlan)>) -> Result<ResetSummary, Refusal> {
+    pub async fn reset(&self, declared: Vec<(TopicId, String, TopicPlan)>) -> Result<ResetSummary, Refusal> {
         self.remove_faults(None).await?;
-        let with_ids = declared.into_iter().map(|(name, planned)| (new_topic_id(), name, planned)).collect();
-        let reset = Command::Fault(CoordinatorFault::Reset(with_ids));
+        let reset = Command::Fault(CoordinatorFault::Reset(declared));
         Ok(*expect_reply!(Reply::Reset, self.request(reset).await?)?)
     }
 }

@@ -1,7 +1,7 @@
 //! The history's writer moves the waiting records from the coordinator to the topic `__transactions` (T-631).
 //!
 //! A record stays with the coordinator until it is on disk in the topic. After a crash in between, the key of the topic's last
-//! record tells which ones to pass over. The requests go through a [`HistoryCalls`], so the simulator runs this same code.
+//! record tells which ones to pass over, so the coordinator lets nothing delete that record meanwhile. The requests go through a [`HistoryCalls`], so the simulator runs this same code.
 
 pub mod task;
 
@@ -44,17 +44,24 @@ impl<C: HistoryCalls> HistoryWriter<C> {
 
     /// Waits until records wait, and writes them.
     pub async fn pass(&mut self) -> Result<(), Refusal> {
-        let written_end = self.written_end.unwrap_or(0);
+        let written = self.write().await;
+        if written.is_err() {
+            self.calls.request(Command::History(HistoryCommand::Failed)).await?;
+        }
+        written
+    }
+
+    async fn write(&mut self) -> Result<(), Refusal> {
+        let written_end = self.written_end;
         let awaited = self.calls.request(Command::History(HistoryCommand::Await { written_end })).await?;
         let Some(part) = expect_reply!(Reply::HistoryPartition, awaited)? else {
             return self.calls.create_topic().await;
         };
-        if self.written_end.is_none() {
+        let Some(mut from) = written_end else {
             self.written_end = Some(self.resume(part).await?);
             return Ok(());
-        }
+        };
         self.calls.gather().await;
-        let mut from = written_end;
         loop {
             let TakenRecords { part: Some(part), records, has_more } = self.take(from).await? else { return Ok(()) };
             let Some(last) = records.last().map(|record| record.order) else { return Ok(()) };

@@ -8,13 +8,12 @@ use tokio::sync::watch;
 
 use oncelog_engine::batch::Header;
 use oncelog_engine::batch::check::TimestampType;
-use oncelog_engine::catalog::is_valid_topic_id;
 use oncelog_engine::history::{self, WaitingRow};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{PartitionId, Refusal};
 
 use super::{HistoryCalls, HistoryWriter};
-use crate::broker::{Batch, Broker, expect_reply, new_topic_id};
+use crate::broker::{Batch, Broker};
 use crate::messages::{Command, Reply};
 use crate::owners::partition::readable::whole_bounds;
 use crate::reading::walk::Direction;
@@ -72,20 +71,7 @@ impl HistoryCalls for OnBroker {
     }
 
     async fn create_topic(&self) -> Result<(), Refusal> {
-        let measure = |broker: &Broker| match broker.router().partitions.space().disk_bytes() {
-            _ if broker.leadership().is_some() => Ok(None),
-            Ok((total, _)) => Ok(Some(total)),
-            Err(_) => Err(Refusal::KafkaStorageError),
-        };
-        let topic = history::new_topic(self.blocking(measure).await?);
-        let id = loop {
-            let id = history::topic_id(new_topic_id());
-            if is_valid_topic_id(id) {
-                break id;
-            }
-        };
-        let created = expect_reply!(Reply::Created, self.request(Command::CreateTopics(vec![(topic, id)])).await?)?;
-        created.into_iter().try_for_each(|(_, result)| result.map(drop).map_err(|(refusal, _)| refusal))
+        self.0.create_history().await
     }
 
     async fn gather(&self) {

@@ -12,8 +12,9 @@ use oncelog_engine::history::WaitingRow;
 /// With `written_end`, the writer reports that all rows with a lower `order` are on disk in the topic.
 #[derive(Debug, Clone)]
 pub enum HistoryCommand {
-    /// Waits until there is a row to write. The reply has the topic's partition, if the topic exists.
-    Await { written_end: u64 },
+    /// Waits until there is a row to write. The reply has the topic's partition, if the topic exists. The writer does not
+    /// know its end before it has resumed.
+    Await { written_end: Option<u64> },
     /// Asks where to resume after a restart. The reply is the `order` after the row with this record key, or 0 if no
     /// row has the key.
     Resume { last_key: Vec<u8> },
@@ -21,6 +22,8 @@ pub enum HistoryCommand {
     Take { written_end: u64 },
     /// Asks for the range of `order` numbers of the rows that are not written to the topic yet.
     Backlog,
+    /// Reports that the topic cannot be written now.
+    Failed,
 }
 
 /// As many waiting records as fit into one batch.

@@ -390,7 +390,7 @@ pub enum Reply {
     /// StreamsGroupDescribe, in request order.
     StreamsGroups(Vec<Result<StreamsGroup, Refusal>>),
     Share(Box<ShareReply>),
-    /// The replies to the four [`HistoryCommand`]s, in their order.
+    /// The replies to the first four [`HistoryCommand`]s, in their order.
     HistoryPartition(Option<PartitionId>),
     HistoryOrder(u64),
     HistoryRecords(TakenRecords),

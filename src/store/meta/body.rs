@@ -326,6 +326,10 @@ pub(super) fn put_history(out: &mut Writer, row: &HistoryRow) {
             put_no_markers(out, HISTORY_ID, nobody, 0);
             out.u8(1).u8(u8::from(*is_relaxed));
         }
+        HistoryRow::Group(group) => {
+            put_no_markers(out, HISTORY_ID, nobody, 0);
+            out.u8(2).text(group.as_str());
+        }
     }
 }
 
@@ -337,6 +341,7 @@ fn history(from: &mut Reader<'_>, order: u64, wall_ms: i64) -> Option<HistoryRow
             Some(HistoryRow::Waiting(Arc::new(WaitingRow { order, incarnation, wall_ms, json })))
         }
         1 => Some(HistoryRow::Unbroken { is_relaxed: from.u8()? == 1 }),
+        2 => Some(HistoryRow::Group(GroupId::from(from.text()?))),
         _ => None,
     }
 }

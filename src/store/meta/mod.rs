@@ -95,6 +95,11 @@ pub trait CoordinatorStore: Send {
         None
     }
 
+    /// Whether a commit may have what the last release cannot read. A cluster's may not, until it is upgraded.
+    fn has_present_format(&self) -> bool {
+        true
+    }
+
     /// The last commit's number.
     fn written(&self) -> u64;
 
@@ -503,6 +508,10 @@ impl CoordinatorStore for StoreWithReserve {
 
     fn before_deletion_wall_ms(&self) -> Option<i64> {
         self.store.before_deletion_wall_ms()
+    }
+
+    fn has_present_format(&self) -> bool {
+        self.store.has_present_format()
     }
 
     fn written(&self) -> u64 {

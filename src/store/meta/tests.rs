@@ -597,7 +597,11 @@ fn history_rows_round_trip_and_start_with_the_bytes_of_an_empty_pending_markers_
         ..markers(&[], Outcome::Abort)
     };
     let known_earlier = bytes(&|out| body::put_pending_markers(out, &decision));
-    for row in [HistoryRow::Waiting(Arc::new(waiting)), HistoryRow::Unbroken { is_relaxed: true }] {
+    for row in [
+        HistoryRow::Waiting(Arc::new(waiting)),
+        HistoryRow::Unbroken { is_relaxed: true },
+        HistoryRow::Group("g".into()),
+    ] {
         let bytes = bytes(&|out| body::put_history(out, &row));
         assert!(bytes.starts_with(&known_earlier), "{row:?}");
         assert!(matches!(body::owed(41, &bytes), Some(body::Owed::History(read)) if read == row), "{row:?}");

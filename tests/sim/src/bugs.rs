@@ -39,8 +39,12 @@ pub const OF_RESTORES: [(Bug, &str); 5] = [
 ];
 
 /// The bugs that the history must show, on one node and in a cluster.
-pub const OF_HISTORY: [(Bug, &str); 2] =
-    [(Bug::EntryDroppedSilently, "entry-dropped-silently"), (Bug::EntriesWrittenAgain, "entries-written-again")];
+pub const OF_HISTORY: [(Bug, &str); 4] = [
+    (Bug::EntryDroppedSilently, "entry-dropped-silently"),
+    (Bug::EntriesWrittenAgain, "entries-written-again"),
+    (Bug::GroupLeavesTheRecord, "group-leaves-the-record"),
+    (Bug::MoveBackNotRecorded, "move-back-not-recorded"),
+];
 
 /// The bugs that take a failure for an answer, which the simulator's sweep must find.
 pub const OF_FAILURES: [(Bug, &str); 3] = [

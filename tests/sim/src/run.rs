@@ -1,5 +1,6 @@
 //! The run of one seed. Clients work under faults, then the faults stop and the final state is checked.
 
+mod mover;
 mod recorder;
 mod restores;
 pub mod setbacks;
@@ -517,6 +518,7 @@ impl Run {
     }
 
     fn judge(&mut self) {
+        self.pause_recorder();
         self.read();
         p6_live::check(&self.harness);
         let outputs = self.outputs.clone();

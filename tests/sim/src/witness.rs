@@ -135,6 +135,10 @@ impl CoordinatorStore for Watched {
         self.store.before_deletion_wall_ms()
     }
 
+    fn has_present_format(&self) -> bool {
+        self.store.has_present_format()
+    }
+
     fn written(&self) -> u64 {
         self.store.written()
     }

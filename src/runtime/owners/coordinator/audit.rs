@@ -49,7 +49,9 @@ impl Coordinator {
         let actions_before = effects.after_commit.len();
         let offsets = offsets_of(command).map(|(group, parts)| (group, self.offsets_in(group, parts)));
         effects.audited = Some(Vec::new());
+        effects.author = Some(Box::new(author.clone()));
         self.dispatch(to, command, now, effects);
+        effects.author = None;
         if let Some((group, before)) = offsets {
             let moved = self.moved_since(group, before);
             let is_notable = |moved: &MovedOffset| !author.is_consumer || moved.after < moved.before;

@@ -61,13 +61,13 @@ impl Coordinator {
             Command::FetchOffsets { group, member, parts, require_stable } => {
                 effects.reply(to, self.fetch_offsets(group, member.as_ref(), parts.as_deref(), *require_stable));
             }
-            Command::DeleteGroups(ids) => self.delete_groups(to, ids, effects),
-            Command::DeleteOffsets(group, parts) => self.delete_offsets(to, group, parts, effects),
+            Command::DeleteGroups(ids) => self.delete_groups(to, ids, now, effects),
+            Command::DeleteOffsets(group, parts) => self.delete_offsets(to, group, parts, now, effects),
             Command::LimitState(bytes) => {
                 self.state.limit_state(*bytes);
                 effects.at_once.push(crate::messages::Outgoing::Reply(to, Reply::Done));
             }
-            Command::ResetOffsets(id, resets) => effects.reply_result(to, self.state.reset_offsets(id, resets, now)),
+            Command::ResetOffsets(id, resets) => self.reset_offsets(to, id, resets, now, effects),
             Command::AbortTxn { id, seen } if self.state.describe_txn(id).is_ok_and(|txn| !seen.is(&txn)) => {
                 effects.reply(to, Reply::Refused(Refusal::ProducerFenced));
             }

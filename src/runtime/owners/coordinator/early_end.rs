@@ -77,7 +77,7 @@ impl Coordinator {
             return None;
         };
         let resolution = Resolution { outcome, cause: EndCause::Client, protocol };
-        let request = EndRequest { caller: Some((to, Arc::clone(command))), resolution, client: None };
+        let request = EndRequest { caller: Some((to, Arc::clone(command))), resolution, client: None, author: None };
         Some(SealAttempt { id: id.clone(), number, request })
     }
 

@@ -14,7 +14,7 @@ use oncelog_engine::{GroupId, Now, PartitionId, Producer, Refusal, ReplyTo, Topi
 use super::end_txn::SealAttempt;
 use super::waiting::WaitingRequest;
 use super::{Coordinator, CoordinatorTurn};
-use crate::audit::AuditLines;
+use crate::audit::{AuditLines, Author};
 use crate::events::fencing::Fencing;
 use crate::events::{Decision, Event};
 use crate::messages::{Outgoing, Reply};
@@ -35,6 +35,8 @@ pub(super) struct Effects {
     pub(super) after_commit: Vec<AfterCommit>,
     /// While a command with an author runs, what it has changed.
     pub(super) audited: Option<Vec<String>>,
+    /// That command's author.
+    pub(super) author: Option<Box<Author>>,
     /// For each step with an action, the lengths of the three lists after it. The messages of a step precede those of its
     /// actions, and follow those of an earlier step's actions.
     step_ends: Vec<[usize; 3]>,

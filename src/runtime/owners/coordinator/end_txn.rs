@@ -49,6 +49,7 @@ use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, Reply
 use super::history::EntrySpace;
 use super::waiting::{OnCompletion, WaitingRequest};
 use super::{AfterCommit, Coordinator, CoordinatorTurn, Effects, Step, TrySeal};
+use crate::audit::Author;
 use crate::events::{Decision, Event};
 use crate::messages::CoordinatorFault;
 use crate::messages::{
@@ -65,6 +66,8 @@ pub(super) struct EndRequest {
     pub(super) resolution: Resolution,
     /// The client that is taking over the transactional id, if any.
     pub(super) client: Option<Arc<TxnClient>>,
+    /// The operator who asks for an abort.
+    pub(super) author: Option<Box<Author>>,
 }
 
 impl Coordinator {
@@ -80,7 +83,7 @@ impl Coordinator {
     ) {
         let id = claimed.id;
         let outcome = resolution.outcome;
-        let request = || EndRequest { caller: Some((to, command.clone())), resolution, client: None };
+        let request = || EndRequest { caller: Some((to, command.clone())), resolution, client: None, author: None };
         let checked = self.state.check_end(claimed, outcome, resolution.protocol);
         // Version 5 is told to retry while the abort's markers are pending, and its client may not live to do that.
         if outcome == Outcome::Commit && !matches!(checked, Ok((EndCheck::Decide, _))) {
@@ -114,7 +117,8 @@ impl Coordinator {
     /// Aborts a transaction that has outlived its timeout.
     pub(super) fn time_out(&mut self, id: &TransactionalId, effects: &mut Effects) {
         if let Some(number) = self.state.txns.get(id).and_then(Txn::ongoing).map(|ongoing| ongoing.number) {
-            let request = EndRequest { caller: None, resolution: self.abort_for(EndCause::Timeout), client: None };
+            let request =
+                EndRequest { caller: None, resolution: self.abort_for(EndCause::Timeout), client: None, author: None };
             self.request_end(id, number, request, effects);
         }
     }
@@ -367,8 +371,14 @@ impl Coordinator {
     /// Commits or aborts the transaction. This uses the current state, so the seal attempt is void if the transaction has
     /// ended in another way since the request.
     pub(super) fn decide(&mut self, id: &TransactionalId, space: EntrySpace, now: Now, effects: &mut Effects) {
+        if self.postpones_decision(id, now) {
+            return;
+        }
+        let Some(resolution) = self.endings.get(id).and_then(Ending::ready_decision) else { return };
+        if resolution.outcome == Outcome::Commit && space == EntrySpace::Assumed {
+            self.put_groups_on_record(id, now);
+        }
         let Some(ending) = self.endings.get(id) else { return };
-        let Some(resolution) = ending.ready_decision() else { return };
         let before = self.before_decision(id, ending, resolution, now, effects);
         match self.state.decide(id, ending.number, resolution, &|part| ending.log_end(part), now) {
             Ok(decision_id) => {

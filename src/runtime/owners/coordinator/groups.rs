@@ -2,11 +2,13 @@
 
 use oncelog_engine::coordinator::OffsetKey;
 use oncelog_engine::coordinator::groups::GroupEffects;
+use oncelog_engine::coordinator::offsets::OffsetReset;
 use oncelog_engine::coordinator::overtaking::Overtaking;
 use oncelog_engine::group::GroupReply;
 use oncelog_engine::group::consumer::HeartbeatRequest;
 use oncelog_engine::group::streams::StreamsRequest;
 use oncelog_engine::group::{AnyGroup, Group};
+use oncelog_engine::history::MoveCause;
 use oncelog_engine::probe::{Observation, SentOffset};
 use oncelog_engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo};
 
@@ -58,7 +60,10 @@ impl Coordinator {
         }
         let overtaken = self.state.overtaken_by_commit(group, claim, offsets, now);
         let probed = self.probed_offsets(group, offsets);
+        let before = self.state.offsets_before(group, &mut offsets.iter().map(|(part, _)| *part));
         self.state.commit_offsets(group, claim, offsets, *retention_ms, now)?;
+        let is_consumer = claim.has_generation() || effects.author.as_ref().is_some_and(|author| author.is_consumer);
+        self.record_moves(before, if is_consumer { MoveCause::Commit } else { MoveCause::Reset }, now, effects);
         if let Some(sent) = probed
             && claim.has_generation()
         {
@@ -68,6 +73,20 @@ impl Coordinator {
             effects.after_commit.push(AfterCommit::Overtaken(Box::new(overtaking)));
         }
         Ok(())
+    }
+
+    pub(super) fn reset_offsets(
+        &mut self,
+        to: ReplyTo,
+        id: &GroupId,
+        resets: &[OffsetReset],
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        let before = self.state.offsets_before(id, &mut resets.iter().map(|reset| reset.part));
+        let reset = self.state.reset_offsets(id, resets, now);
+        self.record_moves(before, MoveCause::Reset, now, effects);
+        effects.reply_result(to, reset);
     }
 
     pub(super) fn on_overtaken(&mut self, overtaking: &Overtaking) {
@@ -122,18 +141,20 @@ impl Coordinator {
     }
 
     /// Deletes as many of the groups as fit in a turn, and replies with their results.
-    pub(super) fn delete_groups(&mut self, to: ReplyTo, ids: &[GroupId], effects: &mut Effects) {
+    pub(super) fn delete_groups(&mut self, to: ReplyTo, ids: &[GroupId], now: Now, effects: &mut Effects) {
         let mut deleted = Vec::new();
         let most = self.state.rows().len().saturating_add(ROWS_PER_TURN);
         while let Some(id) = ids.get(deleted.len()).filter(|_| self.state.rows().len() < most) {
-            deleted.push(self.delete_group(id, effects));
+            deleted.push(self.delete_group(id, now, effects));
         }
         effects.reply(to, Reply::Each(deleted));
     }
 
-    fn delete_group(&mut self, id: &GroupId, effects: &mut Effects) -> Result<(), Refusal> {
+    fn delete_group(&mut self, id: &GroupId, now: Now, effects: &mut Effects) -> Result<(), Refusal> {
         let before = self.offsets_in(id, self.state.parts_read_by(id));
+        let on_record = self.state.offsets_before(id, &mut before.keys().copied());
         self.state.delete_group(id)?;
+        self.record_moves(on_record, MoveCause::Deletion, now, effects);
         effects.observe(id, None, Observation::Deleted);
         let moved = moved_offsets(self.state.catalog(), &self.moved_since(id, before));
         effects.audit(|| Some(format!("group deleted: {:?}, offsets [{moved}]", id.as_str())));
@@ -141,8 +162,17 @@ impl Coordinator {
     }
 
     /// OffsetDelete.
-    pub(super) fn delete_offsets(&mut self, to: ReplyTo, id: &GroupId, parts: &[PartitionId], effects: &mut Effects) {
+    pub(super) fn delete_offsets(
+        &mut self,
+        to: ReplyTo,
+        id: &GroupId,
+        parts: &[PartitionId],
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        let before = self.state.offsets_before(id, &mut parts.iter().copied());
         let deleted = self.state.delete_offsets(id, parts);
+        self.record_moves(before, MoveCause::Deletion, now, effects);
         effects.reply(to, deleted.map_or_else(Reply::Refused, Reply::Each));
     }
 }

@@ -1,15 +1,25 @@
-//! Records decisions in the history, and hands the waiting records to its writer.
+//! Records decisions, moves of offsets and fencings in the history, and hands the waiting records to its writer.
 
 use std::ops::Range;
 use std::sync::Arc;
 
-use oncelog_engine::history::Entry;
-use oncelog_engine::{Now, PartitionId, ReplyTo};
+use oncelog_engine::coordinator::history::WriterState;
+use oncelog_engine::coordinator::moves::OffsetsBefore;
+use oncelog_engine::history::{Client, Entry, FenceCause, Fenced, MoveCause};
+use oncelog_engine::{Now, PartitionId, Producer, ReplyTo, TransactionalId};
+use oncelog_metrics::{FencingReason, PreviousClient};
 
-use super::{Coordinator, CoordinatorTurn, Effects};
-use crate::events::Event;
-use crate::messages::{HistoryCommand, Outgoing, Reply, TakenRecords};
+use super::{Coordinator, CoordinatorTurn, Effects, Phase, Step};
+use crate::audit::Author;
+use crate::events::fencing::Fencing;
+use crate::messages::{
+    CoordinatorMessage, HistoryCommand, MoveLogStart, Outgoing, PartitionMessage, Reply, TakenRecords,
+};
 
+/// A decision that waits for the writer is tried again after this time.
+const POSTPONE_MS: i64 = 50;
+/// A writer that lets decisions wait for this long without progress counts as failing.
+const PATIENCE_MS: i64 = 5_000;
 /// A batch ends with the row that takes it to this size.
 const BATCH_BYTES: usize = 256 << 10;
 
@@ -20,6 +30,12 @@ pub(super) struct HistoryProgress {
     writer: Option<ReplyTo>,
     /// The records below this order are on disk in the topic.
     pub(super) written_end: u64,
+    /// No record from this order on is in the topic. That is not known until the writer has resumed.
+    taken_end: Option<u64>,
+    /// Since when decisions have been waiting for the writer's next progress.
+    awaited_since_mono_ms: Option<i64>,
+    /// The moves of the topic's log start that wait, each with the `taken_end` of its arrival.
+    trims: Vec<(MoveLogStart, Option<u64>)>,
 }
 
 /// Whether a decision is stored with its entry.
@@ -31,27 +47,139 @@ pub(super) enum EntrySpace {
 }
 
 impl Coordinator {
-    pub(super) fn record(&mut self, entry: Entry, space: EntrySpace, now: Now, effects: &mut Effects) {
-        if space == EntrySpace::Lacking {
-            self.state.record_gap(now);
-        } else if self.state.record(entry, now) {
+    pub(super) fn record(&mut self, entry: Entry, space: EntrySpace, now: Now) {
+        match space {
+            EntrySpace::Assumed => self.state.record(entry, now),
+            EntrySpace::Lacking => self.state.record_gap(now),
+        }
+    }
+
+    /// The last release takes any record but an entry for a gap, and cannot load the row of a group.
+    fn records_all_kinds(&self) -> bool {
+        self.state.recording().is_some() && self.store.has_present_format()
+    }
+
+    /// Call this before the id's transaction commits.
+    pub(super) fn put_groups_on_record(&mut self, id: &TransactionalId, now: Now) {
+        let groups = self.state.groups_off_record(id);
+        if !groups.is_empty() && self.records_all_kinds() {
+            groups.into_iter().for_each(|group| self.state.put_on_record(group, now));
+        }
+    }
+
+    pub(super) fn record_moves(
+        &mut self,
+        before: Option<OffsetsBefore>,
+        cause: MoveCause,
+        now: Now,
+        effects: &Effects,
+    ) {
+        let by = before.as_ref().and(effects.author.as_deref()).map(Client::from);
+        self.state.record_moves(before, cause, by.as_ref(), now);
+    }
+
+    /// Records who took the id. A timeout needs no record beside its entry, and a producer that aborts its own
+    /// transaction by InitProducerId fences nobody.
+    pub(super) fn record_fencing(&mut self, fencing: &Fencing, author: Option<&Author>) {
+        let Fencing { id, old, new, reason, old_client, new_client, aborts, now } = fencing;
+        let old_client = old_client.as_ref().map(|last| &*last.client);
+        let (fenced, by) = match new_client.as_deref() {
+            Some(client) if Some(client) == old_client => return,
+            Some(client) => (FenceCause::Takeover, Some(Client::from(client))),
+            None if *reason == FencingReason::TimeoutBump => return,
+            None => (FenceCause::Admin, author.map(Client::from)),
+        };
+        if !self.records_all_kinds() {
             return;
         }
-        effects.emit(Event::EntryDropped { now });
+        let pair = |producer: &Producer| (producer.id, producer.epoch);
+        let record = Fenced {
+            fenced,
+            id: id.to_string(),
+            at_unix_ms: now.wall_ms,
+            producer: pair(old),
+            new_producer: pair(new),
+            old: old_client.map(Client::from),
+            by,
+            connected: self.events.previous_client(fencing) == Some(PreviousClient::Connected),
+            aborted: *aborts,
+            unlisted_until_unix_ms: None,
+        };
+        self.state.record_fencing(id, record, *now);
+    }
+
+    /// Lets the decision wait if its entry might otherwise be dropped although the topic can be written (T-632). That takes
+    /// a burst, such as of ten thousand timeouts.
+    pub(super) fn postpones_decision(&mut self, id: &TransactionalId, now: Now) -> bool {
+        if !self.state.is_history_behind() || self.phase != Phase::Running {
+            self.history.awaited_since_mono_ms = None;
+            return false;
+        }
+        let since_mono_ms = *self.history.awaited_since_mono_ms.get_or_insert(now.mono_ms);
+        if now.mono_ms.saturating_sub(since_mono_ms) >= PATIENCE_MS {
+            self.state.set_history_writer(WriterState::Failing);
+            return false;
+        }
+        if let Some(ending) = self.endings.get_mut(id) {
+            ending.retry_mono_ms = Some(now.mono_ms.saturating_add(POSTPONE_MS));
+        }
+        true
+    }
+
+    /// Returns the step that moves a log start. That of the history waits until the rows of the records in the topic are
+    /// removed. After a crash, the writer would otherwise miss its last key and write those rows again (T-631).
+    pub(super) fn accept_log_start(&mut self, moved: MoveLogStart) -> Option<Step> {
+        if Some(moved.part) != self.history_partition() {
+            return Some(Step::MoveLogStart(moved));
+        }
+        self.history.trims.push((moved, self.history.taken_end));
+        None
+    }
+
+    fn may_trim(&self, taken_end: Option<u64>) -> bool {
+        let end = taken_end.into_iter().chain(self.history.taken_end).min();
+        self.state.waiting_rows(0).next().is_none_or(|first| end.is_some_and(|end| end <= first.order))
+    }
+
+    pub(super) fn add_history_trims(&mut self, turn: &mut CoordinatorTurn, steps: &mut Vec<Step>) {
+        for (moved @ MoveLogStart { part, to, .. }, taken_end) in std::mem::take(&mut self.history.trims) {
+            if self.may_trim(taken_end) {
+                steps.push(Step::MoveLogStart(moved));
+            } else if self.phase == Phase::Stopping {
+                turn.held.push(Outgoing::Partition(part, PartitionMessage::LogStartRefused { to }));
+            } else {
+                self.history.trims.push((moved, taken_end));
+            }
+        }
+    }
+
+    fn note_written(&mut self, written_end: u64) {
+        if written_end > self.history.written_end {
+            self.history.awaited_since_mono_ms = None;
+            self.state.set_history_writer(WriterState::Working);
+        }
+        self.history.written_end = written_end;
+        self.history.taken_end = Some(written_end);
     }
 
     pub(super) fn serve_history(&mut self, to: ReplyTo, command: &HistoryCommand, effects: &mut Effects) {
         match command {
             HistoryCommand::Await { written_end } => {
-                self.history.written_end = *written_end;
+                if let Some(written_end) = *written_end {
+                    self.note_written(written_end);
+                }
                 self.history.writer = Some(to);
+            }
+            HistoryCommand::Failed => {
+                self.state.set_history_writer(WriterState::Failing);
+                effects.reply(to, Reply::Done);
             }
             HistoryCommand::Resume { last_key } => {
                 let last = self.state.waiting_rows(0).find(|row| last_key.starts_with(row.key_prefix().as_bytes()));
                 effects.reply(to, Reply::HistoryOrder(last.map_or(0, |record| record.order + 1)));
             }
             HistoryCommand::Take { written_end } => {
-                self.history.written_end = *written_end;
+                self.note_written(*written_end);
                 effects.reply(to, Reply::HistoryRecords(self.take_records()));
             }
             HistoryCommand::Backlog => effects.reply(to, Reply::HistoryBacklog(self.backlog())),
@@ -69,6 +197,7 @@ impl Coordinator {
             }
             bytes += record.json.len();
             taken.records.push(Arc::clone(record));
+            self.history.taken_end = Some(record.order + 1);
         }
         taken
     }
@@ -89,6 +218,9 @@ impl Coordinator {
 
     /// Call this after the turn's commit.
     pub(super) fn wake_history_writer(&mut self, turn: &mut CoordinatorTurn) {
+        if self.history.trims.iter().any(|(_, taken_end)| self.may_trim(*taken_end)) {
+            turn.at_once.push(Outgoing::Coordinator(CoordinatorMessage::Wake));
+        }
         let end = self.history.written_end;
         if let Some(to) = self.history.writer.take_if(|_| self.state.waiting_rows(end).next().is_some()) {
             turn.at_once.push(Outgoing::Reply(to, Reply::HistoryPartition(self.history_partition())));

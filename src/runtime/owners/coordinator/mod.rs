@@ -97,7 +97,7 @@ impl CoordinatorSettings {
 /// - `end_txn.rs`: the end of a transaction, from the request through seals, decision and markers to the reply.
 /// - `early_end.rs`: the EndTxn requests that are sealed and decided in one turn.
 /// - `observers.rs`: all that records or explains a decision.
-/// - `history.rs`: the entries of decisions, and the requests of the history's writer.
+/// - `history.rs`: the records of decisions, moves and fencings, and the requests of the history's writer.
 /// - `waiting.rs`: the requests that wait until a decision is complete.
 /// - `operator.rs`: aborts by an operator, WriteTxnMarkers and injected faults. Aborts continue in `end_txn.rs`.
 /// - `groups.rs`: group membership and committed offsets.
@@ -411,7 +411,7 @@ impl Coordinator {
             CoordinatorMessage::RecoveryPoint(part, point, log_start) => {
                 steps.push(Step::Checkpoint(part, point, log_start))
             }
-            CoordinatorMessage::MoveLogStart(moved) => steps.push(Step::MoveLogStart(moved)),
+            CoordinatorMessage::MoveLogStart(moved) => steps.extend(self.accept_log_start(moved)),
             CoordinatorMessage::FirstFlushed(parts) => self.first_unflushed.retain(|part| !parts.contains(part)),
             CoordinatorMessage::Confirmed(decision_id) => drop(self.unconfirmed.remove(&decision_id)),
             CoordinatorMessage::Compacted(ends) => self.state.note_clean_ends(ends),
@@ -446,6 +446,7 @@ impl Coordinator {
             }
         }
         steps.extend(self.retiring.drain(..).map(|(part, decision_id)| Step::RetireMarker(decision_id, part)));
+        self.add_history_trims(turn, steps);
         self.expire_waiting(now, turn);
         if now.mono_ms >= self.next_upkeep_mono_ms {
             let config = &self.settings.config;
@@ -587,6 +588,7 @@ impl Coordinator {
         if let Some((limit, name)) = self.state.take_reached_limit() {
             self.events.warnings().limit_reached(limit, &name, now);
         }
+        (0..self.state.take_dropped_records()).for_each(|_| effects.emit(Event::EntryDropped { now }));
         effects.end_step();
     }
 

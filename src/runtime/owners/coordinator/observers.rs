@@ -73,10 +73,10 @@ impl Coordinator {
             self.state.keep_unfinished(id, &txn, Stage::TimedOut, &|part| ending.records(part), now);
         }
         if let Some(entry) = before.entry {
-            self.record(entry, space, now, effects);
+            self.record(entry, space, now);
         }
         if let Some(old) = before.producer {
-            self.record_fencing_abort(id, old, cause, now, effects);
+            self.record_fencing_abort(id, old, cause, space, now, effects);
         }
         Decision { decision_id, ..before.decision }
     }
@@ -87,6 +87,7 @@ impl Coordinator {
         id: &TransactionalId,
         old: Producer,
         cause: EndCause,
+        space: EntrySpace,
         now: Now,
         effects: &mut Effects,
     ) {
@@ -99,6 +100,7 @@ impl Coordinator {
         };
         let fencing = self.endings.get(id).and_then(|ending| ending.fencing());
         let new_client = fencing.and_then(|request| request.client.clone());
+        let author = fencing.and_then(|request| request.author.clone());
         let old_client = self.state.client_of(id).cloned();
         match &new_client {
             // The new client will retry InitProducerId, and that retry must not count as a second takeover.
@@ -106,7 +108,11 @@ impl Coordinator {
             None => self.state.record_fenced(id),
         }
         let new = self.state.txns.get(id).map_or(old, |txn| txn.producer);
-        effects.fenced(Fencing { id: id.clone(), old, new, reason, old_client, new_client, aborts: true, now });
+        let fencing = Fencing { id: id.clone(), old, new, reason, old_client, new_client, aborts: true, now };
+        if space == EntrySpace::Assumed {
+            self.record_fencing(&fencing, author.as_deref());
+        }
+        effects.fenced(fencing);
     }
 
     /// Tells the observers that cannot be rolled back. Call it after the commit, while the `Ending` is still there.

@@ -50,7 +50,7 @@ impl Coordinator {
                     // The producer is aborting its own transaction, and will retry with the same epoch (T-144).
                     resolution.protocol = self.settings.config.transactions.protocol();
                 }
-                self.request_end(id, number, EndRequest { caller: None, resolution, client }, effects);
+                self.request_end(id, number, EndRequest { caller: None, resolution, client, author: None }, effects);
                 effects.reply(to, Reply::Refused(Refusal::ConcurrentTransactions));
             }
             Err(Refusal::ConcurrentTransactions) => self.wait(to, command, id, now, effects),
@@ -244,6 +244,15 @@ impl Coordinator {
         effects: &mut Effects,
     ) {
         let Command::InitProducer { client: Some(TxnSender { client, origin }), .. } = command else {
+            if let Some(old) = old
+                && let Some(author) = &effects.author
+            {
+                let old_client = self.state.client_of(id).cloned();
+                let reason = FencingReason::Admin;
+                let fencing =
+                    Fencing { id: id.clone(), old, new, reason, old_client, new_client: None, aborts: false, now };
+                self.record_fencing(&fencing, Some(author));
+            }
             return self.state.record_fenced(id);
         };
         self.state.record_origin(id, *origin);
@@ -259,7 +268,9 @@ impl Coordinator {
             let reason = FencingReason::InitProducerId;
             let old_client = Some(before);
             let new_client = Some(Arc::clone(client));
-            effects.fenced(Fencing { id, old, new, reason, old_client, new_client, aborts: false, now });
+            let fencing = Fencing { id, old, new, reason, old_client, new_client, aborts: false, now };
+            self.record_fencing(&fencing, None);
+            effects.fenced(fencing);
         }
     }
 

@@ -37,7 +37,12 @@ impl Coordinator {
         match (txn.ongoing().map(|ongoing| ongoing.number), self.state.is_completing(id), &txn.state) {
             (Some(number), _, _) => {
                 let caller = Some((to, command.clone()));
-                let request = EndRequest { caller, resolution: self.abort_for(cause), client: None };
+                let request = EndRequest {
+                    caller,
+                    resolution: self.abort_for(cause),
+                    client: None,
+                    author: effects.author.clone(),
+                };
                 self.request_end(id, number, request, effects);
             }
             (None, true, TxnState::Ended { outcome: Outcome::Abort, .. }) => {
@@ -86,7 +91,12 @@ impl Coordinator {
             }
             AdminMarkerAction::AbortTransaction { id, number } => {
                 let caller = Some((to, command));
-                let request = EndRequest { caller, resolution: self.abort_for(EndCause::Admin), client: None };
+                let request = EndRequest {
+                    caller,
+                    resolution: self.abort_for(EndCause::Admin),
+                    client: None,
+                    author: effects.author.clone(),
+                };
                 self.request_end(&id, number, request, effects);
             }
             AdminMarkerAction::InProgress { id } => {

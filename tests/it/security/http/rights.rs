@@ -228,7 +228,7 @@ fn the_history_shows_only_the_ids_groups_and_topics_that_the_user_may_see() {
     assert_eq!((get("history").status, &ok(get(of_record))["entry"]), (403, &Value::Null));
 
     set_rules(&broker, &format!("{HISTORY}, Read topic mine, Describe group mine, Describe txn mine"));
-    for path in ["history", "history-summary", "history/1", "history?input=mine:0:0", of_record] {
+    for path in ["history", "history-summary", "history/2", "history?input=mine:0:0", of_record] {
         let answer = ok(get(path)).to_string();
         assert!(answer.contains("mine") && !answer.contains("secret"), "{path}: {answer}");
     }

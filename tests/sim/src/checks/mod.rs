@@ -13,6 +13,7 @@ pub mod p4_fenced;
 pub mod p5_once;
 pub mod p6_live;
 pub mod p7_memory;
+pub mod rebuilt;
 pub mod recorded;
 
 use std::collections::{BTreeMap, BTreeSet};

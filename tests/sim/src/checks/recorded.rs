@@ -24,6 +24,8 @@ pub struct Reasons {
 #[derive(Debug, Clone, Default)]
 pub struct Recorded {
     pub entries: usize,
+    /// The moves of offsets that were compared with the previous one.
+    pub rebuilt: usize,
     pub gaps: BTreeMap<Gap, usize>,
 }
 
@@ -77,7 +79,7 @@ pub fn check(harness: &Harness, stored: &[Commit], reasons: &Reasons) -> Recorde
     recorded
 }
 
-fn records(harness: &Harness) -> Vec<Record> {
+pub(super) fn records(harness: &Harness) -> Vec<Record> {
     let mut records = Vec::new();
     let batches = harness.read(harness.catalog.history().unwrap().parts[0], false);
     // A log remembers only its latest restore gaps, so the markers of older ones are no longer hidden.

@@ -12,10 +12,12 @@ use oncelog_engine::{PartitionId, Refusal, ReplyTo, TopicId};
 use oncelog_runtime::harness::Harness;
 use oncelog_runtime::harness::build::HistorySetting;
 use oncelog_runtime::history::{HistoryCalls, HistoryWriter};
-use oncelog_runtime::messages::{Command, Outgoing, PartitionMessage, Reply};
+use oncelog_runtime::messages::{Command, HistoryCommand, Outgoing, PartitionMessage, Reply};
 use oncelog_runtime::owners::partition::published::Availability;
 
 use super::Run;
+use super::mover::{self, Mover};
+use crate::checks::rebuilt;
 use crate::checks::recorded::{self, Reasons};
 use crate::counter::{Counter, resume};
 use crate::dice::Dice;
@@ -23,6 +25,8 @@ use crate::witness::Witness;
 
 /// A limit that two or three entries fill.
 const FEW_BYTES: usize = 700;
+/// The group's offsets get a request once in so many steps.
+const MOVER_PACE: u64 = 25;
 
 enum Request {
     Command(Command),
@@ -51,7 +55,7 @@ impl HistoryCalls for Counter<Request, Answer> {
     }
 
     async fn create_topic(&self) -> Result<(), Refusal> {
-        let topic = (history::new_topic(None), history::topic_id(TopicId([9; 16])));
+        let topic = (history::new_topic(None, &[]), history::topic_id(TopicId([9; 16])));
         self.request(Command::CreateTopics(vec![topic])).await.map(drop)
     }
 
@@ -78,6 +82,8 @@ pub(super) struct Recorder {
     damaged: BTreeSet<PartitionId>,
     witness: Witness,
     writer: Option<Writer>,
+    /// `None` once the run calms down.
+    mover: Option<Mover>,
 }
 
 struct Writer {
@@ -150,6 +156,7 @@ impl Run {
             dice,
             witness,
             writer: Some(Writer::new()),
+            mover: Some(Mover::default()),
         });
         self.harness.options.history = HistorySetting::On;
         self.harness.kill_and_restart();
@@ -166,12 +173,21 @@ impl Run {
         {
             writer.act(&mut self.harness);
         }
+        if let Some(Recorder { dice, mover: Some(mover), .. }) = &mut self.recorder
+            && self.harness.broken.is_none()
+            && dice.once_in(MOVER_PACE)
+        {
+            mover.act(&mut self.harness, [self.inputs[0], self.inputs[1]], dice);
+        }
     }
 
     /// Call this before the edge collects, which drops the replies that it does not know.
     pub(super) fn collect_for_recorder(&mut self) {
         if let Some(Recorder { writer: Some(writer), .. }) = &mut self.recorder {
             writer.collect(&mut self.harness);
+        }
+        if let Some(Recorder { mover: Some(mover), .. }) = &mut self.recorder {
+            mover.collect(&mut self.harness);
         }
     }
 
@@ -181,13 +197,22 @@ impl Run {
         let is_off = recorder.dice.once_in(recorder.off_rate);
         self.harness.options.history = if is_off { HistorySetting::Off } else { HistorySetting::On };
         recorder.writer = (!is_off).then(Writer::new);
+        recorder.mover = recorder.mover.take().map(|_| Mover::default());
     }
 
     /// Returns whether the broker must start again, because its history is off.
     pub(super) fn keep_recording(&mut self) -> bool {
         let Some(recorder) = &mut self.recorder else { return false };
         recorder.off_rate = 0;
+        recorder.mover = None;
         recorder.writer.is_none()
+    }
+
+    /// The last checks run without the writer, so their decisions must not wait for it.
+    pub(super) fn pause_recorder(&mut self) {
+        if self.recorder.is_some() {
+            self.harness.send(Command::History(HistoryCommand::Failed));
+        }
     }
 
     /// Lets the writer finish, and compares the history with the stored decisions.
@@ -206,6 +231,8 @@ impl Run {
                 let part = self.harness.catalog.history().and_then(|topic| topic.part(0));
                 self.harness.load(part.expect("P6: there is no history"));
                 self.recorded = recorded::check(&self.harness, &witness.stored(), &reasons);
+                let groups = [mover::GROUP].into_iter().chain(super::GROUPS);
+                self.recorded.rebuilt = groups.map(|group| rebuilt::check(&mut self.harness, group)).sum();
                 return assert_eq!(self.harness.coordinator().waiting_history_bytes(), 0, "P6: the history miscounts");
             }
         }

@@ -18,7 +18,7 @@ fn histories_have_entries_and_each_kind_of_gap() {
             let mut run = Run::new(seed, mode, false);
             run.go();
             unseen.retain(|gap| !run.recorded.gaps.contains_key(gap));
-            has_whole |= run.recorded.gaps.is_empty() && run.recorded.entries >= 20;
+            has_whole |= run.recorded.gaps.is_empty() && run.recorded.entries >= 20 && run.recorded.rebuilt >= 20;
             has_whole && unseen.is_empty()
         });
         assert!(sees_all, "{mode:?}: no history has {unseen:?}, or none is whole");
@@ -30,7 +30,7 @@ fn every_known_bug_of_the_history_is_seen() {
     for mode in [Mode::Node, Mode::Cluster] {
         for (bug, name) in OF_HISTORY {
             let shows =
-                |seed: &u64| run_in(mode, *seed, Some(bug), false).violation.is_some_and(|it| it.contains("T-631"));
+                |seed: &u64| run_in(mode, *seed, Some(bug), false).violation.is_some_and(|it| it.contains("T-63"));
             let seed =
                 (1..SEEN_WITHIN).step_by(2).find(shows).unwrap_or_else(|| panic!("{mode:?}: {name} is not seen"));
             say(&format!("{name}: {mode:?}, seed {seed}"));

@@ -1,0 +1,46 @@
+//! T-636: the history alone gives the offsets of a group that commits only in transactions and by resets, from its first
+//! transaction on. After a gap, an offset is known again from its next move.
+
+use std::collections::BTreeMap;
+
+use oncelog_engine::coordinator::offsets::OffsetLookup;
+use oncelog_engine::history::{MoveCause, Record};
+use oncelog_runtime::harness::Harness;
+
+use super::recorded::records;
+
+/// Returns how many moves were compared with the offset before them.
+pub fn check(harness: &mut Harness, group: &str) -> usize {
+    let mut offsets = BTreeMap::new();
+    let mut has_gap = false;
+    let mut compared = 0;
+    for record in records(harness) {
+        if matches!(record, Record::Gap(_)) {
+            has_gap = true;
+            offsets.clear();
+        }
+        let is_start = matches!(&record, Record::Moved(moved) if moved.moved == MoveCause::Start);
+        for one in record.moves().into_iter().filter(|one| one.group == group) {
+            let part = harness.catalog.part_id(one.topic, one.partition).unwrap();
+            let known = offsets.insert(part, one.to).or((!has_gap).then_some(None));
+            if let Some(known) = known.filter(|_| !is_start) {
+                assert_eq!(one.from, known, "T-636: a move of {group} is missing before {record:?}");
+                compared += 1;
+            }
+        }
+    }
+    if !has_gap && !offsets.is_empty() {
+        for part in harness.coordinator().parts_with_offsets(&group.into()) {
+            offsets.entry(part).or_default();
+        }
+    }
+    for (part, rebuilt) in offsets {
+        let stored = match harness.offset(group, part, true) {
+            OffsetLookup::At(position) => Some(position.offset),
+            OffsetLookup::Absent => None,
+            OffsetLookup::Unstable => panic!("P6: an offset of {group} stays pending"),
+        };
+        assert_eq!(rebuilt, stored, "T-636: the history has another offset of {group} in {part:?}");
+    }
+    compared
+}
