@@ -116,6 +116,7 @@ fn each_event_updates_its_series() {
         (Metrics::duplicate_batch, "oncelog_producer_duplicate_batches_total"),
         (Metrics::transaction_overtaken, "oncelog_transactions_overtaken_total"),
         (Metrics::history_entry_dropped, "oncelog_history_entries_dropped_total"),
+        (|m| m.set_oldest_entry_age(Some(1_000)), "oncelog_history_oldest_entry_age_seconds"),
         (|m| m.set_waiting_history_bytes(1), "oncelog_history_waiting_bytes"),
         (Metrics::round_ran, "oncelog_rounds_total"),
         (|m| m.set_rounds_offloaded(true), "oncelog_rounds_offloaded"),

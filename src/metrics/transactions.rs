@@ -23,6 +23,7 @@ pub(super) struct Transactions {
     newest_lost: Gauge,
     unfinished_bytes: IntGauge,
     waiting_history_bytes: IntGauge,
+    oldest_entry_age: Gauge,
     dropped_entries: IntCounter,
     late: IntGauge,
     held_back: IntGauge,
@@ -204,6 +205,11 @@ impl Metrics {
         self.transactions.waiting_history_bytes.set(count(bytes));
     }
 
+    /// `None` means that the history cannot be read.
+    pub fn set_oldest_entry_age(&self, age_ms: Option<i64>) {
+        self.transactions.oldest_entry_age.set(age_ms.map_or(f64::NAN, seconds));
+    }
+
     pub fn history_entry_dropped(&self) {
         self.transactions.dropped_entries.inc();
     }
@@ -256,6 +262,10 @@ impl Transactions {
                 "history_waiting_bytes",
                 "Memory of the entries that are kept in meta.db until they are on disk in the topic __transactions",
             )?,
+            oldest_entry_age: registrar.gauge(
+"history_oldest_entry_age_seconds",
+"Age of the oldest record in the topic __transactions: 0 if it has none, and NaN if it cannot be read",
+)?,
             dropped_entries: registrar.counter(
                 "history_entries_dropped_total",
                 "Transactions that have no entry in the topic __transactions, because there was no space for it",

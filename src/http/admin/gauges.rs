@@ -46,10 +46,17 @@ impl Ops {
     async fn set_state_gauges(&self) {
         let Ok(gauges) = self.broker.gauges().await else { return };
         self.set_coordinator_gauges(&gauges);
+        self.set_history_reach().await;
         self.set_named_ids(gauges.oldest_open_age_ms).await;
         if self.set_lag_gauges().await {
             self.broker.metrics().show_state();
         }
+    }
+
+    async fn set_history_reach(&self) {
+        let age_ms = |oldest_ms: i64| self.broker.clock().now().wall_ms.saturating_sub(oldest_ms).max(0);
+        let oldest = self.broker.oldest_history_ms().await;
+        self.broker.metrics().set_oldest_entry_age(oldest.ok().map(|oldest| oldest.map_or(0, age_ms)));
     }
 
     /// Sets the gauges that come from the partitions and the catalog.

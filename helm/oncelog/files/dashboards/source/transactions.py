@@ -518,11 +518,20 @@ COORDINATOR = [
         width=6,
     ),
     series(
+        "History: reach",
+        "Age of the oldest entry in the topic __transactions. No audit can go back further. If it stays below the "
+        "topic's retention.ms, raise its retention.bytes.",
+        [("max(once(oncelog_history_oldest_entry_age_seconds{@}))", "oldest entry")],
+        unit="s",
+        width=8,
+    ),
+    series(
         "History: entries that wait",
         "Memory of the entries that are not in the topic __transactions yet. It keeps growing only while that topic "
         "cannot be written.",
         [("sum(once(oncelog_history_waiting_bytes{@}))", "waiting")],
         unit="bytes",
+        width=8,
     ),
     series(
         "History: entries dropped",
@@ -530,6 +539,7 @@ COORDINATOR = [
         "transactions themselves are not affected.",
         [("sum(rate(oncelog_history_entries_dropped_total{@}[~]))", "dropped")],
         unit="ops",
+        width=8,
     ),
 ]
 
