@@ -12,6 +12,7 @@ mod counts;
 mod figures;
 mod fill;
 mod growth;
+mod history;
 mod isolation;
 mod load;
 mod noise;
@@ -85,6 +86,7 @@ fn main() {
         Some(Mode::Compaction) => return compaction::run(&program, gigabytes, time),
         Some(Mode::Growth) => return growth::run(&program, only.as_deref()),
         Some(Mode::Isolation) => return isolation::run(&program, before.as_deref(), rounds),
+        Some(Mode::History) => return history::run(&program, time),
         Some(Mode::Scrub) => return scrub::run(&program, gigabytes, time),
         Some(Mode::Abuse) => return abuse::run(&program, connections, time),
         Some(Mode::Scale) => return scale::run(&program, scale, time),
@@ -109,6 +111,7 @@ enum Mode {
     Scale,
     Scrub,
     Growth,
+    History,
     Isolation,
 }
 
@@ -125,6 +128,7 @@ impl Mode {
             "compaction" => Some(Self::Compaction),
             "growth" => Some(Self::Growth),
             "isolation" => Some(Self::Isolation),
+            "history" => Some(Self::History),
             "scrub" => Some(Self::Scrub),
             "abuse" => Some(Self::Abuse),
             "scale" => Some(Self::Scale),
