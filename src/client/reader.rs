@@ -170,9 +170,21 @@ impl Cluster {
         isolation: Isolation,
         wait: Duration,
     ) -> Result<Vec<PartitionRead>, ClientError> {
+        self.read_up_to(from, isolation, wait, usize::MAX).await
+    }
+
+    /// Works like [`Self::read`], with a lower limit for each partition. The first partition gets a batch of any size.
+    pub(super) async fn read_up_to(
+        &mut self,
+        from: &SortedMap<PartitionName, i64>,
+        isolation: Isolation,
+        wait: Duration,
+        partition_bytes: usize,
+    ) -> Result<Vec<PartitionRead>, ClientError> {
+        let partition_bytes = i32::try_from(partition_bytes).unwrap_or(MAX_BYTES).clamp(1, MAX_BYTES);
         let deadline = Instant::now() + self.request_timeout;
         loop {
-            match self.read_once(from, isolation, wait).await {
+            match self.read_once(from, isolation, wait, partition_bytes).await {
                 Err(failure) if failure.code() == Some(NOT_LEADER_OR_FOLLOWER) && Instant::now() < deadline => {
                     sleep(RETRY_BACKOFF).await;
                 }
@@ -186,11 +198,12 @@ impl Cluster {
         from: &SortedMap<PartitionName, i64>,
         isolation: Isolation,
         wait: Duration,
+        partition_bytes: i32,
     ) -> Result<Vec<PartitionRead>, ClientError> {
         let mut all = Vec::new();
         for (leader, offsets) in self.by_leader(from).await? {
-            let response =
-                self.call_node(leader, 4..=LAST_VERSION, &request(&offsets, isolation, wait, NO_SESSION)).await?;
+            let fetch = limited(request(&offsets, isolation, wait, NO_SESSION), partition_bytes);
+            let response = self.call_node(leader, 4..=LAST_VERSION, &fetch).await?;
             check_code(response.error_code)?;
             self.mute(leader, response.throttle_time_ms);
             for (part, offset) in offsets {
@@ -218,10 +231,7 @@ impl Cluster {
     /// Fetches with `read_uncommitted` and a limit of 0 bytes (T-519).
     async fn probe(&mut self, part: &PartitionName, offset: i64) -> Result<PartitionData, ClientError> {
         let recipient = Recipient::Leader(part.clone());
-        let mut fetch = request(&[(part, offset)], Isolation::ReadUncommitted, Duration::ZERO, NO_SESSION);
-        for partition in fetch.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
-            partition.partition_max_bytes = 0;
-        }
+        let fetch = limited(request(&[(part, offset)], Isolation::ReadUncommitted, Duration::ZERO, NO_SESSION), 0);
         let code = |response: &FetchResponse| {
             let found = response.responses.iter().flat_map(|topic| &topic.partitions).next();
             found.map_or(response.error_code, |partition| partition.error_code)
@@ -330,6 +340,13 @@ fn request(
         .with_session_id(session_id)
         .with_session_epoch(session_epoch)
         .with_topics(offsets.iter().map(topic).collect())
+}
+
+fn limited(mut fetch: FetchRequest, partition_bytes: i32) -> FetchRequest {
+    for partition in fetch.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+        partition.partition_max_bytes = partition_bytes;
+    }
+    fetch
 }
 
 /// Adds the records to `read`, skipping markers and, for `read_committed`, aborted records (KIP-98).

@@ -18,6 +18,7 @@ use oncelog_engine::TopicId;
 use oncelog_engine::catalog::ISOLATION_CONFIG;
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
+use oncelog_wire::HISTORY_BEHIND_TAG;
 
 use super::cluster::{Recipient, text};
 use super::codes::{KAFKA_STORAGE_ERROR, TOPIC_AUTHORIZATION_FAILED};
@@ -215,6 +216,17 @@ impl Cluster {
             unused.insert(part, field.map(|bytes| UnusedOffsets::decode(bytes)).unwrap_or_default());
         }
         Ok(unused)
+    }
+
+    /// Returns the end of the history, and whether entries of earlier decisions are missing because it cannot be written.
+    pub(super) async fn history_end(&mut self, part: &PartitionName) -> Result<(i64, bool), ClientError> {
+        let ask = |led: &[&PartitionName]| {
+            let request = request(led, Isolation::ReadUncommitted, OffsetSpec::End);
+            request.with_unknown_tagged_field(HISTORY_BEHIND_TAG, bytes::Bytes::new())
+        };
+        let found = self.list_offsets(None, std::slice::from_ref(part), &ask).await?.pop();
+        let (_, found) = found.ok_or_else(|| ClientError::protocol("ListOffsets", "the history has no end"))?;
+        Ok((found.offset, found.unknown_tagged_fields.contains_key(&HISTORY_BEHIND_TAG)))
     }
 
     /// Moves each of the high watermarks past the hidden gap of a restore that follows it.

@@ -23,3 +23,7 @@ pub mod transactions;
 
 pub use apis::{Api, Order};
 pub use cursor::Malformed;
+
+/// The tagged field with which oncelog's commands ask ListOffsets whether the history lacks earlier decisions. Its partition
+/// has the field if it does (T-635).
+pub const HISTORY_BEHIND_TAG: i32 = 0x6F68;

@@ -297,6 +297,55 @@ fn a_restore_leaves_a_gap_and_records_what_it_aborts_t_632() {
 }
 
 #[test]
+fn a_reader_from_beyond_a_backup_gets_no_transaction_twice_after_the_restore() {
+    let faults = DiskFaults::default();
+    let own = faults.clone();
+    let broker =
+        TestBroker::on(|_| {}, |parts| parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own))));
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("out", 1), 0);
+    commit(&mut client, "written");
+    assert_eq!(story(&broker), ["written"]);
+    faults.add(Rule::always(Operation::Write, "__transactions-0/", DiskFault::NoSpace));
+    commit(&mut client, "waits");
+    let place = tempfile::TempDir::new().unwrap();
+    let [copy, data] = ["backup", "data"].map(|name| place.path().join(name));
+    well(&["backup", text(&copy), "--admin", &broker.admin().to_string()]);
+    well(&["restore", text(&copy), text(&data)]);
+    let restored = backup::on(&data);
+    commit(&mut restored.connect(), "new");
+    let at_the_backup = whole(&restored, "out --from 1");
+    assert_eq!(ids(&at_the_backup.stdout), ["waits"], "{at_the_backup:?}");
+    let beyond = whole(&restored, "out --from 2");
+    assert!(beyond.stdout.is_empty() && beyond.stderr == at_the_backup.stderr, "{beyond:?}");
+    let after_gap = beyond.stderr.split("--from ").nth(1).unwrap().split(' ').next().unwrap();
+    assert_eq!(ids(&whole(&restored, &format!("out --from {after_gap}")).stdout), ["new"]);
+}
+
+#[test]
+fn whole_transactions_fetch_each_byte_once_from_many_partitions() {
+    let (broker, mut client) = with_topics(|_| {});
+    assert_eq!(client.create_topic("wide", 40), 0);
+    let parts: Vec<(&str, i32)> = (0..40).map(|partition| ("wide", partition)).collect();
+    let owner = client.patient_owner("ledger");
+    let mut stored = 0;
+    for sequence in 0..20 {
+        assert_eq!(client.add_partitions("ledger", owner, &parts), [0; 40]);
+        for partition in 0..40 {
+            let mut batch = Batch::transactional(owner, sequence, 1);
+            batch.records[0].1 = Some(vec![b'x'; 1_000]);
+            assert_eq!(client.produce("wide", partition, Some("ledger"), &batch).code, 0);
+            stored += 1_200;
+        }
+        client.end_txn_surely("ledger", owner, true);
+    }
+    let lines = json_lines(&whole(&broker, "wide").stdout);
+    assert_eq!(lines.iter().map(|line| line["records"].as_array().unwrap().len()).collect::<Vec<_>>(), [40; 20]);
+    let fetched = series(&broker, r#"oncelog_fetched_bytes_total{topic="wide"}"#);
+    assert!(fetched > 0.0 && fetched <= f64::from(stored), "{fetched} of {stored}");
+}
+
+#[test]
 fn entries_wait_while_the_topic_cannot_be_written_and_no_commit_notices_t_632() {
     let faults = DiskFaults::default();
     let own = faults.clone();
@@ -309,6 +358,9 @@ fn entries_wait_while_the_topic_cannot_be_written_and_no_commit_notices_t_632() 
     faults.add(Rule::always(Operation::Write, "__transactions-0/", DiskFault::NoSpace));
     commit(&mut client, "waits");
     assert!(txn(&broker, "history").stderr.contains("the latest transactions are missing"));
+    let cut_short = whole(&broker, "out");
+    assert!(ids(&cut_short.stdout) == ["written"] && cut_short.code == Some(1), "{cut_short:?}");
+    assert!(cut_short.stderr.contains("from number 1 on are missing"), "{cut_short:?}");
     assert!(series(&broker, "oncelog_history_waiting_bytes") > 0.0);
     broker.crash();
     broker.start_again(|_| {});

@@ -11,16 +11,16 @@ use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap, SortedSet, history
 use oncelog_runtime::owners::partition::readable::{Readable, bounds, whole_bounds};
 use oncelog_runtime::reading::log_reads::TimestampMatch;
 use oncelog_runtime::waiting::futures::join_all;
+use oncelog_wire::HISTORY_BEHIND_TAG;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: ListOffsetsRequest = call.decode()?;
     let isolation = Isolation::of(request.isolation_level);
-    if names_history(ctx, call, &request) {
-        // A history that cannot be written now is listed as it is, and the lookups report a broker that stops.
-        let _is_current = Box::pin(ctx.broker.await_history()).await;
-    }
+    // A history that cannot be written now is listed as it is, and the lookups report a broker that stops.
+    let is_behind = names_history(ctx, call, &request) && Box::pin(ctx.broker.await_history()).await != Ok(true);
+    let tells_behind = is_behind && request.unknown_tagged_fields.contains_key(&HISTORY_BEHIND_TAG);
     let repeated = repeated(&request);
     let catalog = ctx.broker.catalog();
     let queries = request.topics.iter().flat_map(|topic| {
@@ -44,7 +44,12 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         Ok(found)
     });
     let found = join_all(found.collect()).await;
-    call.encode(&response(ctx, call, request, found))
+    let mut response = response(ctx, call, request, found);
+    let behind = response.topics.iter_mut().filter(|topic| tells_behind && topic.name.as_str() == history::TOPIC);
+    for partition in behind.flat_map(|topic| &mut topic.partitions) {
+        partition.unknown_tagged_fields.insert(HISTORY_BEHIND_TAG, bytes::Bytes::new());
+    }
+    call.encode(&response)
 }
 
 /// The end of the history includes every transaction that was decided before the request (T-635).

@@ -13,7 +13,6 @@ use oncelog_config::{Config, ConfigError, Environment, Flags, SchemaRegistry};
 use oncelog_engine::SortedMap;
 use oncelog_engine::batch::contents::Contents;
 use oncelog_engine::batch::{Header, RecordsError};
-use oncelog_engine::history::Entry;
 use oncelog_payload::json_line::{self, Transaction};
 use oncelog_payload::{Decoder, Filter, Framed, Meaning, Obstacle, Registry, Search, Shown, Verdict};
 
@@ -101,6 +100,14 @@ impl Piece {
     ) -> Self {
         Self { part, batches, offsets, grouping, uncommitted: SortedMap::new() }
     }
+}
+
+/// A whole transaction.
+pub(super) struct Line {
+    pub(super) number: i64,
+    pub(super) id: String,
+    pub(super) ended_unix_ms: i64,
+    pub(super) batches: Vec<(PartitionName, Bytes)>,
 }
 
 /// How far the printing of a piece has come.
@@ -213,25 +220,42 @@ impl Output {
         Ok(())
     }
 
-    /// Prints a transaction as one line of JSON, on a thread that may block. The result is false if the line would be too long.
-    pub(super) fn print_line(
+    /// Prints each transaction as one line of JSON, on a thread that may block. It stops at a line that would be too long, and
+    /// returns its number.
+    pub(super) fn print_lines(
         mut self,
-        number: i64,
-        entry: &Entry,
-        pieces: Vec<Piece>,
-    ) -> tokio::task::JoinHandle<(Self, Result<bool, Stop>)> {
-        let id = serde_json::Value::from(entry.id.as_str());
-        let opening = format!(r#"{{"number":{number},"id":{id},"ended_unix_ms":{},"records":["#, entry.ended_unix_ms);
+        lines: Vec<Line>,
+    ) -> tokio::task::JoinHandle<(Self, Result<Option<i64>, Stop>)> {
         tokio::task::spawn_blocking(move || {
-            self.text = opening.into_bytes();
-            let result = self.print_line_now(&pieces);
+            let result = self.print_lines_now(&lines);
             (self, result)
         })
     }
 
-    fn print_line_now(&mut self, pieces: &[Piece]) -> Result<bool, Stop> {
+    fn print_lines_now(&mut self, lines: &[Line]) -> Result<Option<i64>, Stop> {
+        for line in lines {
+            let start = self.text.len();
+            let fits = self.format_line(line);
+            if !matches!(fits, Ok(true)) {
+                self.text.truncate(start);
+                self.write()?;
+                return fits.map(|_| Some(line.number));
+            }
+            if self.text.len() >= WRITE_BYTES {
+                self.write()?;
+            }
+        }
+        self.write()?;
+        Ok(None)
+    }
+
+    /// Returns whether the line fits.
+    fn format_line(&mut self, Line { number, id, ended_unix_ms, batches }: &Line) -> Result<bool, Stop> {
+        let start = self.text.len();
+        let id = serde_json::Value::from(id.as_str());
+        write!(self.text, r#"{{"number":{number},"id":{id},"ended_unix_ms":{ended_unix_ms},"records":["#)?;
         let mut decoder = Decoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);
-        for (part, batch) in pieces.iter().flat_map(|piece| piece.batches.iter().map(|batch| (&piece.part, batch))) {
+        for (part, batch) in batches {
             let contents = match Contents::of(batch, MAX_LINE_BYTES) {
                 Err(RecordsError::OverBudget) => return Ok(false),
                 contents => contents.map_err(ClientError::from)?,
@@ -244,14 +268,13 @@ impl Output {
                 };
                 json_line::write(&part.topic, part.index, &shown, None, &mut self.text).map_err(io::Error::from)?;
                 self.text.push(b',');
-                if self.text.len() > MAX_LINE_BYTES {
+                if self.text.len() - start > MAX_LINE_BYTES {
                     return Ok(false);
                 }
             }
         }
         self.text.pop_if(|last| *last == b',');
         self.text.extend_from_slice(b"]}\n");
-        self.write()?;
         Ok(true)
     }
 
