@@ -320,7 +320,7 @@ async fn committed_offsets(
     let committed = cluster.all_committed(name).await?;
     let assigned = members.iter().flat_map(|member| member.assigned.iter().cloned());
     let parts: SortedSet<PartitionName> = committed.keys().cloned().chain(assigned).collect();
-    let found = existing(cluster, &parts).await?;
+    let found = cluster.existing(&parts).await?;
     let starts = cluster.readable_offsets(&found, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
     let stable = cluster.readable_offsets(&found, Isolation::ReadCommitted, OffsetSpec::End).await?;
     let ends = cluster.readable_offsets(&found, Isolation::ReadUncommitted, OffsetSpec::End).await?;
@@ -345,7 +345,7 @@ async fn share_offsets(
 ) -> Result<Vec<OffsetRow>, ClientError> {
     let level = settings.and_then(|all| all.iter().find(|it| it.name == "share.isolation.level")?.value.as_deref());
     let starts = cluster.start_offsets(name).await?;
-    let found = existing(cluster, &starts.keys().cloned().collect()).await?;
+    let found = cluster.existing(&starts.keys().cloned().collect()).await?;
     let stable = cluster.readable_offsets(&found, Isolation::ReadCommitted, OffsetSpec::End).await?;
     let ends = cluster.readable_offsets(&found, Isolation::ReadUncommitted, OffsetSpec::End).await?;
     let offset = |(part, start): (PartitionName, oncelog_client::ShareStart)| {
@@ -365,13 +365,6 @@ async fn share_offsets(
         }
     };
     Ok(starts.into_iter().map(offset).collect())
-}
-
-/// Returns the partitions that still exist. A group can have offsets for deleted topics.
-async fn existing(cluster: &mut Cluster, parts: &SortedSet<PartitionName>) -> Result<Vec<PartitionName>, ClientError> {
-    let topics = cluster.topics().await?;
-    let found: SortedSet<PartitionName> = topics.iter().flat_map(oncelog_client::Topic::parts).collect();
-    Ok(parts.intersection(&found).cloned().collect())
 }
 
 #[derive(Serialize)]

@@ -7,7 +7,7 @@ use clap::{Args, arg};
 use serde::Serialize;
 
 use oncelog_client::codes::{GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP};
-use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, Topic};
+use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName};
 use oncelog_clock::Clock;
 use oncelog_config::units::duration_ms;
 use oncelog_engine::group::GroupType;
@@ -212,9 +212,8 @@ impl Reset {
     /// Returns the selected partitions. Fails if `--topic` names one that does not exist.
     async fn chosen(&self, cluster: &mut Cluster, committed: &Offsets) -> Result<Vec<PartitionName>, String> {
         if self.topics.is_empty() {
-            let found = cluster.topics().await.map_err(|failure| failure.to_string())?;
-            let found: Vec<PartitionName> =
-                found.iter().flat_map(Topic::parts).filter(|part| committed.contains_key(part)).collect();
+            let found = cluster.existing(&committed.keys().cloned().collect()).await;
+            let found = found.map_err(|failure| failure.to_string())?;
             let none = || format!("group {:?} has committed no offsets: pass --topic TOPIC", &*self.name);
             return if found.is_empty() { Err(none()) } else { Ok(found) };
         }

@@ -13,15 +13,14 @@ use kafka_protocol::messages::{
 };
 use tokio::time::{Instant, sleep};
 
-use oncelog_engine::SortedMap;
-use oncelog_engine::TopicId;
 use oncelog_engine::catalog::ISOLATION_CONFIG;
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
+use oncelog_engine::{SortedMap, SortedSet, TopicId, history};
 use oncelog_wire::HISTORY_BEHIND_TAG;
 
 use super::cluster::{Recipient, text};
-use super::codes::{KAFKA_STORAGE_ERROR, TOPIC_AUTHORIZATION_FAILED};
+use super::codes::{KAFKA_STORAGE_ERROR, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION};
 use super::{ClientError, Cluster, Configured, Isolation, OffsetSpec, PartitionName};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,6 +79,19 @@ impl Cluster {
         let mut topics: Vec<Topic> = response.topics.iter().map(topic).collect();
         topics.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(topics)
+    }
+
+    /// Returns those of the partitions that exist. Lists of topics leave the history out, so that is asked for by its name.
+    pub async fn existing(&mut self, parts: &SortedSet<PartitionName>) -> Result<Vec<PartitionName>, ClientError> {
+        let mut topics = self.topics().await?;
+        if parts.iter().any(|part| &*part.topic == history::TOPIC) {
+            match self.topic(history::TOPIC).await {
+                Err(failure) if failure.code() == Some(UNKNOWN_TOPIC_OR_PARTITION) => {}
+                found => topics.push(found?),
+            }
+        }
+        let found: SortedSet<PartitionName> = topics.iter().flat_map(Topic::parts).collect();
+        Ok(parts.intersection(&found).cloned().collect())
     }
 
     pub async fn topic(&mut self, name: &str) -> Result<Topic, ClientError> {
