@@ -66,16 +66,16 @@ fn truncate(cell: &str) -> String {
     cell.chars().take(CELL_CHARS).chain(['…']).collect()
 }
 
-/// Aligns rows in columns. All columns but the last are truncated, because an id can be very long.
+/// Aligns rows in columns. All cells but a row's last are truncated, because an id can be very long. The last one widens no column.
 pub(super) fn table(rows: &[Vec<String>]) -> String {
-    let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
-    let last = columns.saturating_sub(1);
+    let rows: Vec<(&String, &[String])> = rows.iter().filter_map(|row| row.split_last()).collect();
+    let columns = rows.iter().map(|(_, row)| row.len()).max().unwrap_or(0);
     let width = |at: usize| {
-        rows.iter().filter_map(|row| row.get(at)).map(|cell| truncate(cell).chars().count()).max().unwrap_or(0)
+        rows.iter().filter_map(|(_, row)| row.get(at)).map(|cell| truncate(cell).chars().count()).max().unwrap_or(0)
     };
-    let widths: Vec<usize> = (0..last).map(width).collect();
+    let widths: Vec<usize> = (0..columns).map(width).collect();
     let mut text = String::new();
-    for row in rows {
+    for (last, row) in rows {
         let mut line = String::new();
         for (cell, width) in row.iter().zip(&widths) {
             let cell = truncate(cell);
@@ -83,7 +83,7 @@ pub(super) fn table(rows: &[Vec<String>]) -> String {
             line.push_str(&cell);
             line.extend(std::iter::repeat_n(' ', missing));
         }
-        line.push_str(row.get(last).map_or("", String::as_str));
+        line.push_str(last);
         text.push_str(line.trim_end());
         text.push('\n');
     }

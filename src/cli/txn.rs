@@ -12,6 +12,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use oncelog_config::{Flags, HostPort};
 use oncelog_engine::coordinator::describe::KafkaTxnState;
+use oncelog_engine::history::Cause;
 use oncelog_http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_http::v1::{AbortCause, Action, ActionReport, BlockedPartition, Client, Page, TopicPartition, Transaction};
 
@@ -167,7 +168,7 @@ pub(crate) fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &Flags) -
         let request = AdminRequest { method: "POST", path: &path, operator: Some(operator) };
         show(response_body(admin, &request, ACTION_TIMEOUT)?, &|body| {
             let acted: ActionReport = parse_body(body)?;
-            Ok(format!("{}\n{}", done(&acted), describe(&acted.transaction)))
+            Ok(format!("{}\n{}", done(&acted), describe(&acted.transaction, Vec::new())))
         })
     };
     let lost = lost::LostCommits { admin, operator, json: txn.json };
@@ -179,9 +180,10 @@ pub(crate) fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &Flags) -
             Ok(blocked(&parse_body(body)?) + &waiting_groups(&parse_body(&get(LONG_OPEN)?)?))
         }),
         TxnCommand::History(args) => args.run(txn, admin),
-        TxnCommand::Show(Show { id: Some(id), .. }) => {
-            show(get(&path_of(id))?, &|body| Ok(describe(&parse_body(body)?)))
-        }
+        TxnCommand::Show(Show { id: Some(id), .. }) => show(get(&path_of(id))?, &|body| {
+            let txn: Transaction = parse_body(body)?;
+            Ok(describe(&txn, history::facts_of(id, txn.last_abort.is_none(), admin)))
+        }),
         TxnCommand::Show(Show { input: Some(record), .. }) => history::readers_of(record, txn, admin),
         TxnCommand::Show(args) => {
             let numbered = || format!("/v1/history/{}", args.number.unwrap_or_default());
@@ -294,7 +296,7 @@ fn waiting_groups(page: &Page<Transaction>) -> String {
     )
 }
 
-fn describe(txn: &Transaction) -> String {
+fn describe(txn: &Transaction, from_history: Vec<(&'static str, String)>) -> String {
     let parts: Vec<String> = txn.partitions.iter().map(partition_name).collect();
     let rows = [
         ("transactional id", escape(&txn.transactional_id)),
@@ -309,7 +311,7 @@ fn describe(txn: &Transaction) -> String {
         ("groups", txn.groups.iter().map(|group| escape(group)).collect::<Vec<_>>().join(" ")),
         ("last abort", last_abort(txn)),
     ];
-    let filled = rows.into_iter().filter(|(_, value)| !value.is_empty() && value != "-");
+    let filled = rows.into_iter().chain(from_history).filter(|(_, value)| !value.is_empty() && value != "-");
     table(&filled.map(|(name, value)| vec![name.to_owned(), value]).collect::<Vec<_>>())
 }
 
@@ -333,12 +335,12 @@ fn producer(id: i64, epoch: i16) -> String {
 
 fn last_abort(txn: &Transaction) -> String {
     let Some(abort) = &txn.last_abort else { return "-".to_owned() };
-    let cause = match abort.cause {
-        AbortCause::Client => "its producer aborted it",
-        AbortCause::Fenced => "a producer initialized the id again",
-        AbortCause::Timeout => "it timed out",
-        AbortCause::Admin => "an operator aborted it",
-    };
+    let cause = history::aborted_by(match abort.cause {
+        AbortCause::Client => Cause::Client,
+        AbortCause::Fenced => Cause::Fenced,
+        AbortCause::Timeout => Cause::Timeout,
+        AbortCause::Admin => Cause::Admin,
+    });
     format!("{} ago: {cause} after {}", time(Some(abort.ago_ms)), time(Some(abort.open_ms)))
 }
 

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use oncelog_engine::SortedMap;
 use oncelog_engine::coordinator::describe::KafkaTxnState;
-use oncelog_engine::history::{Cause, Entry, Gap};
+use oncelog_engine::history::{self, Cause, Entry, Fenced, Gap, Spans};
 
 use super::query::Parameter;
 
@@ -63,6 +63,9 @@ pub struct WholeTransaction {
     pub producer_epoch: i16,
     /// `committed` or `aborted` once all its markers are written, and until then `open`.
     pub state: String,
+    /// The outcome of an `open` transaction that is decided, and only waits for its markers.
+    #[serde(default)]
+    pub decided: Option<String>,
     pub began_unix_ms: i64,
     /// False if it began before the broker started, had more partitions or offsets than a timeline or an entry keeps, or has
     /// some that are deleted or that the caller may not read.
@@ -73,6 +76,9 @@ pub struct WholeTransaction {
     /// `null` unless the topic `__transactions` has it, and the caller may read that.
     #[serde(default)]
     pub entry: Option<PastTransaction>,
+    /// A sentence for each part of the answer that is missing because a read has failed.
+    #[serde(default)]
+    pub problems: Vec<String>,
 }
 
 /// An entry of the topic `__transactions`, as far as the caller may see it.
@@ -86,6 +92,41 @@ pub struct PastTransaction {
     pub gone: Vec<GoneRecords>,
     /// False if the entry is cut, or has groups or topics that the caller may not see.
     pub is_complete: bool,
+    /// Only in a search by input: why it may not have read the record.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<Doubt>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Doubt {
+    /// The record is aborted or a marker, so a `read_committed` consumer has passed it.
+    Hidden,
+    /// The record was deleted before the decision.
+    Expired,
+    UnknownStart,
+    Cut,
+}
+
+/// The record of a fenced producer in the topic `__transactions`.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct NumberedFencing {
+    pub number: i64,
+    #[serde(flatten)]
+    pub fencing: Fenced,
+}
+
+/// Offsets of a group that have moved without being read, as far as the caller may see them.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct PastMove {
+    pub number: i64,
+    /// That of its record in the topic, or `transaction`.
+    pub cause: String,
+    pub group: String,
+    pub at_unix_ms: i64,
+    pub by: Option<history::Client>,
+    /// From the previous offset to the new one. `null` means that the group has no offset.
+    pub offsets: Spans,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -96,9 +137,14 @@ pub struct GoneRecords {
     pub below_offset: Option<i64>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct HistoryPage {
     pub items: Vec<PastTransaction>,
+    /// These two have lists of their own, because programs expect only transactions in `items`.
+    #[serde(default)]
+    pub fencings: Vec<NumberedFencing>,
+    #[serde(default)]
+    pub moves: Vec<PastMove>,
     pub scanned: HistoryScan,
 }
 
@@ -121,6 +167,12 @@ pub struct HistoryScan {
     pub reached_unix_ms: Option<i64>,
     /// The time of the history's first entry.
     pub oldest_unix_ms: Option<i64>,
+    /// Its number. Above 0, earlier entries have left the history.
+    #[serde(default)]
+    pub oldest_number: i64,
+    /// The number of the next entry.
+    #[serde(default)]
+    pub end_number: i64,
     pub gaps: Vec<HistoryGap>,
 }
 

@@ -9,10 +9,12 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 
 use oncelog_clock::Clock;
-use oncelog_engine::history::{Cause, Entry, Span, Spans};
+use oncelog_engine::history::{Cause, Client, Entry, FenceCause, Fenced, Span, Spans};
 use oncelog_http::admin::history::summary::Summary;
 use oncelog_http::admin_client::{AdminPort, AdminRequest, parse_body};
-use oncelog_http::v1::{ClientSummary, HistoryPage, HistoryScan, HistoryState, HistorySummary, PastTransaction};
+use oncelog_http::v1::{
+    ClientSummary, Doubt, HistoryPage, HistoryScan, HistoryState, HistorySummary, PastMove, PastTransaction,
+};
 
 use super::whole::RecordArg;
 use super::{Txn, response_body};
@@ -23,6 +25,8 @@ use crate::cli::values;
 /// A request waits for the latest entries and for other scans before its own.
 pub(super) const SCAN_TIMEOUT: Duration = Duration::from_secs(15);
 const PAGE_ITEMS: u64 = 1_000;
+/// How many fencings `txn show ID` lists.
+const SHOWN_FENCINGS: usize = 5;
 const CAUSES: [Cause; 5] = [Cause::Client, Cause::Timeout, Cause::Fenced, Cause::Admin, Cause::Restore];
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -55,6 +59,7 @@ struct Search<'a> {
     path: String,
     /// That of the last page, with the entries of all pages so far.
     scanned: Option<HistoryScan>,
+    is_newest_first: bool,
     display: Display,
 }
 
@@ -88,6 +93,7 @@ impl History {
 pub(super) fn readers_of(record: &RecordArg, txn: &Txn, admin: &AdminPort) -> Result<String, String> {
     let prefix = encoded(txn.prefix.as_deref().unwrap_or_default());
     let mut search = Search::new(admin, format!("/v1/history?input={}&prefix={prefix}&", encoded(&record.to_string())));
+    search.is_newest_first = false;
     let head = ["NUMBER", "ENDED", "TRANSACTIONAL ID", "OUTCOME", "READ", "WROTE"];
     let output = search.print(txn.json, u64::MAX, &head, &|past| {
         let read = past.entry.read.iter().map(|(group, spans)| format!("{}: {}", escape(group), places(past, spans)));
@@ -96,10 +102,58 @@ pub(super) fn readers_of(record: &RecordArg, txn: &Txn, admin: &AdminPort) -> Re
         }
         vec![read.collect::<Vec<_>>().join("; "), places(past, &past.entry.wrote)]
     })?;
-    if !output.is_empty() {
-        search.mention_beginning(Some(0));
-    }
+    search.mention_beginning((!output.is_empty()).then_some(0));
     Ok(output)
+}
+
+/// Returns the rows of `txn show ID` that survive a restart. The id's state is shown even if the history cannot be read.
+pub(super) fn facts_of(id: &str, lacks_abort: bool, admin: &AdminPort) -> Vec<(&'static str, String)> {
+    let mut facts = Vec::new();
+    if let Err(why) = add_facts(id, lacks_abort, admin, &mut facts) {
+        warn(&format!("earlier aborts and fencings are not shown: {why}"));
+    }
+    facts
+}
+
+fn add_facts(
+    id: &str,
+    lacks_abort: bool,
+    admin: &AdminPort,
+    facts: &mut Vec<(&'static str, String)>,
+) -> Result<(), String> {
+    let page = |filter: &str| {
+        let path = format!("/v1/history?id={}&{filter}", encoded(id));
+        let request = AdminRequest { method: "GET", path: &path, operator: None };
+        parse_body::<HistoryPage>(&response_body(admin, &request, SCAN_TIMEOUT)?)
+    };
+    let none_yet = |scanned: &HistoryScan| {
+        let since = scanned.next.as_ref().and(scanned.reached_unix_ms)?;
+        Some(format!("none since {}; `oncelog txn history` looks further back", instant(since)))
+    };
+    if lacks_abort {
+        let HistoryPage { items, scanned, .. } = page("outcome=aborted&limit=1")?;
+        let abort = items.first().map(|PastTransaction { entry, .. }| {
+            let cause = aborted_by(entry.cause.unwrap_or(Cause::Client));
+            format!("{}: {cause} after {}", instant(entry.ended_unix_ms), time(Some(entry.duration_ms())))
+        });
+        facts.extend(abort.or_else(|| none_yet(&scanned)).map(|abort| ("last abort", abort)));
+    }
+    let HistoryPage { fencings, scanned, .. } = page(&format!("kind=fencing&limit={SHOWN_FENCINGS}"))?;
+    facts.extend(none_yet(&scanned).filter(|_| fencings.is_empty()).map(|text| ("fenced", text)));
+    facts.extend(
+        fencings.iter().map(|it| ("fenced", format!("{}: {}", instant(it.fencing.at_unix_ms), fencing(&it.fencing)))),
+    );
+    Ok(())
+}
+
+pub(super) fn aborted_by(cause: Cause) -> &'static str {
+    match cause {
+        Cause::Client => "its producer aborted it",
+        Cause::Fenced => "a producer initialized the id again",
+        Cause::Timeout => "it timed out",
+        Cause::Admin => "an operator aborted it",
+        Cause::Restore => "a restore aborted it",
+    }
 }
 
 fn encoded(text: &str) -> String {
@@ -108,7 +162,7 @@ fn encoded(text: &str) -> String {
 
 impl<'a> Search<'a> {
     fn new(admin: &'a AdminPort, path: String) -> Self {
-        Self { admin, path, scanned: None, display: Display::new(Clock::system()) }
+        Self { admin, path, scanned: None, is_newest_first: true, display: Display::new(Clock::system()) }
     }
 
     fn is_finished(&self) -> bool {
@@ -156,7 +210,7 @@ impl<'a> Search<'a> {
         self.display.share("searching", entries, total, &format!("{total} entries"));
     }
 
-    /// Prints up to `limit` transactions. `cells` has the columns after the outcome. Returns what is left to say.
+    /// Prints up to `limit` transactions, and as text also the fencings and moves between them. `cells` has the columns after the outcome. Returns what is left to say.
     fn print(
         &mut self,
         as_json: bool,
@@ -165,40 +219,60 @@ impl<'a> Search<'a> {
         cells: &dyn Fn(&PastTransaction) -> Vec<String>,
     ) -> Result<String, String> {
         let mut has_head = false;
+        let mut has_transaction = false;
         while !self.is_finished() {
             if limit == 0 {
                 let reached = self.scanned.as_ref().and_then(|scanned| scanned.reached_unix_ms).unwrap_or(0);
                 warn(&format!("the list ends at {}; --limit 0 shows all earlier transactions too", instant(reached)));
                 break;
             }
-            let HistoryPage { items, scanned } = self.next_page(limit)?;
+            let page: HistoryPage = self.next_page(limit)?;
+            let items = &page.items;
+            has_transaction |= !items.is_empty();
             let row = |past: &PastTransaction| {
                 let entry = &past.entry;
                 let first = [past.number.to_string(), instant(entry.ended_unix_ms), escape(&entry.id), outcome(entry)];
                 first.into_iter().chain(cells(past)).collect()
             };
-            let text = match items.as_slice() {
-                _ if as_json => {
-                    let lines = items.iter().map(|past| serde_json::to_string(past).map(|line| line + "\n"));
-                    lines.collect::<Result<_, _>>().map_err(|error| error.to_string())?
-                }
-                [] => String::new(),
-                _ if std::mem::replace(&mut has_head, true) => table(&items.iter().map(row).collect::<Vec<_>>()),
-                _ => with_header(head, items.iter().map(row)),
+            let mut rows: Vec<(i64, Vec<String>)> = items.iter().map(|past| (past.number, row(past))).collect();
+            let other = |number: i64, unix_ms, id: String, sentence| {
+                (number, vec![number.to_string(), instant(unix_ms), id, sentence])
+            };
+            rows.extend(
+                page.fencings
+                    .iter()
+                    .map(|it| other(it.number, it.fencing.at_unix_ms, escape(&it.fencing.id), fencing(&it.fencing))),
+            );
+            rows.extend(page.moves.iter().map(|it| other(it.number, it.at_unix_ms, "-".to_owned(), moved(it))));
+            rows.sort_by_key(|(number, _)| if self.is_newest_first { -number } else { *number });
+            let text = if as_json {
+                let lines = items.iter().map(|past| serde_json::to_string(past).map(|line| line + "\n"));
+                lines.collect::<Result<_, _>>().map_err(|error| error.to_string())?
+            } else if rows.is_empty() {
+                String::new()
+            } else if std::mem::replace(&mut has_head, true) {
+                table(&rows.into_iter().map(|(_, row)| row).collect::<Vec<_>>())
+            } else {
+                with_header(head, rows.into_iter().map(|(_, row)| row))
             };
             self.display.end_line();
             match io::stdout().write_all(text.as_bytes()) {
                 Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(String::new()),
                 written => written.map_err(|error| format!("cannot write to standard output: {error}"))?,
             }
-            self.note(scanned);
+            items.iter().for_each(mention_doubt);
             let count = items.len() as u64;
+            self.note(page.scanned);
             if count < limit.min(PAGE_ITEMS) && !self.is_finished() {
                 self.show_progress();
             }
             limit = limit.saturating_sub(count);
         }
-        Ok(if has_head || as_json { String::new() } else { "no such transaction is in the history\n".to_owned() })
+        Ok(if has_transaction || as_json {
+            String::new()
+        } else {
+            "no such transaction is in the history\n".to_owned()
+        })
     }
 
     fn summarize(&mut self, as_json: bool) -> Result<String, String> {
@@ -228,16 +302,63 @@ impl<'a> Search<'a> {
         Ok(with_header(&["CLIENT", "COMMITS", "ABORTS", "MEDIAN", "P99", "ABORTS BY CAUSE"], clients.iter().map(row)))
     }
 
-    /// Says so if the search has ended at the history's first entry, and not at the time that was asked for.
+    /// Says so if the search has ended at the history's first entry, and earlier ones were wanted or have left the history.
     fn mention_beginning(&self, since_ms: Option<i64>) {
         self.display.end_line();
-        if let (Some(HistoryScan { oldest_unix_ms: Some(oldest_ms), next: None, .. }), Some(since_ms)) =
-            (&self.scanned, since_ms)
-            && since_ms < *oldest_ms
-        {
-            warn(&format!("the history begins at {}", instant(*oldest_ms)));
+        let Some(HistoryScan { oldest_unix_ms, oldest_number, next: None, .. }) = self.scanned else { return };
+        let lacking = if oldest_number > 0 { ", and earlier transactions have left it" } else { "" };
+        match oldest_unix_ms {
+            Some(oldest_ms) if since_ms.map_or(oldest_number > 0, |since_ms| since_ms < oldest_ms) => {
+                warn(&format!("the history begins at {}{lacking}", instant(oldest_ms)));
+            }
+            None if oldest_number > 0 => warn(&format!("the history is empty{lacking}")),
+            Some(_) | None => {}
         }
     }
+}
+
+fn mention_doubt(PastTransaction { number, doubt, .. }: &PastTransaction) {
+    let why = match doubt {
+        None => return,
+        Some(Doubt::Hidden) => "it is aborted or a marker, which a read_committed consumer does not get",
+        Some(Doubt::Expired) => "it was deleted before the transaction ended",
+        Some(Doubt::UnknownStart) => "the start of its input is not known",
+        Some(Doubt::Cut) => "its entry is cut",
+    };
+    warn(&format!("transaction {number} may not have read this record, because {why}"));
+}
+
+fn fencing(fenced: &Fenced) -> String {
+    let old = who(fenced.old.as_ref());
+    let by = who(fenced.by.as_ref());
+    let mut text = match fenced.fenced {
+        FenceCause::Takeover => format!("{by} took over from {old}"),
+        FenceCause::Admin => format!("the operator {by} fenced {old}"),
+    };
+    if fenced.connected {
+        text.push_str(", which was still connected");
+    }
+    if let Some(until_ms) = fenced.unlisted_until_unix_ms {
+        text += &format!("; further takeovers until {} are not listed", instant(until_ms));
+    }
+    text
+}
+
+fn moved(moved: &PastMove) -> String {
+    let offset = |offset: Option<i64>| offset.map_or_else(|| "none".to_owned(), |offset| offset.to_string());
+    let spans = moved.offsets.iter().flat_map(|(topic, spans)| spans.iter().map(move |span| (topic, span)));
+    let change = |(topic, span): (&String, &Span)| {
+        format!("{}-{} from {} to {}", escape(topic), span.partition, offset(span.first), offset(span.end))
+    };
+    let changes = spans.map(change).collect::<Vec<_>>().join(", ");
+    let by = moved.by.as_ref().map(|by| format!(" by {}", who(Some(by)))).unwrap_or_default();
+    format!("group {} moved {changes} ({}{by})", escape(&moved.group), escape(&moved.cause))
+}
+
+fn who(client: Option<&Client>) -> String {
+    let known = client.into_iter().flat_map(|it| [&it.operator, &it.client, &it.address, &it.user]).flatten();
+    let known: Vec<String> = known.map(|text| escape(text)).collect();
+    if known.is_empty() { "an unknown client".to_owned() } else { known.join(" ") }
 }
 
 pub(super) fn outcome(entry: &Entry) -> String {
@@ -265,7 +386,7 @@ pub(super) fn offsets(past: &PastTransaction, topic: &str, span: &Span) -> Strin
     let range = match (span.first, span.end.map(|end| end.saturating_sub(1))) {
         (Some(first), Some(last)) if first == last => first.to_string(),
         (Some(first), Some(last)) => format!("{first}-{last}"),
-        (None, Some(last)) => format!("up to {last}"),
+        (None, Some(last)) => format!("up to {last} (start not known)"),
         (_, None) => "at unknown offsets".to_owned(),
     };
     match past.gone.iter().find(|gone| gone.topic == topic && gone.partition == span.partition) {

@@ -58,6 +58,9 @@ pub(super) fn describe(txn: &WholeTransaction) -> String {
         ("producer", producer(txn.producer_id, txn.producer_epoch)),
         ("began", instant(txn.began_unix_ms)),
     ];
+    facts.extend(
+        txn.decided.iter().map(|outcome| ("decided", format!("{}; its markers are not all written", escape(outcome)))),
+    );
     if let Some(PastTransaction { number, entry, .. }) = &txn.entry {
         facts.extend(entry.cause.map(|cause| ("cause", cause.name().to_owned())));
         facts.push(("open for", time(Some(entry.duration_ms()))));
@@ -77,7 +80,8 @@ pub(super) fn describe(txn: &WholeTransaction) -> String {
         (!txn.offsets.is_empty()).then(|| with_header(&["GROUP", "PARTITION", offset], txn.offsets.iter().map(sent))),
     );
     parts.extend(txn.entry.iter().flat_map(|past| input(past).into_iter().chain(gone(past))));
-    if txn.partitions.iter().any(|it| it.records.is_none()) {
+    parts.extend(txn.problems.iter().map(|problem| escape(problem) + "\n"));
+    if txn.problems.is_empty() && txn.partitions.iter().any(|it| it.records.is_none()) {
         parts.push(
             "records are not counted where some are deleted or compacted away, or lie among too many batches\n"
                 .to_owned(),
@@ -95,10 +99,13 @@ fn input(past: &PastTransaction) -> Option<String> {
     let mut rows = Vec::new();
     for (group, topics) in &past.entry.read {
         for (topic, span) in topics.iter().flat_map(|(topic, spans)| spans.iter().map(move |span| (topic, span))) {
+            let expired = past.entry.expired.get(group).and_then(|topics| topics.get(topic)).into_iter().flatten();
+            let expired = expired.filter(|it| it.partition == span.partition).find_map(|it| it.end);
+            let doubt = expired.map(|end| format!("; those below {end} were deleted before it ended, perhaps unread"));
             rows.push(vec![
                 escape(group),
                 format!("{}-{}", escape(topic), span.partition),
-                history::offsets(past, topic, span),
+                history::offsets(past, topic, span) + &doubt.unwrap_or_default(),
             ]);
         }
     }

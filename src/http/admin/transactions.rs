@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::coordinator::clients::{LastAbort, LastClient};
+use oncelog_engine::coordinator::clients::{LastAbort, LastClient, TxnClient};
 use oncelog_engine::coordinator::describe::{SeenTxn, TxnDescription, TxnFilter};
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Now, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId};
@@ -259,7 +259,17 @@ impl Ops {
             let wall_ms = self.broker.clock().now().wall_ms;
             let reason = FencingReason::Admin;
             let operator = author.operator.clone();
-            timelines.add_fencing(PastFencing { wall_ms, id: id.into(), reason, old, new, client: None, operator });
+            let old_client = before.client.map(|it| Arc::new(TxnClient::new(it.client_id.as_deref(), it.address)));
+            timelines.add_fencing(PastFencing {
+                wall_ms,
+                id: id.into(),
+                reason,
+                old,
+                new,
+                old_client,
+                client: None,
+                operator,
+            });
         }
         caller.redact(&mut acted.transaction);
         Ok(acted)

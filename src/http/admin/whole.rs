@@ -1,6 +1,7 @@
 //! Finds everything that one transaction has written. Its partitions and offsets come from the timelines in memory, or else from
 //! its entry in the topic `__transactions`. Batch headers tell its records from those of other producers.
 
+use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,10 +10,12 @@ use tokio::time::Instant;
 
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::batch::Header;
+use oncelog_engine::coordinator::describe::KafkaTxnState;
 use oncelog_engine::history::{Ended, Span};
-use oncelog_engine::{Offset, PartitionId, Producer};
+use oncelog_engine::{Offset, PartitionId, Producer, Refusal};
 use oncelog_runtime::events::timelines::{InPartition, Timeline};
 use oncelog_runtime::reading::transactions::MAX_HEADS;
+use oncelog_runtime::reading::walk::Direction;
 use oncelog_runtime::waiting::futures::blocking;
 
 use super::Ops;
@@ -24,6 +27,11 @@ use crate::v1::{PastTransaction, SentOffset, TopicPartition, WholeTransaction, W
 use crate::{ApiError, Caller};
 
 const MARKER_SEARCH_TIME: Duration = Duration::from_secs(5);
+/// How many pages of the history are searched in each direction for a record without a timeline.
+const ENTRY_PAGES: usize = 2;
+
+/// The first and last offset of each run of a transaction's records, or `None` if some are gone or take too long to find.
+type Ranges = Option<Vec<[Offset; 2]>>;
 
 pub(super) const ROUTES: &[Route] = &[BOTH.get("/v1/transaction-of-record", |site, caller, _, given| {
     let record = given.record()?;
@@ -58,7 +66,7 @@ impl Ops {
             Ok(timeline) => timeline,
             Err(forgotten) if caller.needs_history().is_err() => return Err(forgotten),
             Err(forgotten) => {
-                let past = self.entry_of(record, part, producer, caller).await?;
+                let past = self.entry_of(record, part, producer, ENTRY_PAGES, caller).await?;
                 return self.describe_past(past.ok_or(forgotten)?).await;
             }
         };
@@ -66,14 +74,32 @@ impl Ops {
             return Err(ApiError::forbidden("You need the Describe permission on this record's transactional id."));
         }
         // The timeline answers by itself if the history is damaged or not for this caller.
-        let entry = match timeline.finished_us {
-            Some(_) => self.entry_of(record, part, producer, caller).await.unwrap_or(None),
-            None => None,
-        };
+        let mut problems = Vec::new();
+        let mut entry = None;
+        if timeline.finished_us.is_some() && caller.needs_history().is_ok() {
+            match self.entry_of(record, part, producer, 1, caller).await {
+                Ok(Some(past)) if !timeline.is_whole && !past.entry.cut => return self.describe_past(past).await,
+                Ok(found) => entry = found,
+                Err(failure) => problems.push(format!("Its input and its client are not known. {}", failure.sentence)),
+            }
+        }
+        let decided = self.outcome_before_markers(&timeline).await?.map(|outcome| outcome.name().to_owned());
         let ops = Arc::clone(self);
         let caller = caller.clone();
-        let whole = blocking(move || ops.describe_whole(&timeline, &caller)).await.map_err(ApiError::internal)?;
-        Ok(WholeTransaction { entry, ..whole })
+        let mut whole = blocking(move || ops.describe_whole(&timeline, &caller)).await.map_err(ApiError::internal)?;
+        whole.problems.extend(problems);
+        Ok(WholeTransaction { decided, entry, ..whole })
+    }
+
+    /// A timeline learns of a decision before it is stored, so the coordinator must confirm it.
+    async fn outcome_before_markers(&self, timeline: &Timeline) -> Result<Option<Ended>, Refusal> {
+        let Some(decided) = timeline.decided.filter(|_| timeline.finished_us.is_none()) else { return Ok(None) };
+        let described = self.broker.describe_txns(vec![timeline.id.clone()]).await?;
+        let is_stored = described.iter().flatten().any(|txn| {
+            txn.started_wall_ms == timeline.began_wall_ms
+                && matches!(txn.state, KafkaTxnState::PrepareCommit | KafkaTxnState::PrepareAbort)
+        });
+        Ok(is_stored.then(|| decided.outcome.into()))
     }
 
     pub(crate) async fn numbered_transaction(
@@ -95,6 +121,20 @@ impl Ops {
         }
         let broker = Arc::clone(&self.broker);
         Ok(blocking(move || broker.reader().header_at(&log, offset)).await.map_err(ApiError::internal)??)
+    }
+
+    /// Whether the offset has a marker or an aborted record.
+    pub(super) async fn is_hidden(&self, place: &Place) -> Result<bool, ApiError> {
+        let Some(part) = self.broker.catalog().part_id(&place.topic, place.partition) else { return Ok(false) };
+        let offset = place.offset;
+        let Some(header) = self.header_at(part, offset).await?.filter(Header::is_transactional) else {
+            return Ok(false);
+        };
+        let log = self.broker.reader().readable(part).await?;
+        let broker = Arc::clone(&self.broker);
+        let aborted = blocking(move || broker.reader().aborted_in(&log, &(offset..offset + 1)));
+        let aborted = aborted.await.map_err(ApiError::internal)??;
+        Ok(header.is_control() || aborted.iter().any(|it| it.producer_id == header.producer_id))
     }
 
     async fn producer_of(&self, part: PartitionId, offset: Offset) -> Result<Producer, ApiError> {
@@ -133,6 +173,7 @@ impl Ops {
         record: Place,
         part: PartitionId,
         producer: Producer,
+        pages: usize,
         caller: &Caller,
     ) -> Result<Option<PastTransaction>, ApiError> {
         caller.needs_history()?;
@@ -141,14 +182,29 @@ impl Ops {
         let offset = record.offset;
         let search = move || broker.reader().marker_time(&log, producer, offset, Instant::now() + MARKER_SEARCH_TIME);
         let Some(marker_ms) = blocking(search).await.map_err(ApiError::internal)?? else { return Ok(None) };
-        let mut page = self.past_transactions(HistoryQuery::for_output(record, producer, marker_ms), caller).await?;
-        if page.items.is_empty() && page.scanned.next.is_some() {
-            return Err(ApiError::unknown(format!(
-                "This record's transaction is not among the {} entries of the history that were searched.",
-                page.scanned.entries
-            )));
+        let start = |direction| (HistoryQuery::for_output(record.clone(), producer, marker_ms, direction), pages);
+        let mut searches = VecDeque::from([Direction::Backward, Direction::Forward].map(start));
+        let mut searched = 0;
+        let mut has_searched_all = true;
+        while let Some((query, pages)) = searches.pop_front() {
+            let mut page = self.past_transactions(query.clone(), caller).await?;
+            if let Some(past) = page.items.pop() {
+                return Ok(Some(past));
+            }
+            searched += page.scanned.entries;
+            match page.scanned.next.and_then(|next| query.continued(&next)) {
+                Some(rest) if pages > 1 => searches.push_back((rest, pages - 1)),
+                Some(_) => has_searched_all = false,
+                None => {}
+            }
         }
-        Ok(page.items.pop())
+        if has_searched_all {
+            return Ok(None);
+        }
+        Err(ApiError::unknown(format!(
+            "This record's transaction is not among the {searched} entries of the history that were searched. It may be older \
+             than the history."
+        )))
     }
 
     async fn describe_past(self: &Arc<Self>, past: PastTransaction) -> Result<WholeTransaction, ApiError> {
@@ -158,6 +214,7 @@ impl Ops {
         let mut is_complete = past.is_complete && past.gone.iter().all(|gone| gone.below_offset.is_some());
         let mut partitions = Vec::new();
         let mut heads_left = MAX_HEADS;
+        let mut problems = Vec::new();
         for (topic, spans) in entry.wrote.iter().filter(|(topic, _)| is_kept(topic)) {
             for span in spans {
                 let (Span { partition, first: Some(first), end: Some(end) }, Some(part)) =
@@ -166,7 +223,8 @@ impl Ops {
                     is_complete = false;
                     continue;
                 };
-                let ranges = self.logged_ranges(part, producer, first..end, &mut heads_left).await;
+                let ranges = self.logged_ranges(part, producer, first..end, &mut heads_left).await?;
+                let ranges = noting_failure(ranges, topic, partition, &mut problems);
                 let records = ranges.as_deref().map(count);
                 let topic = topic.clone();
                 partitions.push(WrittenPartition {
@@ -193,11 +251,13 @@ impl Ops {
             producer_id: producer.id,
             producer_epoch: producer.epoch,
             state: entry.outcome.name().to_owned(),
+            decided: None,
             began_unix_ms: entry.began_unix_ms,
             is_complete,
             partitions,
             offsets,
             entry: Some(past),
+            problems,
         })
     }
 
@@ -208,13 +268,16 @@ impl Ops {
         producer: Producer,
         offsets: Range<Offset>,
         heads_left: &mut usize,
-    ) -> Option<Vec<[Offset; 2]>> {
-        self.broker.reader().readable(part).await.ok()?;
+    ) -> Result<Result<Ranges, Refusal>, ApiError> {
+        if let Err(refusal) = self.broker.reader().readable(part).await {
+            return Ok(Err(refusal));
+        }
         let ops = Arc::clone(self);
         let mut left = *heads_left;
-        let found = blocking(move || (ops.ranges(part, producer, &offsets, &mut left), left)).await.ok()?;
-        *heads_left = found.1;
-        found.0
+        let work = move || (ops.ranges(part, producer, &offsets, &mut left), left);
+        let (ranges, left) = blocking(work).await.map_err(ApiError::internal)?;
+        *heads_left = left;
+        Ok(ranges)
     }
 
     /// This function blocks.
@@ -223,6 +286,7 @@ impl Ops {
         let mut heads_left = MAX_HEADS;
         let place = |part| named(&catalog, part).filter(|_| is_visible(&caller.permissions, &catalog, part));
         let may_read = |it: &TopicPartition| caller.may(Operation::Read, ResourceType::Topic, &it.topic);
+        let mut problems = Vec::new();
         let written = |here: &InPartition| {
             let TopicPartition { topic, partition } = place(here.part).filter(may_read)?;
             let first_offset = here.offsets.start;
@@ -230,9 +294,12 @@ impl Ops {
             let ranges = if here.records == here.offsets.end - here.offsets.start {
                 Some(vec![[first_offset, last_offset]])
             } else {
-                self.ranges(here.part, timeline.producer, &here.offsets, &mut heads_left)
+                let ranges = self.ranges(here.part, timeline.producer, &here.offsets, &mut heads_left);
+                noting_failure(ranges, &topic, partition, &mut problems)
             };
-            Some(WrittenPartition { topic, partition, records: Some(here.records), first_offset, last_offset, ranges })
+            // A timeline lacks the records from before startup.
+            let records = timeline.records.and(Some(here.records));
+            Some(WrittenPartition { topic, partition, records, first_offset, last_offset, ranges })
         };
         let with_records = || timeline.parts.iter().filter(|here| here.records > 0);
         let mut partitions: Vec<_> = with_records().filter_map(written).collect();
@@ -254,25 +321,38 @@ impl Ops {
             producer_id: timeline.producer.id,
             producer_epoch: timeline.producer.epoch,
             state: state.to_owned(),
+            decided: None,
             began_unix_ms: timeline.began_wall_ms,
             is_complete: timeline.is_whole && partitions.len() == with_records().count() && offsets.len() == staged,
             partitions,
             offsets,
             entry: None,
+            problems,
         }
     }
 
-    /// A partition that is unreadable costs only its ranges, and the runtime has reported the error. This function blocks.
+    /// This function blocks.
     fn ranges(
         &self,
         part: PartitionId,
         producer: Producer,
         offsets: &Range<Offset>,
         heads_left: &mut usize,
-    ) -> Option<Vec<[Offset; 2]>> {
-        let log = self.broker.reader().readable_now(part).filter(|_| *heads_left > 0)?.ok()?;
-        self.broker.reader().record_ranges(&log, producer, offsets, heads_left).ok()?
+    ) -> Result<Ranges, Refusal> {
+        let Some(log) = self.broker.reader().readable_now(part).filter(|_| *heads_left > 0) else { return Ok(None) };
+        match self.broker.reader().record_ranges(&log?, producer, offsets, heads_left) {
+            Err(Refusal::OffsetOutOfRange) => Ok(None),
+            ranges => ranges,
+        }
     }
+}
+
+/// A partition that is unreadable costs only its ranges, and the answer says so.
+fn noting_failure(ranges: Result<Ranges, Refusal>, topic: &str, partition: i32, problems: &mut Vec<String>) -> Ranges {
+    ranges.unwrap_or_else(|refusal| {
+        problems.push(format!("{topic}-{partition} cannot be read. {}", ApiError::from(refusal).sentence));
+        None
+    })
 }
 
 fn count(ranges: &[[Offset; 2]]) -> i64 {

@@ -271,7 +271,7 @@ impl Console {
         let mut size_bytes = 0;
         let mut damaged = 0;
         let mut held = None::<BlockedTotals>;
-        let mut newest_unix_ms = None;
+        let mut newest_unix_ms: Result<Option<i64>, oncelog_engine::Refusal> = Ok(None);
         let mut counts = Vec::new();
         for part in &topic.parts {
             let Some(slot) = self.broker.router().partitions.slot(*part) else { continue };
@@ -289,7 +289,8 @@ impl Console {
             // damage.
             counts.push(match self.broker.reader().readable_now(*part) {
                 Some(Ok(log)) if view.availability == Availability::Open => {
-                    newest_unix_ms = newest_unix_ms.max(self.broker.reader().newest_timestamp(&log).unwrap_or(None));
+                    let newest = self.broker.reader().newest_timestamp(&log);
+                    newest_unix_ms = newest_unix_ms.and_then(|others| Ok(others.max(newest?)));
                     let deadline = Instant::now() + stats.counting;
                     let count = self.count(&log, stats.max_counted, deadline).unwrap_or_default();
                     stats.counting = deadline.saturating_duration_since(Instant::now());
@@ -313,7 +314,8 @@ impl Console {
             aborted_records: sum(|count| count.aborted),
             markers: sum(|count| count.markers),
             size_bytes: Some(size_bytes),
-            newest_unix_ms,
+            // A partition that cannot be read may have the newest record.
+            newest_unix_ms: newest_unix_ms.ok().flatten().filter(|_| damaged == 0),
             groups: stats.groups.get(&topic.name).copied().unwrap_or(0),
             held,
             damaged,

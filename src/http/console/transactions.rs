@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::Catalog;
+use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::partition::{AdminMarker, TxnProtocol};
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Offset, Outcome, Producer, Refusal};
@@ -53,6 +54,8 @@ struct Detail {
     #[serde(flatten)]
     transaction: Transaction,
     moments: Vec<TimelineEntry>,
+    /// Whether `moments` lacks what the transaction did before startup.
+    began_before_startup: bool,
     holds: Vec<BlockedPartition>,
     history: Vec<Value>,
     history_since_unix_ms: i64,
@@ -116,6 +119,7 @@ impl Console {
         timelines.iter_mut().for_each(|timeline| redact(timeline, caller, &catalog));
         let is_kept = timelines.first().is_some_and(|newest| Some(newest.began_wall_ms) == started);
         timelines.iter_mut().for_each(|timeline| timeline.parts.truncate(TIMELINE_PARTS));
+        let began_before_startup = is_kept && timelines.first().is_some_and(|newest| newest.records.is_none());
         let mut moments = if is_kept { moments(&timelines.remove(0), &catalog, caller) } else { Vec::new() };
         if let Some(decision) = moments.iter().position(|entry| is_open && matches!(entry.kind, Kind::Decided { .. })) {
             moments.truncate(decision);
@@ -127,6 +131,7 @@ impl Console {
             actions: actions(&transaction, caller),
             transaction,
             moments,
+            began_before_startup,
             holds,
             history: timelines.iter().filter_map(|timeline| earlier(timeline, &catalog)).take(EARLIER).collect(),
             history_since_unix_ms: forgotten.unwrap_or(self.ops.started_wall_ms),
@@ -261,6 +266,7 @@ fn earlier(timeline: &Timeline, catalog: &Catalog) -> Option<Value> {
 
 fn fencing(past: &PastFencing) -> Value {
     let producer = |Producer { id, epoch }| json!({ "id": id, "epoch": epoch });
+    let client = |client: &TxnClient| json!({ "client_id": client.client_id, "address": client.address });
     json!({
         "at_unix_ms": past.wall_ms,
         "transactional_id": past.id.as_str(),
@@ -268,7 +274,8 @@ fn fencing(past: &PastFencing) -> Value {
         "old_producer": producer(past.old),
         "new_producer": producer(past.new),
         "operator": past.operator,
-        "client": past.client.as_ref().map(|client| json!({ "client_id": client.client_id, "address": client.address })),
+        "old_client": past.old_client.as_deref().map(client),
+        "client": past.client.as_deref().map(client),
     })
 }
 

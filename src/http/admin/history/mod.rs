@@ -10,21 +10,25 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use oncelog_engine::access::{Operation, ResourceType};
-use oncelog_engine::catalog::Catalog;
 use oncelog_engine::history::{Entry, Spans, TOPIC};
 use oncelog_engine::log::epochs::topic_id_text;
-use oncelog_engine::{Offset, SortedSet};
+use oncelog_engine::{Offset, SortedMap, SortedSet};
+use oncelog_runtime::broker::Broker;
 
 use super::Ops;
 use crate::routes::{BOTH, FILTERED, Route, read, search};
-use crate::v1::{GoneRecords, HistoryPage, HistorySummary, PastTransaction};
+use crate::v1::{Doubt, GoneRecords, HistoryPage, HistorySummary, PastTransaction};
 use crate::{ApiError, Caller};
-use query::HistoryQuery;
+use query::{HistoryQuery, Kinds, Subject};
+use scan::Found;
 pub(super) use scan::MAX_SCANS;
 use summary::Summary;
 
-/// A page ends with the entry that takes it to this size.
-const PAGE_BYTES: usize = 1 << 20;
+/// A page ends with the record that takes its response to about this size.
+const PAGE_BYTES: usize = 2 << 20;
+/// What an item takes in an indented response beside its names, and what each of its partitions takes.
+const ITEM_BYTES: usize = 1 << 10;
+const PARTITION_BYTES: usize = 128;
 
 pub(super) const ROUTES: &[Route] = &[
     BOTH.get("/v1/history", |site, caller, _, given| {
@@ -52,15 +56,20 @@ impl Caller {
         if self.is_unrestricted() {
             return true;
         }
-        let count = |entry: &Entry| entry.wrote.len() + entry.read.values().map(Spans::len).sum::<usize>();
+        let by_group = |groups: &SortedMap<String, Spans>| groups.values().map(Spans::len).sum::<usize>();
+        let count = |it: &Entry| it.wrote.len() + by_group(&it.read) + by_group(&it.moved) + by_group(&it.expired);
         let before = count(entry);
-        entry.wrote.retain(|topic, _| self.may(Operation::Read, ResourceType::Topic, topic));
-        entry.read.retain(|group, topics| {
-            topics.retain(|topic, _| self.sees_topic(topic));
-            self.sees_group(group) && !topics.is_empty()
-        });
-        let Entry { read, wrote, topic_ids, .. } = entry;
-        topic_ids.retain(|topic, _| wrote.contains_key(topic) || read.values().any(|it| it.contains_key(topic)));
+        let Entry { read, moved, expired, wrote, topic_ids, .. } = entry;
+        wrote.retain(|topic, _| self.may(Operation::Read, ResourceType::Topic, topic));
+        let mut inputs = [read, moved, expired];
+        for groups in &mut inputs {
+            groups.retain(|group, topics| {
+                topics.retain(|topic, _| self.sees_topic(topic));
+                self.sees_group(group) && !topics.is_empty()
+            });
+        }
+        let is_input = |topic: &str| inputs.iter().flat_map(|groups| groups.values()).any(|it| it.contains_key(topic));
+        topic_ids.retain(|topic, _| wrote.contains_key(topic) || is_input(topic));
         count(entry) == before
     }
 }
@@ -71,16 +80,43 @@ impl Ops {
         query: HistoryQuery,
         caller: &Caller,
     ) -> Result<HistoryPage, ApiError> {
-        let limit = query.limit;
-        let add = move |(items, bytes): &mut (Vec<scan::Found>, usize), found: scan::Found| {
-            *bytes += found.bytes;
-            items.push(found);
-            if items.len() < limit && *bytes < PAGE_BYTES { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        let HistoryQuery { limit, kinds, .. } = query;
+        let input = match &query.subject {
+            Subject::Input(place) => Some(place.clone()),
+            Subject::Any | Subject::Output { .. } => None,
         };
-        let ((found, _), scanned) = self.search_history(query, caller, (Vec::new(), 0), add).await?;
-        let catalog = self.broker.catalog();
-        let items = found.into_iter().map(|found| self.past(found, &catalog)).collect();
-        Ok(HistoryPage { items, scanned })
+        let broker = Arc::clone(&self.broker);
+        let place = input.clone();
+        let add = move |(page, bytes): &mut (HistoryPage, usize), found: Found| {
+            *bytes += ITEM_BYTES;
+            match found {
+                Found::Transaction { number, entry, is_whole } => {
+                    let doubt = place.as_ref().and_then(|place| place.doubt_in(&entry));
+                    let gone = gone(&entry, &broker);
+                    *bytes += bytes_of_entry(&entry);
+                    *bytes += gone.iter().map(|it| it.topic.len() + PARTITION_BYTES).sum::<usize>();
+                    let is_complete = is_whole && !entry.cut;
+                    page.items.push(PastTransaction { number, entry: *entry, gone, is_complete, doubt });
+                }
+                Found::Fencing(found) => {
+                    *bytes += found.fencing.id.len();
+                    page.fencings.push(*found);
+                }
+                Found::Move(moved) => {
+                    *bytes += moved.group.len() + bytes_of_spans(&moved.offsets);
+                    page.moves.push(*moved);
+                }
+            }
+            let count = if kinds == Kinds::Fencings { page.fencings.len() } else { page.items.len() };
+            if count < limit && *bytes < PAGE_BYTES { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        };
+        let ((mut page, _), scanned) = self.search_history(query, caller, Default::default(), add).await?;
+        if let Some(place) = input.filter(|_| !page.items.is_empty())
+            && self.is_hidden(&place).await?
+        {
+            page.items.iter_mut().for_each(|past| past.doubt = Some(Doubt::Hidden));
+        }
+        Ok(HistoryPage { scanned, ..page })
     }
 
     pub(crate) async fn summarize_history(
@@ -88,28 +124,41 @@ impl Ops {
         query: HistoryQuery,
         caller: &Caller,
     ) -> Result<HistorySummary, ApiError> {
-        let add = |summary: &mut Summary, found: scan::Found| {
-            summary.add(&found.entry);
+        let add = |summary: &mut Summary, found: Found| {
+            if let Found::Transaction { entry, .. } = found {
+                summary.add(&entry);
+            }
             ControlFlow::Continue(())
         };
         let (summary, scanned) = self.search_history(query, caller, Summary::default(), add).await?;
         Ok(HistorySummary { clients: summary.into_clients(), scanned })
     }
+}
 
-    fn past(&self, scan::Found { number, entry, is_whole, .. }: scan::Found, catalog: &Catalog) -> PastTransaction {
-        let mut gone = SortedSet::new();
-        for (name, spans) in entry.read.values().chain([&entry.wrote]).flatten() {
-            let topic = catalog.topic(name).filter(|topic| entry.means(name, &topic_id_text(topic.id)));
-            for span in spans {
-                let start: Option<Offset> =
-                    topic.and_then(|topic| topic.part(span.partition)).map(|part| self.broker.log_start(part));
-                let first = span.first.or(span.end.map(|end| end.saturating_sub(1)));
-                if start.is_none_or(|start| first.is_some_and(|first| first < start)) {
-                    gone.insert(GoneRecords { topic: name.clone(), partition: span.partition, below_offset: start });
-                }
+fn gone(entry: &Entry, broker: &Broker) -> Vec<GoneRecords> {
+    let catalog = broker.catalog();
+    let mut gone = SortedSet::new();
+    for (name, spans) in entry.read.values().chain([&entry.wrote]).flatten() {
+        let topic = catalog.topic(name).filter(|topic| entry.means(name, &topic_id_text(topic.id)));
+        for span in spans {
+            let start: Option<Offset> =
+                topic.and_then(|topic| topic.part(span.partition)).map(|part| broker.log_start(part));
+            let first = span.first.or(span.end.map(|end| end.saturating_sub(1)));
+            if start.is_none_or(|start| first.is_some_and(|first| first < start)) {
+                gone.insert(GoneRecords { topic: name.clone(), partition: span.partition, below_offset: start });
             }
         }
-        let is_complete = is_whole && !entry.cut;
-        PastTransaction { number, entry, gone: gone.into_iter().collect(), is_complete }
     }
+    gone.into_iter().collect()
+}
+
+fn bytes_of_entry(entry: &Entry) -> usize {
+    let groups = entry.read.iter().chain(&entry.moved).chain(&entry.expired);
+    let inputs: usize = groups.map(|(group, spans)| group.len() + bytes_of_spans(spans)).sum();
+    entry.id.len() + inputs + bytes_of_spans(&entry.wrote)
+}
+
+/// A topic's name also stands beside its id.
+fn bytes_of_spans(spans: &Spans) -> usize {
+    spans.iter().map(|(topic, spans)| 2 * topic.len() + spans.len() * PARTITION_BYTES).sum()
 }

@@ -4,11 +4,13 @@ use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
 
-use oncelog_engine::history::{Ended, Entry, Spans};
-use oncelog_engine::{Offset, Producer};
+use oncelog_engine::history::{Ended, Entry, Fenced, Span, Spans};
+use oncelog_engine::{Offset, Producer, SortedMap};
+use oncelog_runtime::reading::walk::Direction;
 
 use crate::ApiError;
 use crate::query::Query;
+use crate::v1::{Doubt, PastMove};
 
 const DEFAULT_LIMIT: usize = 100;
 const MAX_LIMIT: usize = 1_000;
@@ -19,11 +21,21 @@ pub(crate) struct HistoryQuery {
     prefix: String,
     client: Option<String>,
     outcome: Option<Ended>,
+    pub(super) kinds: Kinds,
     pub(super) since_ms: Option<i64>,
     pub(super) until_ms: Option<i64>,
     pub(super) subject: Subject,
     pub(super) cursor: Option<Cursor>,
     pub(super) limit: usize,
+}
+
+/// Which records of the history are wanted.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Kinds {
+    All,
+    #[default]
+    Transactions,
+    Fencings,
 }
 
 /// The record whose transactions are wanted.
@@ -32,11 +44,14 @@ pub(crate) enum Subject {
     #[default]
     Any,
     Input(Place),
-    /// Its transaction was decided shortly before its marker's time.
+    /// Its transaction was decided shortly before its marker's time. If the clock was set back, its entry can also come after
+    /// the first one with a later time.
     Output {
         place: Place,
         producer: Producer,
         marker_ms: i64,
+        /// In which direction the search goes from that first entry.
+        direction: Direction,
     },
 }
 
@@ -59,12 +74,20 @@ impl HistoryQuery {
             Some("aborted") => Some(Ended::Aborted),
             Some(other) => return Err(ApiError::invalid(format!("outcome is {other:?}: write committed or aborted."))),
         };
+        let kinds = match query.parsed::<String>("kind", "")?.as_deref() {
+            None if outcome.is_some() => Kinds::Transactions,
+            None => Kinds::All,
+            Some("transaction") => Kinds::Transactions,
+            Some("fencing") => Kinds::Fencings,
+            Some(other) => return Err(ApiError::invalid(format!("kind is {other:?}: write transaction or fencing."))),
+        };
         let time = "a time in milliseconds since 1970";
         Ok(Self {
             id: query.parsed("id", "")?,
             prefix: query.parsed("prefix", "")?.unwrap_or_default(),
             client: query.parsed("client", "")?,
             outcome,
+            kinds,
             since_ms: query.parsed("since_unix_ms", time)?,
             until_ms: query.parsed("until_unix_ms", time)?,
             subject: query.parsed("input", "TOPIC:PARTITION:OFFSET")?.map_or(Subject::Any, Subject::Input),
@@ -73,8 +96,13 @@ impl HistoryQuery {
         })
     }
 
-    pub(in crate::admin) fn for_output(place: Place, producer: Producer, marker_ms: i64) -> Self {
-        Self { subject: Subject::Output { place, producer, marker_ms }, limit: 1, ..Self::default() }
+    pub(in crate::admin) fn for_output(place: Place, producer: Producer, marker_ms: i64, direction: Direction) -> Self {
+        Self { subject: Subject::Output { place, producer, marker_ms, direction }, limit: 1, ..Self::default() }
+    }
+
+    /// Takes the `next` of a page.
+    pub(in crate::admin) fn continued(self, next: &str) -> Option<Self> {
+        Some(Self { cursor: Some(next.parse().ok()?), ..self })
     }
 
     pub(in crate::admin) fn for_number(number: Offset) -> Self {
@@ -84,13 +112,43 @@ impl HistoryQuery {
 
     /// `topic_id` is that of the subject's topic.
     pub(super) fn matches(&self, entry: &Entry, topic_id: &str) -> bool {
-        self.id.as_ref().is_none_or(|id| *id == entry.id)
-            && entry.id.starts_with(&self.prefix)
+        self.kinds != Kinds::Fencings
+            && self.matches_id(&entry.id)
             && (self.client.is_none() || self.client == entry.client)
             && self.outcome.is_none_or(|outcome| outcome == entry.outcome)
-            && self.since_ms.is_none_or(|since| since <= entry.ended_unix_ms)
-            && self.until_ms.is_none_or(|until| entry.ended_unix_ms <= until)
+            && self.matches_time(entry.ended_unix_ms)
             && self.subject.matches(entry, topic_id)
+    }
+
+    pub(super) fn matches_fencing(&self, fencing: &Fenced) -> bool {
+        let mut clients = fencing.old.iter().chain(&fencing.by);
+        self.kinds != Kinds::Transactions
+            && self.subject.place().is_none()
+            && self.matches_id(&fencing.id)
+            && (self.client.is_none() || clients.any(|it| it.client == self.client))
+            && self.matches_time(fencing.at_unix_ms)
+    }
+
+    /// A move belongs to no transactional id. With an input, it must have passed that record in either direction.
+    pub(super) fn matches_move(&self, moved: &PastMove, topic_ids: &SortedMap<String, String>, topic_id: &str) -> bool {
+        let passes = |Place { topic, partition, offset }: &Place| {
+            let is_beyond = |bound: Option<Offset>| bound.is_some_and(|bound| bound > *offset);
+            let crosses = |span: &Span| span.partition == *partition && is_beyond(span.first) != is_beyond(span.end);
+            topic_ids.get(topic).is_some_and(|id| id == topic_id)
+                && moved.offsets.get(topic).is_some_and(|spans| spans.iter().any(crosses))
+        };
+        self.kinds == Kinds::All
+            && (self.client.is_none() || moved.by.as_ref().is_some_and(|by| by.client == self.client))
+            && self.matches_time(moved.at_unix_ms)
+            && self.subject.place().map_or(self.id.is_none() && self.prefix.is_empty(), passes)
+    }
+
+    fn matches_id(&self, id: &str) -> bool {
+        self.id.as_ref().is_none_or(|wanted| wanted == id) && id.starts_with(&self.prefix)
+    }
+
+    fn matches_time(&self, unix_ms: i64) -> bool {
+        self.since_ms.is_none_or(|since| since <= unix_ms) && self.until_ms.is_none_or(|until| unix_ms <= until)
     }
 }
 
@@ -102,21 +160,45 @@ impl Subject {
         }
     }
 
+    pub(super) fn direction(&self) -> Direction {
+        match self {
+            Self::Any => Direction::Backward,
+            Self::Input(_) => Direction::Forward,
+            Self::Output { direction, .. } => *direction,
+        }
+    }
+
     /// An entry that is cut may have read or written any record.
     fn matches(&self, entry: &Entry, topic_id: &str) -> bool {
-        let is_in = |spans: &Spans, Place { topic, partition, offset }: &Place| {
-            spans.get(topic).is_some_and(|spans| spans.iter().any(|span| span.may_hold(*partition, *offset)))
-                && entry.means(topic, topic_id)
-        };
+        let is_in = |spans, place: &Place| place.span_in(spans).filter(|_| entry.means(&place.topic, topic_id));
         match self {
             Self::Any => true,
-            Self::Input(place) => entry.cut || entry.read.values().any(|spans| is_in(spans, place)),
-            Self::Output { place, producer, marker_ms } => {
-                entry.producer() == *producer
-                    && entry.began_unix_ms <= *marker_ms
-                    && (entry.cut || is_in(&entry.wrote, place))
+            Self::Input(place) => entry.cut || entry.read.values().any(|spans| is_in(spans, place).is_some()),
+            Self::Output { place, producer, marker_ms, .. } if entry.producer() == *producer => {
+                // The clock decides only where the offsets are not known, because it may have been set back.
+                let span = is_in(&entry.wrote, place);
+                span.is_some_and(|span| span.first.and(span.end).is_some())
+                    || (entry.cut || span.is_some()) && entry.began_unix_ms <= *marker_ms
             }
+            Self::Output { .. } => false,
         }
+    }
+}
+
+impl Place {
+    fn span_in<'a>(&self, spans: &'a Spans) -> Option<&'a Span> {
+        spans.get(&self.topic)?.iter().find(|span| span.may_hold(self.partition, self.offset))
+    }
+
+    /// Takes an entry that may have this record in its input.
+    pub(super) fn doubt_in(&self, entry: &Entry) -> Option<Doubt> {
+        let of_group = |(group, spans): (&String, &Spans)| {
+            let has_start = self.span_in(spans)?.first.is_some();
+            let is_expired = entry.expired.get(group).is_some_and(|spans| self.span_in(spans).is_some());
+            Some(if is_expired { Some(Doubt::Expired) } else { (!has_start).then_some(Doubt::UnknownStart) })
+        };
+        // One group that has surely read it settles the question.
+        entry.read.iter().filter_map(of_group).min_by_key(Option::is_some).unwrap_or(Some(Doubt::Cut))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Scans the history for the entries that a query wants, and notes the gaps on its way.
+//! Scans the history for the records that a query wants, and notes the gaps on its way.
 
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
@@ -8,17 +8,17 @@ use tokio::time::Instant;
 
 use oncelog_engine::access::Operation;
 use oncelog_engine::batch::contents::StoredRecord;
-use oncelog_engine::history::{Entry, Gap, Record};
+use oncelog_engine::history::{Client, Entry, Gap, MoveCause, Moved, Record};
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::log::restore_gaps::UnusedOffsets;
-use oncelog_engine::{Offset, Refusal};
+use oncelog_engine::{Offset, Refusal, SortedMap};
 use oncelog_runtime::owners::partition::readable::{Readable, bounds};
 use oncelog_runtime::reading::walk::Direction;
 use oncelog_runtime::waiting::futures::blocking;
 
 use super::query::{Cursor, HistoryQuery, Place, Subject};
 use crate::admin::Ops;
-use crate::v1::{HistoryGap, HistoryScan, HistoryState};
+use crate::v1::{HistoryGap, HistoryScan, HistoryState, NumberedFencing, PastMove};
 use crate::{ApiError, Caller};
 
 /// Further requests wait for their turn.
@@ -28,13 +28,11 @@ const SCAN_TIME: Duration = Duration::from_millis(700);
 const DEADLINE_EVERY: u64 = 64;
 const MAX_GAPS: usize = 100;
 
-/// An entry that the query wants, without what the caller may not see.
-pub(super) struct Found {
-    pub(super) number: Offset,
-    pub(super) entry: Entry,
-    pub(super) is_whole: bool,
-    /// The size of its JSON.
-    pub(super) bytes: usize,
+/// A record that the query wants, without what the caller may not see.
+pub(super) enum Found {
+    Transaction { number: Offset, entry: Box<Entry>, is_whole: bool },
+    Fencing(Box<NumberedFencing>),
+    Move(Box<PastMove>),
 }
 
 struct Scan<'a> {
@@ -69,9 +67,11 @@ impl Ops {
         let all = offsets_of(&log)?;
         let oldest = self.broker.reader().find_time(&log, 0, all.clone()).await?;
         scanned.oldest_unix_ms = oldest.map(|oldest| oldest.timestamp);
+        scanned.oldest_number = all.start;
+        scanned.end_number = all.end;
         let Cursor(mut left) = match &query.cursor {
             Some(cursor) => cursor.clone(),
-            None => self.first_cursor(&query, &log, scanned.oldest_unix_ms).await?,
+            None => self.first_cursor(&query, &log).await?,
         };
         for range in &mut left {
             *range = range.start.max(all.start)..range.end.min(all.end);
@@ -85,11 +85,7 @@ impl Ops {
                 query: &query,
                 caller: &caller,
                 topic_id: &topic_id,
-                direction: if matches!(query.subject, Subject::Input(_)) {
-                    Direction::Forward
-                } else {
-                    Direction::Backward
-                },
+                direction: query.subject.direction(),
                 unused: log.unused(),
                 deadline: Instant::now() + SCAN_TIME,
                 scanned: &mut scanned,
@@ -136,12 +132,7 @@ impl Ops {
     }
 
     /// Returns the numbers to scan. A record's time only says where to begin, because a client or a clock can be wrong.
-    async fn first_cursor(
-        &self,
-        query: &HistoryQuery,
-        log: &Readable,
-        oldest_ms: Option<i64>,
-    ) -> Result<Cursor, ApiError> {
+    async fn first_cursor(&self, query: &HistoryQuery, log: &Readable) -> Result<Cursor, ApiError> {
         let all = offsets_of(log)?;
         // A gap stands before or after the time that it lacks, so the range has one more record at each end.
         let mut range = all.clone();
@@ -158,10 +149,13 @@ impl Ops {
                 let middle = within(self.first_since(log, self.time_of(place).await?).await?);
                 vec![middle..range.end, range.start..middle]
             }
-            Subject::Output { marker_ms, .. } if oldest_ms.is_none_or(|oldest_ms| *marker_ms < oldest_ms) => Vec::new(),
-            Subject::Output { marker_ms, .. } => {
+            Subject::Output { marker_ms, direction, .. } => {
                 let middle = within(self.first_since(log, marker_ms.saturating_add(1)).await?);
-                vec![range.start..middle, middle..range.end]
+                let side = match direction {
+                    Direction::Backward => range.start..middle,
+                    Direction::Forward => middle..range.end,
+                };
+                vec![side]
             }
         }))
     }
@@ -194,19 +188,62 @@ impl Scan<'_> {
             Direction::Forward => self.note_missing(std::mem::replace(&mut left.start, number + 1)..number),
             Direction::Backward => self.note_missing(number + 1..std::mem::replace(&mut left.end, number)),
         }
-        let value = record.value.unwrap_or_default();
-        match Record::read(value) {
+        match Record::read(record.value.unwrap_or_default()) {
             Record::Gap(gap) => self.scanned.gaps.push(HistoryGap { number, at_unix_ms: Some(record.timestamp), gap }),
-            Record::Entry(mut entry) if self.caller.sees_transaction(&entry.id) => {
-                let is_whole = self.caller.redact_entry(&mut entry);
-                if self.query.matches(&entry, self.topic_id) {
-                    (self.take)(Found { number, entry: *entry, is_whole, bytes: value.len() })?;
+            Record::Entry(entry) => self.offer_entry(number, entry)?,
+            Record::Moved(moved) => self.offer_moved(number, *moved)?,
+            Record::Fenced(fencing) => {
+                if self.query.matches_fencing(&fencing) && self.caller.sees_transaction(&fencing.id) {
+                    (self.take)(Found::Fencing(Box::new(NumberedFencing { number, fencing: *fencing })))?;
                 }
             }
-            Record::Entry(_) | Record::Moved(_) | Record::Fenced(_) => {}
         }
         let is_late = self.scanned.entries.is_multiple_of(DEADLINE_EVERY) && Instant::now() >= self.deadline;
         if is_late || self.scanned.gaps.len() >= MAX_GAPS { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    }
+
+    fn offer_entry(&mut self, number: Offset, mut entry: Box<Entry>) -> ControlFlow<()> {
+        if !self.caller.sees_transaction(&entry.id) {
+            return ControlFlow::Continue(());
+        }
+        let is_whole = self.caller.redact_entry(&mut entry);
+        // A page ends only between two records.
+        let mut is_full = false;
+        for (group, offsets) in &entry.moved {
+            let Entry { user, client, address, ended_unix_ms, .. } = &*entry;
+            let by = Client { user: user.clone(), client: client.clone(), address: address.clone(), operator: None };
+            let moved = PastMove {
+                number,
+                cause: "transaction".to_owned(),
+                group: group.clone(),
+                at_unix_ms: *ended_unix_ms,
+                by: Some(by),
+                offsets: offsets.clone(),
+            };
+            is_full |= self.offer_move(moved, &entry.topic_ids).is_break();
+        }
+        if self.query.matches(&entry, self.topic_id) {
+            (self.take)(Found::Transaction { number, entry, is_whole })?;
+        }
+        if is_full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    }
+
+    fn offer_moved(&mut self, number: Offset, record: Moved) -> ControlFlow<()> {
+        let Moved { moved, group, at_unix_ms, by, mut offsets, topic_ids } = record;
+        offsets.retain(|topic, _| self.caller.sees_topic(topic));
+        // Where a group started only explains why none of its transactions has read a record.
+        let is_news = moved != MoveCause::Start || self.query.subject.place().is_some();
+        if !is_news || offsets.is_empty() || !self.caller.sees_group(&group) {
+            return ControlFlow::Continue(());
+        }
+        self.offer_move(PastMove { number, cause: moved.name().to_owned(), group, at_unix_ms, by, offsets }, &topic_ids)
+    }
+
+    fn offer_move(&mut self, moved: PastMove, topic_ids: &SortedMap<String, String>) -> ControlFlow<()> {
+        if !self.query.matches_move(&moved, topic_ids, self.topic_id) {
+            return ControlFlow::Continue(());
+        }
+        (self.take)(Found::Move(Box::new(moved)))
     }
 
     /// Takes numbers that have no record.

@@ -51,6 +51,7 @@ pub struct PastFencing {
     pub old: Producer,
     /// The producer id and epoch that replaced it.
     pub new: Producer,
+    pub old_client: Option<Arc<TxnClient>>,
     /// The client that took over the id.
     pub client: Option<Arc<TxnClient>>,
     /// The operator who requested the fencing.
@@ -133,7 +134,19 @@ impl Timelines {
         let Fencing { old, new, reason, now, .. } = *fencing;
         let id = fencing.id.clone();
         let client = fencing.new_client.clone();
-        self.add_fencing(PastFencing { wall_ms: now.wall_ms, id, reason, old, new, client, operator: None });
+        // For a stale request, the client that last used the id is its new owner.
+        let old_client = fencing.old_client.as_ref().filter(|_| reason != FencingReason::StaleEpoch);
+        let old_client = old_client.map(|last| Arc::clone(&last.client));
+        self.add_fencing(PastFencing {
+            wall_ms: now.wall_ms,
+            id,
+            reason,
+            old,
+            new,
+            old_client,
+            client,
+            operator: None,
+        });
     }
 
     /// Records a transaction that was open at startup. Only its start time and partitions are known.

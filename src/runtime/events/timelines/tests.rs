@@ -62,6 +62,7 @@ fn fencings_are_bounded_and_a_repeated_one_is_kept_once() {
                 reason,
                 old,
                 new: old,
+                old_client: None,
                 client: None,
                 operator: None,
             });
