@@ -100,7 +100,7 @@ pub(crate) struct Consume {
     #[arg(conflicts_with_all = ["key", "conditions", "until"])]
     whole_transactions: bool,
     /// Decode Avro, Protobuf and JSON Schema values with this registry (default: console.schema_registry)
-    #[arg(long, value_name = "URL", value_parser = oncelog_config::registry_url)]
+    #[arg(long, value_name = "URL")]
     schema_registry: Option<String>,
     /// Print keys and values as they are stored, without decoding or labeling them, or escaping them for a terminal
     #[arg(long, conflicts_with = "schema_registry")]

@@ -77,7 +77,7 @@ impl Produce {
 
     /// Runs the command and returns its output.
     pub(crate) fn run(&self, registry: Registered) -> Result<String, String> {
-        let schemas = Schemas::load(&self.schemas, registry)?;
+        let schemas = Schemas::load(&self.schemas, &self.topic, registry)?;
         block_on(async {
             let mut writer = self.connect().await?;
             let copied = writer.copy_input(schemas).await;

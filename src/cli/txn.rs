@@ -106,7 +106,7 @@ pub(crate) struct Show {
     #[arg(value_delimiter = ',', value_parser = values::bootstrap)]
     pub bootstrap: Vec<HostPort>,
     /// With --bootstrap: decode the keys and values with this registry (default: console.schema_registry)
-    #[arg(long, value_name = "URL", requires = "bootstrap", value_parser = oncelog_config::registry_url)]
+    #[arg(long, value_name = "URL", requires = "bootstrap")]
     pub schema_registry: Option<String>,
     /// With --bootstrap: print keys and values as they are stored, without decoding them or escaping them for a terminal
     #[arg(long, requires = "bootstrap", conflicts_with = "schema_registry")]

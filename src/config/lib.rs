@@ -87,7 +87,7 @@ pub use flags::Flags;
 pub use kafka_names::Property;
 pub use listeners::{Listener, ListenerName, Listeners};
 pub use memory::{AvailableMemory, MemorySource};
-pub use registry::{SchemaRegistry, url as registry_url};
+pub use registry::SchemaRegistry;
 pub use secret::{Secret, hide_url_secrets};
 pub use security::{CERTS_DIR, Jwks, KeyPairFiles, Mechanism, OAuth, Protocol, Source, Store, Tls};
 pub use settings::*;

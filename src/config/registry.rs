@@ -19,12 +19,17 @@ pub struct SchemaRegistry {
 }
 
 /// Checks the address of a registry. It is shown, so it must hold no password.
-pub fn url(text: &str) -> Result<String, String> {
+pub(super) fn url(text: &str) -> Result<String, String> {
     let rest = text.strip_prefix("http://").or_else(|| text.strip_prefix("https://"));
-    match rest.filter(|rest| !rest.is_empty() && !rest.contains(['@', '?', '#', ' ', ','])) {
-        Some(_) => Ok(text.to_owned()),
-        None => Err("it is not such a URL".to_owned()),
-    }
+    let why = match rest.filter(|rest| !rest.is_empty()) {
+        Some(rest) if rest.contains('@') => {
+            "it has a user, which belongs in console.schema_registry_user and console.schema_registry_password"
+        }
+        Some(rest) if rest.contains(',') => "it lists several registries, and only one is taken",
+        Some(rest) if !rest.contains(['?', '#', ' ']) => return Ok(text.to_owned()),
+        Some(_) | None => "it is not such a URL",
+    };
+    Err(why.to_owned())
 }
 
 pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<Option<SchemaRegistry>, ConfigError> {

@@ -9,13 +9,12 @@ use apache_avro::types::Value;
 use apache_avro::{AvroResult, BigDecimal, Schema, util, validator};
 use serde_json::{Value as Json, json};
 
-use oncelog_engine::SortedMap;
+use oncelog_engine::{SortedMap, SortedSet};
 
 use super::json::{Writer, Written, utc};
-use super::schema::{Flaw, MAX_DEPTH, Parts, Purpose, Source};
+use super::limits::{Flaw, MAX_DEPTH, MAX_NODES, NODE_BYTES};
+use super::schema::{Parts, Purpose, Source};
 
-/// The memory that one decoded value may take.
-const MAX_DECODED_BYTES: usize = 4 << 20;
 /// Printing a decimal takes quadratic time, and its scale is a number of zeros.
 pub(super) const MAX_DECIMAL_BYTES: usize = 128;
 pub(super) const MAX_SCALE: u64 = 300;
@@ -29,6 +28,10 @@ const TYPE_KEYS: [&str; 4] = ["type", "fields", "items", "values"];
 const SHAPE_KEYS: [&str; 6] = ["name", "symbols", "size", "logicalType", "precision", "scale"];
 /// A field's default is kept under this key, which the library does not check.
 pub(super) const DEFAULT_KEY: &str = "unchecked default";
+/// The library cannot name a type without a namespace from within a namespace, so such a type gets this one.
+const NO_NAMESPACE: &str = "(none)";
+const BUILT_IN: [&str; 13] =
+    ["null", "boolean", "int", "long", "float", "double", "bytes", "string", "record", "enum", "fixed", "array", "map"];
 const NS_PER_DAY: i128 = 86_400_000_000_000;
 
 /// A schema, and those that it refers to.
@@ -44,7 +47,7 @@ impl Schemas {
         purpose: Purpose,
         parts: &mut Parts,
     ) -> Result<Self, String> {
-        util::max_allocation_bytes(MAX_DECODED_BYTES);
+        util::max_allocation_bytes(MAX_NODES * NODE_BYTES);
         util::max_decode_recursion_depth(MAX_LEVELS);
         accept_any_name();
         let mut defined = Defined::default();
@@ -53,12 +56,14 @@ impl Schemas {
         for text in references.iter().map(|source| source.text.as_str()).chain([text]) {
             let mut json: Json = serde_json::from_str(text).map_err(|error| error.to_string())?;
             reduce(&mut json, 0, purpose, parts, &mut copies)?;
-            defined.name_repeats(&mut json, "")?;
+            defined.name_repeats(&mut json, NO_NAMESPACE).map_err(|why| as_written(&why))?;
             fields.push(json!({"name": format!("f{}", fields.len()), "type": json}));
         }
         // The library parses a list of schemas in any order, but the fields of a record one after the other.
         let all = Schema::parse(json!({"type": "record", "name": "__all", "fields": fields}));
-        let Schema::Record(all) = all.map_err(|error| error.to_string())? else { return Err(PARSER_FAILED.to_owned()) };
+        let Schema::Record(all) = all.map_err(|error| as_written(&error.to_string()))? else {
+            return Err(PARSER_FAILED.to_owned());
+        };
         let mut references: Vec<Schema> = all.fields.into_iter().map(|field| field.schema).collect();
         let main = references.pop().ok_or(PARSER_FAILED)?;
         let schemas = Self { main, references };
@@ -81,13 +86,21 @@ impl Schemas {
         if body.is_empty() { Ok(value) } else { Err(Flaw::Mismatch) }
     }
 
-    pub(super) fn decode(&self, body: &[u8], out: &mut Writer) -> Written {
+    pub(super) fn decode(&self, body: &[u8]) -> Result<String, Flaw> {
+        let mut out = Writer::default();
         // Confluent's serializers write plain bytes without their length.
         if matches!(self.main, Schema::Bytes) {
-            return out.bytes(body);
+            out.bytes(body)?;
+        } else {
+            write(&self.read(body)?, &self.main, self.resolved().map_err(flaw)?.get_names(), &mut out)?;
         }
-        write(&self.read(body)?, &self.main, self.resolved().map_err(flaw)?.get_names(), out)
+        out.finish()
     }
+}
+
+/// Gives the types in a text the names that they have in their schema.
+pub(super) fn as_written(text: &str) -> String {
+    text.replace(&format!("{NO_NAMESPACE}."), "")
 }
 
 /// Serializers take hyphens, leading digits and any script, although the specification does not. No name changes the encoding.
@@ -131,6 +144,8 @@ impl validator::RecordFieldNameValidator for AnyName {
 struct Defined {
     hasher: RandomState,
     types: SortedMap<String, u64>,
+    /// These include the types whose definition has only begun.
+    names: SortedSet<String>,
 }
 
 impl Defined {
@@ -142,13 +157,10 @@ impl Defined {
         if let Some(keys) = json.as_object_mut() {
             drop(keys.remove("name"));
         }
+        self.names.insert(name.clone());
         let shape = self.shape(json, namespace)?;
         match (self.types.insert(name.clone(), shape), json) {
             (Some(first), _) if first != shape => return Err(format!("it has two different definitions of {name}")),
-            // Here the name alone would mean a type of the outer namespace.
-            (Some(_), _) if namespace.is_empty() && !outer_namespace.is_empty() => {
-                return Err(format!("it defines {name} twice"));
-            }
             (None, Json::Object(keys)) => drop(keys.insert("name".to_owned(), name.as_str().into())),
             (_, json) => *json = name.as_str().into(),
         }
@@ -159,7 +171,15 @@ impl Defined {
     fn shape(&mut self, json: &mut Json, namespace: &str) -> Result<u64, String> {
         let mut hashes = Vec::new();
         match json {
-            Json::String(name) => return Ok(self.hasher.hash_one(full_name(name, namespace))),
+            Json::String(name) => {
+                // Java writes a type without a namespace as its bare name, also within a namespace.
+                let meant = [namespace, NO_NAMESPACE].map(|namespace| full_name(name, namespace));
+                if let Some(full) = meant.into_iter().find(|it| self.names.contains(it) && !BUILT_IN.contains(&&**name))
+                {
+                    *name = full;
+                }
+                return Ok(self.hasher.hash_one(name));
+            }
             Json::Object(keys) => {
                 hashes.push(self.hasher.hash_one(SHAPE_KEYS.map(|key| keys.get(key))));
                 for key in TYPE_KEYS {
@@ -178,7 +198,8 @@ impl Defined {
 }
 
 fn full_name(name: &str, namespace: &str) -> String {
-    if name.contains('.') || namespace.is_empty() { name.to_owned() } else { format!("{namespace}.{name}") }
+    let (namespace, name) = name.rsplit_once('.').unwrap_or((namespace, name));
+    format!("{}.{name}", if namespace.is_empty() { NO_NAMESPACE } else { namespace })
 }
 
 /// Returns the full name of the type that `json` defines, if it defines one.
@@ -189,7 +210,7 @@ fn defined_name(json: &Json, outer_namespace: &str) -> Option<String> {
 }
 
 /// Keeps only what decides the encoding. Defaults can take exponential time, each alias is a copy of its type, and the check
-/// of a UUID's text can fail. The library also copies every record, so `copies` counts a part once for each of the
+/// of a stored UUID's text can fail. The library also copies every record, so `copies` counts a part once for each of the
 /// `records` around it.
 fn reduce(
     json: &mut Json,
@@ -202,8 +223,10 @@ fn reduce(
         Json::Object(keys) => {
             let default = keys.remove("default").filter(|_| purpose == Purpose::Writing);
             keys.retain(|key, _| TYPE_KEYS.iter().chain(&SHAPE_KEYS).chain(&["namespace"]).any(|kept| kept == key));
-            if keys.get("type").is_some_and(|kind| kind == "string") {
-                keys.remove("logicalType");
+            match keys.get("type").and_then(Json::as_str) {
+                Some("string") if purpose == Purpose::Reading => drop(keys.remove("logicalType")),
+                Some("error") if keys.contains_key("fields") => drop(keys.insert("type".to_owned(), "record".into())),
+                _ => {}
             }
             parts.add(["namespace", "name"].iter().filter_map(|key| keys.get(*key)?.as_str()).map(str::len).sum())?;
             *copies += records * (1 + default.as_ref().map_or(0, |it| it.to_string().len() / 16));

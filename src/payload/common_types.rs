@@ -1,8 +1,9 @@
 //! The Protobuf files that Confluent's serializers know, and so never register as references.
 
 /// Each file with what decides its encoding and its names. Its folder is its package.
-const FILES: [(&str, &str); 18] = [
+const FILES: [(&str, &str); 19] = [
     ("confluent/type/decimal", "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }"),
+    ("confluent/type/variant", "message Variant { bytes metadata = 1; bytes value = 2; }"),
     (
         "google/type/calendar_period",
         "enum CalendarPeriod { CALENDAR_PERIOD_UNSPECIFIED = 0; DAY = 1; WEEK = 2; FORTNIGHT = 3; MONTH = 4; \

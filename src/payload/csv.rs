@@ -6,10 +6,13 @@ use base64::prelude::BASE64_STANDARD;
 use super::json_line::State;
 use super::{Framed, Shown};
 
-pub const HEADING: &str = "partition,offset,time,aborted,key,value,headers\r\n";
+/// Without the byte order mark, Excel would not read UTF-8.
+pub const HEADING: &str = "\u{feff}partition,offset,time,aborted,key,value,headers,tombstone\r\n";
 
 /// With these a cell is a formula. East Asian versions of Excel take the wide forms too.
 const FORMULA_SIGNS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
+
+const CELL_ENDS: [char; 4] = [';', '\t', '\n', '\r'];
 
 /// Appends the row with its line break. The cell `aborted` is empty while that is not decided.
 pub fn write(partition: i32, shown: &Shown<'_>, state: State, out: &mut Vec<u8>) {
@@ -28,7 +31,7 @@ pub fn write(partition: i32, shown: &Shown<'_>, state: State, out: &mut Vec<u8>)
         out.push(b',');
         out.extend_from_slice(quoted(&cell).as_bytes());
     }
-    out.extend_from_slice(b"\r\n");
+    out.extend_from_slice(format!(",{}\r\n", record.value.is_none()).as_bytes());
 }
 
 fn text(bytes: Option<&[u8]>, framed: Option<&Framed>) -> String {
@@ -39,12 +42,12 @@ fn text(bytes: Option<&[u8]>, framed: Option<&Framed>) -> String {
 }
 
 /// Puts an apostrophe before a sign with which a cell could begin. A spreadsheet that expects semicolons or tabs ignores
-/// these quotes, so a cell may also begin after one of those, and after a line break.
+/// these quotes, so a cell may also begin after one of those, and after a line break. Numbers are left alone.
 pub(super) fn quoted(text: &str) -> String {
     let mut cell = String::from('"');
     let mut may_begin = true;
-    for next in text.chars() {
-        if may_begin && FORMULA_SIGNS.contains(&next) {
+    for (at, next) in text.char_indices() {
+        if may_begin && FORMULA_SIGNS.contains(&next) && !are_numbers(text.split_at(at).1) {
             cell.push('\'');
         }
         if next == '"' {
@@ -52,7 +55,14 @@ pub(super) fn quoted(text: &str) -> String {
         }
         cell.push(next);
         let is_skipped = next.is_whitespace() || next.is_control() || next == '"';
-        may_begin = matches!(next, ';' | '\t' | '\n' | '\r') || may_begin && is_skipped;
+        may_begin = CELL_ENDS.contains(&next) || may_begin && is_skipped;
     }
     cell + "\""
+}
+
+/// Whether the cell with which the text begins has only numbers, and the punctuation that follows them in JSON.
+fn are_numbers(text: &str) -> bool {
+    let cell = text.split(CELL_ENDS).next().unwrap_or_default();
+    let is_number = |word: &str| word.ends_with(|last: char| last.is_ascii_digit()) && word.parse::<f64>().is_ok();
+    cell.trim_end_matches([' ', ',', ']', '}']).split(',').all(|word| is_number(word.trim_start_matches(' ')))
 }

@@ -1,5 +1,7 @@
 //! Writes JSON within the limits of size and depth. Fields keep their order, and numbers their digits.
 
+use std::io;
+
 use apache_avro::BigDecimal;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -7,21 +9,31 @@ use serde::Serialize;
 use serde::de::IgnoredAny;
 
 use super::avro::{MAX_DECIMAL_BYTES, MAX_SCALE};
+use super::json_record::compact;
+use super::limits::{Flaw, MAX_JSON_BYTES, stop};
 use super::node::{Node, is_too_deep};
-use super::schema::{Flaw, MAX_DEPTH, MAX_JSON_BYTES};
 
 pub(super) type Written = Result<(), Flaw>;
 
 #[derive(Default)]
-pub(super) struct Writer {
-    text: Vec<u8>,
-    depth: usize,
+pub(super) struct Writer(Vec<u8>);
+
+impl io::Write for Writer {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.0.len() + bytes.len() > MAX_JSON_BYTES {
+            stop(Flaw::TooLarge);
+        }
+        self.0.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 impl Writer {
     pub(super) fn plain(&mut self, value: &(impl Serialize + ?Sized)) -> Written {
-        serde_json::to_writer(&mut self.text, value).map_err(|_| Flaw::Mismatch)?;
-        if self.text.len() > MAX_JSON_BYTES { Err(Flaw::TooLarge) } else { Ok(()) }
+        serde_json::to_writer(self, value).map_err(|_| Flaw::Mismatch)
     }
 
     /// JSON has no number for infinity and NaN.
@@ -42,14 +54,15 @@ impl Writer {
     }
 
     pub(super) fn list<T>(&mut self, items: &[T], each: &mut dyn FnMut(&mut Self, &T) -> Written) -> Written {
-        self.open(b'[')?;
+        self.0.push(b'[');
         for (at, item) in items.iter().enumerate() {
             if at > 0 {
-                self.text.push(b',');
+                self.0.push(b',');
             }
             each(self, item)?;
         }
-        self.close(b']')
+        self.0.push(b']');
+        Ok(())
     }
 
     pub(super) fn object<T>(
@@ -57,32 +70,21 @@ impl Writer {
         fields: &[(&str, T)],
         each: &mut dyn FnMut(&mut Self, &T) -> Written,
     ) -> Written {
-        self.open(b'{')?;
+        self.0.push(b'{');
         for (at, (name, value)) in fields.iter().enumerate() {
             if at > 0 {
-                self.text.push(b',');
+                self.0.push(b',');
             }
             self.plain(name)?;
-            self.text.push(b':');
+            self.0.push(b':');
             each(self, value)?;
         }
-        self.close(b'}')
-    }
-
-    fn open(&mut self, bracket: u8) -> Written {
-        self.text.push(bracket);
-        self.depth += 1;
-        if self.depth > MAX_DEPTH { Err(Flaw::TooDeep) } else { Ok(()) }
-    }
-
-    fn close(&mut self, bracket: u8) -> Written {
-        self.text.push(bracket);
-        self.depth = self.depth.checked_sub(1).ok_or(Flaw::Mismatch)?;
+        self.0.push(b'}');
         Ok(())
     }
 
     pub(super) fn finish(self) -> Result<String, Flaw> {
-        String::from_utf8(self.text).map_err(|_| Flaw::Mismatch)
+        if is_too_deep(&self.0) { Err(Flaw::TooDeep) } else { String::from_utf8(self.0).map_err(|_| Flaw::Mismatch) }
     }
 }
 
@@ -94,23 +96,13 @@ pub(super) fn utc(unix_ns: i128) -> Option<jiff::civil::DateTime> {
 }
 
 /// Copies JSON without its blanks. Escapes such as `\u00fc` become characters, so that a search finds them.
-pub(super) fn copy(mut rest: &[u8], out: &mut Writer) -> Written {
-    serde_json::from_slice::<IgnoredAny>(rest).map_err(|_| Flaw::Mismatch)?;
-    while let Some(first) = rest.first().copied() {
-        let mut length = 1;
-        match first {
-            b'"' => {
-                let mut strings = serde_json::Deserializer::from_slice(rest).into_iter::<String>();
-                out.plain(&strings.next().and_then(Result::ok).ok_or(Flaw::Mismatch)?)?;
-                length = strings.byte_offset();
-            }
-            b'[' | b'{' => out.open(first)?,
-            b']' | b'}' => out.close(first)?,
-            _ => out.text.extend(Some(first).filter(|byte| !byte.is_ascii_whitespace())),
-        }
-        rest = rest.get(length..).unwrap_or_default();
-    }
-    Ok(())
+pub(super) fn copy(body: &[u8]) -> Result<String, Flaw> {
+    let json = str::from_utf8(body).map_err(|_| Flaw::Mismatch)?;
+    serde_json::from_str::<IgnoredAny>(json)
+        .and_then(|_| compact(json))
+        .map(Writer)
+        .map_err(|_| Flaw::Mismatch)?
+        .finish()
 }
 
 /// Reads a number exactly, unless it is too long to calculate with.
@@ -120,27 +112,41 @@ pub(super) fn decimal(text: &str) -> Option<BigDecimal> {
 }
 
 /// Spells JSON in one way, whatever tools have done to its blanks, its escapes, the order of its fields and `1.0`.
-pub(super) fn canonical(json: &str) -> Option<String> {
-    Some(match Node::read(json).ok().filter(|_| !is_too_deep(json.as_bytes()))? {
-        Node::List(items) => {
-            format!("[{}]", items.iter().map(|item| canonical(item.get())).collect::<Option<Vec<_>>>()?.join(","))
-        }
+/// That can be a hundred times longer, so `out` gets it piece by piece.
+pub(super) fn respell(json: &str, out: &mut dyn FnMut(&str)) -> Option<()> {
+    let ([open, close], parts): (_, Vec<_>) = match Node::read(json).ok()? {
+        Node::List(items) => (["[", "]"], items.into_iter().map(|item| (String::new(), item)).collect()),
         Node::Object(fields) => {
-            let fields =
-                fields.iter().map(|(name, it)| Some(format!("{}:{name}:{}", name.len(), canonical(it.get())?)));
-            let mut fields = fields.collect::<Option<Vec<_>>>()?;
-            fields.sort_unstable();
-            format!("{{{}}}", fields.join(","))
+            let mut fields: Vec<_> = fields.iter().map(|(name, it)| (format!("{}:{name}:", name.len()), *it)).collect();
+            fields.sort_by(|one, other| (&one.0, one.1.get()).cmp(&(&other.0, other.1.get())));
+            (["{", "}"], fields)
         }
         Node::Number(text) if text.contains(['.', 'e', 'E']) => {
-            decimal(text).map_or_else(|| text.to_owned(), |number| number.normalized().to_plain_string())
+            out(&decimal(text).map_or_else(|| text.to_owned(), |number| number.normalized().to_plain_string()));
+            return Some(());
         }
-        Node::Text(text) => format!("\"{}:{text}", text.len()),
-        Node::Null | Node::Bool | Node::Number(_) => json.trim().to_owned(),
-    })
+        Node::Text(text) => {
+            out(&format!("\"{}:{text}", text.len()));
+            return Some(());
+        }
+        Node::Null | Node::Bool | Node::Number(_) => {
+            out(json.trim());
+            return Some(());
+        }
+    };
+    out(open);
+    for (at, (label, part)) in parts.iter().enumerate() {
+        out(if at > 0 { "," } else { "" });
+        out(label);
+        respell(part.get(), out)?;
+    }
+    out(close);
+    Some(())
 }
 
 /// Tells whether a decoded value has been edited. Exports carry it, so its spelling must stay.
 pub(super) fn checksum(json: &str) -> Option<u32> {
-    Some(crc32c::crc32c(canonical(json)?.as_bytes()))
+    let mut sum = 0;
+    let json = Some(json).filter(|json| !is_too_deep(json.as_bytes()))?;
+    respell(json, &mut |piece| sum = crc32c::crc32c_append(sum, piece.as_bytes())).map(|()| sum)
 }

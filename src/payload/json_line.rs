@@ -109,7 +109,7 @@ pub fn write(
 fn schema(Framed { schema_id, meaning }: &Framed) -> String {
     match meaning {
         Meaning::Unknown => format!(r#"{{"id":{schema_id}}}"#),
-        Meaning::Decoded { format, json } => {
+        Meaning::Decoded { format, json, .. } => {
             let checksum = serde_json::Value::from(checksum(json));
             format!(r#"{{"id":{schema_id},"format":"{format}","decoded":{json},"checksum":{checksum}}}"#)
         }

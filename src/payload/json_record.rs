@@ -20,6 +20,8 @@ type Json = Box<RawValue>;
 pub struct Parsed {
     pub record: Record,
     pub partition: Option<i32>,
+    /// Where it was read, which decides what its schema ids mean.
+    pub topic: Option<String>,
     /// A record without a transaction counts as committed.
     pub state: State,
     /// What the source says that the key and the value mean.
@@ -67,8 +69,7 @@ pub struct Fields {
     key_schema: Option<Json>,
     value_schema: Option<Json>,
     // These say where the record was read.
-    #[serde(default, rename = "topic")]
-    _topic: IgnoredAny,
+    topic: Option<Json>,
     #[serde(default, rename = "offset")]
     _offset: IgnoredAny,
     #[serde(default, rename = "broker")]
@@ -154,7 +155,8 @@ impl Fields {
         };
         let state = self.transaction.and_then(|transaction| transaction.state).unwrap_or(State::Committed);
         let decoded = [decoded(self.key_schema.as_deref())?, decoded(self.value_schema.as_deref())?];
-        Ok(Parsed { record, partition: self.partition, state, decoded })
+        let topic = self.topic.and_then(|topic| serde_json::from_str(topic.get()).ok());
+        Ok(Parsed { record, partition: self.partition, topic, state, decoded })
     }
 }
 

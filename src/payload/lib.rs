@@ -10,6 +10,7 @@ mod encode;
 mod json;
 pub mod json_line;
 pub mod json_record;
+mod limits;
 mod node;
 pub mod panics;
 mod protobuf;
@@ -37,6 +38,40 @@ use oncelog_engine::batch::contents::StoredRecord;
 /// How many schemas one reader keeps at hand. The registry's cache has the others.
 const KEPT_SCHEMAS: usize = 16;
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Part {
+    Key,
+    Value,
+}
+
+impl Part {
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Key => "key",
+            Self::Value => "value",
+        }
+    }
+
+    /// The header in which a serializer may put the schema id. A deserializer then looks for none in the bytes.
+    pub const fn id_header(self) -> &'static str {
+        match self {
+            Self::Key => "__key_schema_id",
+            Self::Value => "__value_schema_id",
+        }
+    }
+
+    /// Fails if bytes that begin with their schema id would be misread beside headers with these names.
+    pub fn check_headers<'a>(self, mut names: impl Iterator<Item = &'a [u8]>) -> Result<(), String> {
+        let header = self.id_header();
+        let why = || format!("its record has the header {header}, with which deserializers would misread it");
+        if names.any(|name| name == header.as_bytes()) { Err(why()) } else { Ok(()) }
+    }
+
+    fn subject(self, topic: &str) -> String {
+        format!("{topic}-{}", self.name())
+    }
+}
+
 /// A key or value that begins as Confluent's serializers write it: a zero byte, and a schema id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Framed {
@@ -49,7 +84,7 @@ pub enum Meaning {
     /// No registry is set.
     Unknown,
     /// `json` is one line.
-    Decoded { format: &'static str, json: String },
+    Decoded { format: &'static str, json: String, is_encrypted: bool },
     /// Holds the end of a sentence that begins with "not decoded:".
     Undecoded(String),
     /// The same, but the registry may give the schema later.
@@ -77,6 +112,11 @@ impl Shown<'_> {
         [&self.key, &self.value].into_iter().flatten().map(|framed| &framed.meaning)
     }
 
+    /// Whether the registry may give a schema later that it lacks now.
+    pub fn is_unanswered(&self) -> bool {
+        self.meanings().any(|meaning| matches!(meaning, Meaning::Unanswered(_)))
+    }
+
     /// Returns the key or the value if it has a schema id and is not decoded.
     pub fn undecoded(&self) -> Option<&Framed> {
         [&self.value, &self.key].into_iter().flatten().find(|framed| framed.json().is_none())
@@ -89,9 +129,9 @@ pub fn unframe(bytes: &[u8]) -> Option<(i32, &[u8])> {
     Some((i32::from_be_bytes(*id), body)).filter(|(id, _)| *id > 0)
 }
 
-fn meaning(schema: &Schema, body: &[u8]) -> Meaning {
+fn meaning(schema: &Schema, is_encrypted: bool, body: &[u8]) -> Meaning {
     match schema.decode(body) {
-        Ok(json) => Meaning::Decoded { format: schema.format(), json },
+        Ok(json) => Meaning::Decoded { format: schema.format(), json, is_encrypted },
         Err(flaw) => Meaning::Undecoded(flaw.to_string()),
     }
 }
@@ -101,7 +141,7 @@ pub fn decode_with(kind: &str, text: &str, references: &[(&str, &str)], body: &[
     let source = |(name, text): &(&str, &str)| Source { name: (*name).to_owned(), text: (*text).to_owned() };
     let references: Vec<Source> = references.iter().map(source).collect();
     let parsed = Schema::parse(kind, text, &references, Purpose::Reading, &mut Parts::default());
-    parsed.map_or_else(Meaning::Undecoded, |schema| meaning(&schema, body))
+    parsed.map_or_else(Meaning::Undecoded, |schema| meaning(&schema, false, body))
 }
 
 /// Decodes the records of one page or one command. It blocks, so it must not run on a thread of the runtime.
@@ -110,14 +150,16 @@ pub struct Decoder {
     /// How much longer it may wait for the registry, in all.
     patience: Duration,
     waited: Duration,
-    schemas: SortedMap<i32, Found>,
+    /// The topic of the last record, and its schemas.
+    topic: String,
+    schemas: SortedMap<(i32, Part), Found>,
 }
 
 impl Decoder {
     /// With a registry, this must be called within a runtime, which must run while the decoder is used.
     pub fn new(registry: Option<&Arc<Registry>>, patience: Duration) -> Self {
         let registry = registry.map(|registry| (Arc::clone(registry), Handle::current()));
-        Self { registry, patience, waited: Duration::ZERO, schemas: SortedMap::new() }
+        Self { registry, patience, waited: Duration::ZERO, topic: String::new(), schemas: SortedMap::new() }
     }
 
     /// The time that it has spent waiting for the registry.
@@ -125,27 +167,30 @@ impl Decoder {
         self.waited
     }
 
-    pub fn show<'a>(&mut self, record: &'a StoredRecord<'a>) -> Shown<'a> {
-        let [key, value] = [record.key, record.value].map(|bytes| self.decode(bytes?));
+    pub fn show<'a>(&mut self, topic: &str, record: &'a StoredRecord<'a>) -> Shown<'a> {
+        let key = record.key.and_then(|bytes| self.decode(topic, Part::Key, bytes));
+        let value = record.value.and_then(|bytes| self.decode(topic, Part::Value, bytes));
         Shown { record, key, value }
     }
 
-    fn decode(&mut self, bytes: &[u8]) -> Option<Framed> {
+    fn decode(&mut self, topic: &str, part: Part, bytes: &[u8]) -> Option<Framed> {
         let (schema_id, body) = unframe(bytes)?;
         let Some((registry, runtime)) = &self.registry else {
             return Some(Framed { schema_id, meaning: Meaning::Unknown });
         };
-        if self.schemas.len() >= KEPT_SCHEMAS && !self.schemas.contains_key(&schema_id) {
+        if self.topic != topic || self.schemas.len() >= KEPT_SCHEMAS && !self.schemas.contains_key(&(schema_id, part)) {
+            topic.clone_into(&mut self.topic);
             self.schemas.clear();
         }
-        let schema = self.schemas.entry(schema_id).or_insert_with(|| {
+        let schema = self.schemas.entry((schema_id, part)).or_insert_with(|| {
             let began = Instant::now();
-            let found = runtime.block_on(registry.schema(schema_id, self.patience.saturating_sub(self.waited)));
+            let key = (schema_id, part.subject(topic));
+            let found = runtime.block_on(registry.schema(&key, self.patience.saturating_sub(self.waited)));
             self.waited += began.elapsed();
             found
         });
         let meaning = match schema {
-            Ok(schema) => meaning(schema, body),
+            Ok(loaded) => meaning(&loaded.schema, loaded.is_encrypted, body),
             Err(Failure::OfSchema(why)) => Meaning::Undecoded(why.clone()),
             Err(Failure::Away(why) | Failure::Unanswered(why)) => Meaning::Unanswered(why.clone()),
         };

@@ -1,4 +1,4 @@
-//! Reads JSON one level at a time. Numbers keep their digits, and fields their order and their repeats.
+//! Reads JSON one level or one token at a time. Numbers keep their digits, and fields their order and their repeats.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -7,7 +7,7 @@ use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
-use super::schema::MAX_DEPTH;
+use super::limits::MAX_DEPTH;
 
 pub(super) type Field<'a> = (Cow<'a, str>, &'a RawValue);
 
@@ -58,22 +58,56 @@ impl<'de> Visitor<'de> for Fields<'de> {
     }
 }
 
-/// Each level is read again by the next, and takes a frame of the stack, so check this first.
+/// The brackets, names and plain values of JSON. It holds what is not read yet.
+#[derive(Clone)]
+pub(super) struct Tokens<'a>(pub(super) &'a [u8]);
+
+impl<'a> Iterator for Tokens<'a> {
+    type Item = &'a [u8];
+
+    fn next(&mut self) -> Option<&'a [u8]> {
+        let is_gap = |byte: &u8| byte.is_ascii_whitespace() || matches!(byte, b',' | b':');
+        let rest = self.0.get(self.0.iter().position(|byte| !is_gap(byte))?..)?;
+        let length = match rest.first()? {
+            b'[' | b']' | b'{' | b'}' => 1,
+            b'"' => {
+                let mut at = 1;
+                loop {
+                    at += memchr::memchr2(b'"', b'\\', rest.get(at..)?)? + 1;
+                    if rest.get(at - 1) == Some(&b'"') {
+                        break at;
+                    }
+                    at += 1;
+                }
+            }
+            _ => rest.iter().position(|byte| is_gap(byte) || b"[]{}\"".contains(byte)).unwrap_or(rest.len()),
+        };
+        let token;
+        (token, self.0) = rest.split_at_checked(length)?;
+        Some(token)
+    }
+}
+
+/// Returns the content of a token that is a string.
+pub(super) fn content(token: &[u8]) -> serde_json::Result<Option<Cow<'_, [u8]>>> {
+    Ok(match token {
+        [b'"', inner @ .., b'"'] if !inner.contains(&b'\\') => Some(inner.into()),
+        [b'"', ..] => Some(serde_json::from_slice::<String>(token)?.into_bytes().into()),
+        _ => None,
+    })
+}
+
+/// Each level takes a frame of the stack, so check this first.
 pub(super) fn is_too_deep(json: &[u8]) -> bool {
-    if json.len() <= 2 * MAX_DEPTH || memchr::memchr2_iter(b'[', b'{', json).nth(MAX_DEPTH).is_none() {
-        return false;
-    }
     let mut depth = 0_usize;
-    let mut is_in_string = false;
-    let mut bytes = json.iter();
-    while let Some(byte) = bytes.next().filter(|_| depth <= MAX_DEPTH) {
-        match (byte, is_in_string) {
-            (b'"', _) => is_in_string = !is_in_string,
-            (b'\\', true) => drop(bytes.next()),
-            (b'[' | b'{', false) => depth += 1,
-            (b']' | b'}', false) => depth = depth.saturating_sub(1),
-            _ => {}
-        }
-    }
-    depth > MAX_DEPTH
+    let may_be = json.len() > 2 * MAX_DEPTH && memchr::memchr2_iter(b'[', b'{', json).nth(MAX_DEPTH).is_some();
+    may_be
+        && Tokens(json).any(|token| {
+            match token {
+                b"[" | b"{" => depth += 1,
+                b"]" | b"}" => depth = depth.saturating_sub(1),
+                _ => {}
+            }
+            depth > MAX_DEPTH
+        })
 }

@@ -1,18 +1,21 @@
-//! A parsed schema of any format, and the limits within which values are decoded.
+//! A parsed schema of any format, and the limits on its size.
+
+use parking_lot::Mutex;
 
 use super::encode::json_schema::Documents;
+use super::limits::{Flaw, MAX_VALUE_BYTES, bounded};
 use super::{avro, json, protobuf};
 use crate::panics::{Panicked, contain};
 
-pub(super) const MAX_VALUE_BYTES: usize = 1 << 20;
-pub(super) const MAX_JSON_BYTES: usize = 2 << 20;
-pub(super) const MAX_DEPTH: usize = 64;
 /// A parsed schema has a full name for each of its types and fields, so these bound its size, and its text does not.
 const MAX_PARTS: usize = 8_192;
 const MAX_NAME_BYTES: usize = 512;
 const PART_BYTES: usize = 256;
 /// Parsers recurse, and a chain of references can be thousands of levels deep although each is within the limit.
 const PARSER_STACK_BYTES: usize = 32 << 20;
+
+/// A parser takes many times the memory of its result, so one runs at a time.
+static PARSING: Mutex<()> = Mutex::new(());
 
 /// Counts the types and fields of a schema and its references, before a library builds them.
 #[derive(Default)]
@@ -34,19 +37,6 @@ impl Parts {
     }
 }
 
-/// Why a value is not decoded although its schema is known.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Flaw {
-    #[error("it is cut off, or does not match its schema")]
-    Mismatch,
-    #[error("it is nested deeper than {MAX_DEPTH} levels")]
-    TooDeep,
-    #[error("it is larger than 1 MiB, or has too many parts")]
-    TooLarge,
-    #[error("the decoder has failed at it")]
-    DecoderFailed,
-}
-
 /// The text of a schema, with the name by which others refer to it.
 pub(super) struct Source {
     pub(super) name: String,
@@ -63,7 +53,8 @@ pub(super) enum Purpose {
 pub(super) enum Schema {
     Avro(Box<avro::Schemas>),
     Protobuf(protobuf::File),
-    Json(Documents),
+    /// Reading needs nothing of it.
+    Json(Option<Documents>),
 }
 
 impl Schema {
@@ -79,11 +70,12 @@ impl Schema {
             "AVRO" => {
                 avro::Schemas::parse(text, references, purpose, parts).map(|schemas| Self::Avro(Box::new(schemas)))
             }
-            "PROTOBUF" => protobuf::parse(text, references, parts).map(Self::Protobuf),
-            "JSON" if purpose == Purpose::Reading => Ok(Self::Json(Documents::default())),
-            "JSON" => Documents::parse(text, references).map(Self::Json),
+            "PROTOBUF" => protobuf::parse(text, references, purpose, parts).map(Self::Protobuf),
+            "JSON" if purpose == Purpose::Reading => Ok(Self::Json(None)),
+            "JSON" => Documents::parse(text, references).map(|it| Self::Json(Some(it))),
             _ => Err(format!("its type is {kind:?}")),
         };
+        let _parsing = PARSING.lock();
         let parsed = std::thread::scope(|scope| {
             let parser = std::thread::Builder::new().name("schemas".to_owned()).stack_size(PARSER_STACK_BYTES);
             let parser = parser.spawn_scoped(scope, || contain(&mut parse)).map_err(|error| error.to_string())?;
@@ -106,16 +98,10 @@ impl Schema {
         if body.len() > MAX_VALUE_BYTES {
             return Err(Flaw::TooLarge);
         }
-        contain(|| self.write_json(body)).unwrap_or(Err(Flaw::DecoderFailed))
-    }
-
-    fn write_json(&self, body: &[u8]) -> Result<String, Flaw> {
-        let mut out = json::Writer::default();
-        match self {
-            Self::Avro(schemas) => schemas.decode(body, &mut out),
-            Self::Protobuf(file) => protobuf::decode(file, body, &mut out),
-            Self::Json(_) => json::copy(body, &mut out),
-        }?;
-        out.finish()
+        bounded(|| match self {
+            Self::Avro(schemas) => schemas.decode(body),
+            Self::Protobuf(file) => protobuf::decode(file, body),
+            Self::Json(_) => json::copy(body),
+        })?
     }
 }

@@ -8,11 +8,11 @@ use std::str::FromStr;
 
 use memchr::memchr;
 use memchr::memmem::Finder;
+use serde::de::IgnoredAny;
 
-use super::json_record::compact;
-use super::node::{Node, is_too_deep};
+use super::node::{Tokens, content, is_too_deep};
 use super::text::Text;
-use super::{Framed, Meaning, Shown};
+use super::{Framed, Meaning, Part, Shown};
 
 /// A record must match every part. The default matches all records.
 #[derive(Debug, Clone, Default)]
@@ -41,11 +41,18 @@ impl FromStr for Condition {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        match text.split_once('=') {
-            Some((path, value)) if !path.is_empty() && !path.ends_with(' ') => {
-                Ok(Self { path: path.to_owned(), value: value.to_owned() })
-            }
-            Some(_) | None => Err("write FIELD=VALUE without blanks around the =, such as customer.id=42".to_owned()),
+        let refused = |why: &str| Err(format!("{why}write FIELD=VALUE, such as customer.id=42 or items.0.sku=A1"));
+        let Some((path, value)) = text.split_once('=').filter(|(path, _)| !path.is_empty()) else { return refused("") };
+        let quoted = serde_json::from_str::<String>(path).ok();
+        // Another tool's notation would find nothing, which reads as "there is no such record".
+        if path.trim() != path || value.starts_with(' ') {
+            refused("leave out the blanks around the =, and ")
+        } else if path.ends_with(['!', '<', '>', '~']) || value.starts_with(['=', '~']) {
+            refused("only = compares, and a value that begins with = or ~ needs double quotes: ")
+        } else if quoted.is_none() && (path.starts_with('.') || path.starts_with("$.") || path.contains(['[', '*'])) {
+            refused("a path has only names, numbers and dots, unless it is in double quotes: ")
+        } else {
+            Ok(Self { path: quoted.unwrap_or_else(|| path.to_owned()), value: value.to_owned() })
         }
     }
 }
@@ -63,6 +70,22 @@ pub enum Obstacle {
     Undecoded,
     /// The value begins as JSON, but is invalid or too deeply nested.
     Unparsed,
+    IdInHeader,
+    Encrypted,
+}
+
+impl Obstacle {
+    /// Says in a sentence without its full stop that so many records were not searched, and why.
+    pub fn describe(self, count: u64) -> String {
+        let records = if count == 1 { "1 record".to_owned() } else { format!("{count} records") };
+        let why = match self {
+            Self::Undecoded => "decoded, so the search has seen only the stored bytes",
+            Self::Unparsed => "searched, because the JSON is invalid or too deeply nested",
+            Self::IdInHeader => "decoded, because the schema id is in a header",
+            Self::Encrypted => "searched whole, because the schema has a rule that encrypts",
+        };
+        format!("{records} could not be {why}")
+    }
 }
 
 impl From<bool> for Verdict {
@@ -85,54 +108,105 @@ impl Verdict {
 /// What a key or a field must be: the content of a string, or the text of any JSON.
 struct Wanted {
     text: Finder<'static>,
-    /// Its one spelling, if it is JSON.
-    json: Option<Vec<u8>>,
+    is_json: bool,
     /// Whether JSON that has it and has no escape contains the text as it is.
     is_verbatim: bool,
 }
 
+/// What is left of a path. `None` is its end.
+type Rest<'a> = Option<&'a [u8]>;
+
+/// Returns what is left of the path after a name, if it begins with that name.
+fn after<'a>(path: Rest<'a>, name: &[u8]) -> Option<Rest<'a>> {
+    match path?.strip_prefix(name)? {
+        [] => Some(None),
+        rest => rest.strip_prefix(b".").map(Some),
+    }
+}
+
+/// The other name that a field has in Protobuf's JSON.
+fn camel_case(name: &[u8]) -> Vec<u8> {
+    let pairs = name.iter().zip([&0].into_iter().chain(name)).filter(|(byte, _)| **byte != b'_');
+    pairs.map(|(byte, before)| if *before == b'_' { byte.to_ascii_uppercase() } else { *byte }).collect()
+}
+
+fn is_json(bytes: &[u8]) -> bool {
+    str::from_utf8(bytes).is_ok_and(|text| serde_json::from_str::<IgnoredAny>(text).is_ok())
+}
+
+/// The verdict on a key or value in which nothing was found.
+fn miss(Shown { record, key, value }: &Shown<'_>, part: Part) -> Verdict {
+    let (bytes, framed) = if part == Part::Key { (record.key, key) } else { (record.value, value) };
+    let is_readable = |bytes: &[u8]| bytes.starts_with(b"{") && is_json(bytes);
+    match framed.as_ref().map(|framed| &framed.meaning) {
+        Some(Meaning::Decoded { is_encrypted: true, .. }) => Verdict::Unsearched(Obstacle::Encrypted),
+        Some(Meaning::Unknown | Meaning::Undecoded(_) | Meaning::Unanswered(_)) => {
+            Verdict::Unsearched(Obstacle::Undecoded)
+        }
+        _ if record.headers().any(|(name, _)| name == part.id_header().as_bytes())
+            && !bytes.is_none_or(is_readable) =>
+        {
+            Verdict::Unsearched(Obstacle::IdInHeader)
+        }
+        Some(Meaning::Decoded { .. }) | None => Verdict::Miss,
+    }
+}
+
 impl Wanted {
     fn new(text: &str) -> Self {
-        let json = Node::read(text).and_then(|_| compact(text)).ok().filter(|_| text.trim() == text);
         Self {
             text: Finder::new(text).into_owned(),
-            json,
+            is_json: text.trim() == text && is_json(text.as_bytes()),
             is_verbatim: !text.starts_with(['{', '[']) && !text.contains('\\'),
         }
     }
 
-    fn is(&self, json: &str) -> serde_json::Result<bool> {
-        let has_content =
-            json.starts_with('"') && serde_json::from_str::<String>(json)?.as_bytes() == self.text.needle();
-        Ok(has_content || self.json.is_some() && self.json == Some(compact(json)?))
-    }
-
-    /// Whether it is at the end of the path. A list stands for each of its elements, and a number in the path for one.
-    fn is_at(&self, path: Option<&str>, json: &str) -> serde_json::Result<bool> {
-        if path.is_none() && self.is(json)? {
+    /// Whether it is the value with which the tokens begin.
+    fn is(&self, tokens: &Tokens<'_>) -> serde_json::Result<bool> {
+        let first = tokens.clone().next().unwrap_or_default();
+        if content(first)?.as_deref() == Some(self.text.needle()) {
             return Ok(true);
         }
-        let after = |name: &str| match path?.strip_prefix(name)? {
-            "" => Some(None),
-            rest => rest.strip_prefix('.').map(Some),
-        };
-        let mut next = Vec::new();
-        match Node::read(json)? {
-            Node::Object(fields) => next.extend(fields.iter().filter_map(|(name, value)| Some((after(name)?, *value)))),
-            Node::List(items) => {
-                let first = path.and_then(|path| path.split('.').next()).unwrap_or_default();
-                if let Some((rest, index)) = after(first).zip(first.parse::<usize>().ok()) {
-                    next.extend(items.get(index).map(|item| (rest, *item)));
-                }
-                next.extend(items.iter().map(|item| (path, *item)));
+        for (wanted, token) in Tokens(self.text.needle()).zip(tokens.clone()).take_while(|_| self.is_json) {
+            if wanted != token && (content(token)?.is_none() || content(token)? != content(wanted)?) {
+                return Ok(false);
             }
-            Node::Null | Node::Bool | Node::Number(_) | Node::Text(_) => {}
         }
-        for (rest, value) in next {
-            if self.is_at(rest, value.get())? {
+        Ok(self.is_json)
+    }
+
+    /// Reads one value of valid JSON, and returns whether it is at the end of one of the paths. A list stands for each of its
+    /// elements, and a number in a path for one. All paths are followed together, so nothing is read twice.
+    fn is_at(&self, paths: &[Rest<'_>], is_protobuf: bool, tokens: &mut Tokens<'_>) -> serde_json::Result<bool> {
+        if paths.contains(&None) && self.is(tokens)? {
+            return Ok(true);
+        }
+        let Some(opening @ (b"[" | b"{")) = tokens.next() else { return Ok(false) };
+        let mut inner = Vec::new();
+        for index in 0_usize.. {
+            if matches!(tokens.0.trim_ascii_start().first(), Some(b']' | b'}') | None) {
+                break;
+            }
+            inner.clear();
+            if opening == b"[" {
+                inner.extend(paths);
+                if paths.iter().flatten().any(|path| path.first().is_some_and(u8::is_ascii_digit)) {
+                    let index = index.to_string();
+                    inner.extend(paths.iter().filter_map(|path| after(*path, index.as_bytes())));
+                }
+            } else if let Some(name) = tokens.next().filter(|_| !paths.is_empty()).map(content).transpose()?.flatten() {
+                let other = is_protobuf.then(|| camel_case(&name));
+                for name in other.as_deref().into_iter().chain([&*name]) {
+                    inner.extend(paths.iter().filter_map(|path| after(*path, name)));
+                }
+            }
+            inner.sort_unstable_by_key(|path| path.map(<[u8]>::len));
+            inner.dedup_by_key(|path| path.map(<[u8]>::len));
+            if self.is_at(&inner, is_protobuf, tokens)? {
                 return Ok(true);
             }
         }
+        tokens.next();
         Ok(false)
     }
 
@@ -146,7 +220,7 @@ impl Wanted {
         self.text.find_iter(json).any(is_whole)
     }
 
-    fn judge_field(&self, path: &str, Shown { record, value, .. }: &Shown<'_>) -> Verdict {
+    fn judge_field(&self, path: &str, shown @ Shown { record, value, .. }: &Shown<'_>) -> Verdict {
         let bytes = match value.as_ref().map(Framed::json) {
             Some(None) => return Verdict::Unsearched(Obstacle::Undecoded),
             Some(Some(json)) => json.as_bytes(),
@@ -154,17 +228,21 @@ impl Wanted {
         };
         let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
         if !matches!(bytes.trim_ascii_start().first(), Some(b'{' | b'[')) {
-            return Verdict::Miss;
+            return miss(shown, Part::Value);
         } else if is_too_deep(bytes) {
             return Verdict::Unsearched(Obstacle::Unparsed);
         } else if self.is_verbatim && !self.stands_in(bytes) && memchr(b'\\', bytes).is_none() {
-            return Verdict::Miss;
+            return miss(shown, Part::Value);
         }
-        let found = str::from_utf8(bytes).ok().and_then(|json| self.is_at(Some(path), json).ok());
-        found.map_or(Verdict::Unsearched(Obstacle::Unparsed), Verdict::from)
+        let is_protobuf = matches!(value, Some(Framed { meaning: Meaning::Decoded { format: "Protobuf", .. }, .. }));
+        match is_json(bytes).then(|| self.is_at(&[Some(path.as_bytes())], is_protobuf, &mut Tokens(bytes))) {
+            Some(Ok(true)) => Verdict::Match,
+            Some(Ok(false)) => miss(shown, Part::Value),
+            Some(Err(_)) | None => Verdict::Unsearched(Obstacle::Unparsed),
+        }
     }
 
-    fn judge_key(&self, Shown { record, key, .. }: &Shown<'_>) -> Verdict {
+    fn judge_key(&self, shown @ Shown { record, key, .. }: &Shown<'_>) -> Verdict {
         let Some(stored) = record.key else { return Verdict::Miss };
         // Java's serializers write an Integer as four bytes, and a Long as eight.
         let number = match (stored.try_into(), stored.try_into()) {
@@ -177,10 +255,10 @@ impl Wanted {
         {
             return Verdict::Match;
         }
-        match key.as_ref().map(Framed::json) {
-            Some(None) => Verdict::Unsearched(Obstacle::Undecoded),
-            Some(Some(json)) => self.is(json).map_or(Verdict::Unsearched(Obstacle::Unparsed), Verdict::from),
-            None => Verdict::Miss,
+        match key.as_ref().and_then(Framed::json).map(|json| self.is(&Tokens(json.as_bytes()))) {
+            Some(Ok(true)) => Verdict::Match,
+            Some(Ok(false)) | None => miss(shown, Part::Key),
+            Some(Err(_)) => Verdict::Unsearched(Obstacle::Unparsed),
         }
     }
 }
@@ -215,10 +293,8 @@ impl Search {
         let mut fields = [record.key, record.value].into_iter().chain(decoded).chain(headers).flatten();
         if self.bytes() == 0 || fields.any(|bytes| self.text.find(bytes).is_some()) {
             Verdict::Match
-        } else if shown.undecoded().is_some() {
-            Verdict::Unsearched(Obstacle::Undecoded)
         } else {
-            Verdict::Miss
+            Some(miss(shown, Part::Value)).filter(|it| *it != Verdict::Miss).unwrap_or_else(|| miss(shown, Part::Key))
         }
     }
 

@@ -2,7 +2,8 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 
-use super::schema::{Flaw, MAX_VALUE_BYTES, Parts, Purpose, Schema, Source};
+use super::limits::{Flaw, MAX_NODES, MAX_VALUE_BYTES, OBJECT_NODES};
+use super::schema::{Parts, Purpose, Schema, Source};
 use super::{Meaning, csv, decode_with, unframe};
 
 fn parse(kind: &str, text: &str, references: &[Source]) -> Result<Schema, String> {
@@ -110,8 +111,12 @@ fn no_cell_of_csv_can_become_a_formula() {
         ("a=b", r#""a=b""#),
         ("=1+1", r#""'=1+1""#),
         (" \t@SUM(A1)", "\" \t'@SUM(A1)\""),
-        ("x;-2", r#""x;'-2""#),
-        ("x\n+1", "\"x\n'+1\""),
+        ("x;-2+3", r#""x;'-2+3""#),
+        ("x\n+A1", "\"x\n'+A1\""),
+        ("-1,cmd|1", r#""'-1,cmd|1""#),
+        ("-inf", r#""'-inf""#),
+        ("-73.98", r#""-73.98""#),
+        ("[\n  -73.98,\n  -1e-5, -2]", "\"[\n  -73.98,\n  -1e-5, -2]\""),
         ("\"=1", r#""""'=1""#),
         ("＝1", r#""'＝1""#),
     ] {
@@ -120,14 +125,46 @@ fn no_cell_of_csv_can_become_a_formula() {
 }
 
 #[test]
-fn the_limit_on_fields_may_fall_within_a_number() {
-    let schema = schema("PROTOBUF", r#"syntax = "proto3"; message M { repeated int32 a = 1; string s = 16; }"#);
-    for count in 39_990..40_005 {
-        let mut body = b"\0\x0a".to_vec();
-        prost::encoding::encode_varint(count as u64, &mut body);
-        let decoded = schema.decode(&[body, vec![1; count], b"\x82\x01\x02\xc3\xa9".to_vec()].concat());
-        assert!(decoded.is_ok() || decoded == Err(Flaw::TooLarge), "{count}: {decoded:?}");
+fn a_value_is_decoded_up_to_the_limit_on_its_nodes() {
+    let numbers = schema("PROTOBUF", r#"syntax = "proto3"; message M { repeated int32 a = 1; }"#);
+    let decode = |count| numbers.decode(&[vec![0], field(1, &vec![1; count])].concat()).map(drop);
+    assert_eq!([0, 1].map(|more| decode(MAX_NODES - OBJECT_NODES + more)), [Ok(()), Err(Flaw::TooLarge)]);
+    let mut floats = Vec::new();
+    prost::encoding::encode_varint(2 * 100_000, &mut floats);
+    floats.resize(floats.len() + 4 * 100_000 + 1, 0);
+    assert!(schema("AVRO", r#"{"type": "array", "items": "float"}"#).decode(&floats).is_ok());
+}
+
+#[test]
+fn well_known_types_appear_as_in_protobufs_json() {
+    let schema = schema(
+        "PROTOBUF",
+        r#"syntax = "proto3"; import "google/protobuf/any.proto"; import "google/protobuf/wrappers.proto";
+        message M { google.protobuf.Any event = 1; google.protobuf.FloatValue share = 2; map<string, M> more = 3; }"#,
+    );
+    let packed = |name: &str, body: &[u8]| field(1, &[field(1, name.as_bytes()), field(2, body)].concat());
+    let share = |number: f32| field(2, &[&[0x0d][..], &number.to_le_bytes()].concat());
+    let entries: Vec<u8> = "hgfedcba".bytes().flat_map(|key| field(3, &field(1, &[key]))).collect();
+    let sorted = "abcdefgh".chars().map(|key| format!(r#""{key}":{{"more":{{}}}}"#)).collect::<Vec<_>>().join(",");
+    let sorted = format!(r#"{{"event":{{"@type":"x/M","more":{{{sorted}}}}},"more":{{}}}}"#);
+    for (body, expected) in [
+        (packed("x/M", &share(1.5)), r#"{"event":{"@type":"x/M","share":1.5,"more":{}},"more":{}}"#),
+        (packed("x/M", &entries), &sorted),
+        (packed("x/Other", b""), "message 'Other' not found"),
+        (share(f32::NAN), "a wrapper holds NaN"),
+        ((0..2_000).fold(Vec::new(), |inner, _| packed("x/M", &inner)), "nested deeper"),
+        (packed("x/M", &field(3, b"").repeat(40_000)), "more than 300000 parts"),
+        ([packed("x/Other", &entries), field(1, &field(1, b"x/M"))].concat(), "does not match"),
+    ] {
+        let shown = schema.decode(&[vec![0], body].concat()).unwrap_or_else(|flaw| flaw.to_string());
+        assert!(shown.contains(expected), "{shown}");
     }
+}
+
+#[test]
+fn a_checksum_does_not_depend_on_spelling_and_is_that_of_earlier_exports() {
+    let expected = crc32c::crc32c(br#"{1:a:[1.5,100,"1:x,null],2:bb:{}}"#);
+    assert_eq!(super::json::checksum(r#"{"bb": {}, "a": [1.50, 1e2, "\u0078", null]}"#), Some(expected));
 }
 
 #[test]
@@ -138,6 +175,7 @@ fn what_a_library_would_choke_on_is_decoded_as_it_was_written() {
         )
     };
     let defaults = (0..12).fold(r#""int""#.to_owned(), |inner, at| level(at).replace("INNER", &inner));
+    let place = r#"{"type": "fixed", "name": "Place", "namespace": "", "size": 1}"#;
     let entry = |fields| {
         format!(
             r#"syntax = "proto3"; message M {{ repeated E e = 1; message E {{ option map_entry = true; {fields} }} }}"#
@@ -147,6 +185,14 @@ fn what_a_library_would_choke_on_is_decoded_as_it_was_written() {
         ("AVRO", &*defaults, &b"\0"[..], r#"{"a":null}"#),
         ("AVRO", r#"{"type": "string", "logicalType": "uuid"}"#, b"\0", r#""""#),
         ("AVRO", r#"{"type": "int", "logicalType": "date"}"#, b"\xc0\x82\xe6\x02", r#""9999-12-31""#),
+        ("AVRO", &record("Trip", &[place, r#""Place""#]).text, b"\x01\x02", r#"{"f0":"AQ==","f1":"Ag=="}"#),
+        ("AVRO", r#"{"type": "error", "name": "E", "fields": []}"#, b"", "{}"),
+        (
+            "PROTOBUF",
+            r#"syntax = "proto3"; message M { bool a_b = 1; bool ab = 2; }"#,
+            b"\0\x10\x01",
+            r#"{"a_b":false,"ab":true}"#,
+        ),
         ("PROTOBUF", &entry(""), b"\0\x0a\0", r#"{"e":[{}]}"#),
         ("PROTOBUF", &entry("string key = 1; int32 value = 2;"), b"\0\x0a\x05\x0a\x01k\x10\x07", r#"{"e":{"k":7}}"#),
     ] {
@@ -271,7 +317,7 @@ fn a_message_after_a_map_field_is_found_however_its_serializer_counts() {
         (&two, b"\x04\0\x02\x0a\x01x", r#"{"customer":"x"}"#),
         (&alike, b"\x04\0\x02\x0a\x01x", either),
         (&deep, b"\x06\0\0\0\x0a\x01x", r#"{"sku":"x"}"#),
-        (&one, b"\x04\0\0\x48\x01", r#"{"customer":"","fields that the schema lacks":[9]}"#),
+        (&one, b"\x04\0\0\x48\x01", r#"{"customer":"","fields that the schema lacks":["Created.9"]}"#),
     ] {
         assert_eq!(schema("PROTOBUF", text).decode(body).as_deref(), Ok(expected), "{text}: {body:?}");
     }

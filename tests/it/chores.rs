@@ -48,11 +48,13 @@ fn consume_the_console_and_its_download_find_the_same_records() {
         let said = ask(broker.address(), &format!("consume t --json {flags}"));
         assert_eq!(column(&json!(json_lines(&said.stdout)), "offset"), offsets, "{flags}");
         assert_eq!(said.stderr.contains("1 record could not be searched"), unparsed, "{said:?}");
+        assert_eq!(said.code, Some(unparsed.into()), "{said:?}");
         let page = broker.get(&format!("topics/t/records?from=oldest&{query}"));
         assert_eq!((column(&page["items"], "offset"), page["scan"]["unparsed"] == 1), (offsets, unparsed), "{query}");
+        let query = format!("{query}&skip_unsearched={unparsed}");
         assert_eq!(crate::console::export::export(&broker, &query), said.stdout, "{query}");
     }
-    broker.call("GET /v1/topics/t/records?where=id", "", 400);
+    assert!(broker.call("GET /v1/topics/t/records?where=id%20=%201", "", 400).to_string().contains("blanks"));
     assert_eq!(notes(&broker, "produce u --key k1", "paid\n"), "");
     let mut found: Vec<_> = told(&broker, "consume t u t --key k1").lines().map(str::to_owned).collect();
     found.sort();

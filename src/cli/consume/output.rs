@@ -197,11 +197,12 @@ impl Output {
                 let shown = match self.undecoded {
                     _ if record.offset < piece.offsets.start => continue,
                     Undecoded::Raw => Shown { record: &record, key: None, value: None },
-                    Undecoded::Label | Undecoded::Bytes => decoder.show(&record),
+                    Undecoded::Label | Undecoded::Bytes => decoder.show(&piece.part.topic, &record),
                 };
                 match self.search.decide(&shown).map_err(Stop::Unsearched)? {
                     Verdict::Match => {}
                     Verdict::Miss => continue,
+                    Verdict::Unsearched(Obstacle::IdInHeader) if self.undecoded == Undecoded::Raw => continue,
                     Verdict::Unsearched(obstacle) => {
                         self.pass_over(obstacle, &piece.part, &shown);
                         continue;
@@ -264,7 +265,7 @@ impl Output {
                 let record = record.map_err(ClientError::from)?;
                 let shown = match self.undecoded {
                     Undecoded::Raw => Shown { record: &record, key: None, value: None },
-                    Undecoded::Label | Undecoded::Bytes => decoder.show(&record),
+                    Undecoded::Label | Undecoded::Bytes => decoder.show(&part.topic, &record),
                 };
                 json_line::write(&part.topic, part.index, &shown, None, &mut self.text).map_err(io::Error::from)?;
                 self.text.push(b',');
@@ -292,25 +293,20 @@ impl Output {
             Some(Framed { schema_id, .. }) => {
                 format!("it seems to have the schema id {schema_id}; {}", self.advice.as_deref().unwrap_or_default())
             }
-            None => "its JSON is invalid or too deeply nested".to_owned(),
+            None => obstacle.describe(1),
         };
         self.progress.erase();
         warn(&format!("the search may miss offset {} of {}-{}: {why}", shown.record.offset, part.topic, part.index));
     }
 
-    /// Says how many records the search could not judge.
-    pub(super) fn finish(self) {
+    /// Fails if the search could not judge some records, so that no script takes the result for complete.
+    pub(super) fn finish(self) -> Result<(), Stop> {
         self.progress.erase();
-        for (obstacle, count) in &self.unsearched {
-            let records = if *count == 1 { "1 record".to_owned() } else { format!("{count} records") };
-            warn(&match obstacle {
-                Obstacle::Undecoded => {
-                    format!("{records} could not be decoded, so the search has seen only the stored bytes")
-                }
-                Obstacle::Unparsed => {
-                    format!("{records} could not be searched, because the JSON is invalid or too deeply nested")
-                }
-            });
+        let gaps: Vec<_> = self.unsearched.iter().map(|(obstacle, count)| obstacle.describe(*count)).collect();
+        if gaps.is_empty() {
+            Ok(())
+        } else {
+            Err(Stop::Unsearched(format!("the search is incomplete: {}", gaps.join("; "))))
         }
     }
 

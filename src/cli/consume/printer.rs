@@ -76,9 +76,7 @@ impl<'a> Printer<'a> {
             self.mention_open_transactions();
         }
         let printed = self.print_all(&interrupt).await;
-        if let Some(output) = self.output.take() {
-            output.finish();
-        }
+        let printed = printed.and(self.output.take().map_or(Ok(()), Output::finish));
         let left = match &mut self.group {
             Some(group) => group.leave(&mut self.cluster).await,
             None => Ok(()),

@@ -118,12 +118,16 @@ impl Reader {
 
     /// Adds the item to the chunk, and returns the memory that it takes there.
     fn take(&mut self, item: Item) -> Result<usize, String> {
-        let Parsed { mut record, partition, state, decoded } = match item {
+        let Parsed { mut record, partition, topic, state, decoded } = match item {
             // Editors leave an empty line at the end of a file, and it has neither a key nor a value.
             Item::Line(line) if line.is_empty() && self.format.key_separator.is_some() => return Ok(0),
-            Item::Line(line) => {
-                Parsed { record: self.split(line)?, partition: None, state: State::Committed, decoded: [None, None] }
-            }
+            Item::Line(line) => Parsed {
+                record: self.split(line)?,
+                partition: None,
+                topic: None,
+                state: State::Committed,
+                decoded: [None, None],
+            },
             Item::Object(fields) => fields.parse()?,
         };
         // Written again, it would be a committed record.
@@ -136,7 +140,9 @@ impl Reader {
             }
             return Ok(0);
         }
-        self.schemas.encode(&mut record, decoded)?;
+        let headers = self.format.headers.iter();
+        record.headers.extend(headers.map(|(name, value)| (name.clone().into(), Some(value.clone().into()))));
+        self.schemas.encode(&mut record, topic.as_deref(), decoded)?;
         record.timestamp_ms.take_if(|_| self.format.new_timestamps);
         // Retention takes a negative timestamp for none.
         let limit = self.target.expired_before_ms.unwrap_or(0);
@@ -144,8 +150,6 @@ impl Reader {
             let remedy = "give --new-timestamps, or raise the topic's retention.ms first";
             return Err(format!("the record is so old that retention could remove it at once: {remedy}"));
         }
-        let headers = self.format.headers.iter();
-        record.headers.extend(headers.map(|(name, value)| (name.clone().into(), Some(value.clone().into()))));
         let partition = self.format.keep_partitions.then(|| self.kept(partition)).transpose()?;
         let bytes = memory_bytes(&record);
         self.chunk.push(Addressed { record, partition });

@@ -6,7 +6,7 @@ use clap::builder::NonEmptyStringValueParser;
 use oncelog_client::Record;
 use oncelog_engine::SortedMap;
 use oncelog_payload::json_record::Decoded;
-use oncelog_payload::{Encoder, Registry, unframe};
+use oncelog_payload::{Encoder, Part, Registry, unframe};
 
 use crate::cli::broker::block_on;
 use crate::cli::consume::output::{Registered, SCHEMA_CACHE_BYTES};
@@ -24,7 +24,7 @@ pub(super) struct SchemaArgs {
     #[arg(long, value_name = "SUBJECT", value_parser = NonEmptyStringValueParser::new())]
     key_subject: Option<String>,
     /// The registry of those subjects, and of edited `decoded` fields (default: console.schema_registry)
-    #[arg(long, value_name = "URL", value_parser = oncelog_config::registry_url)]
+    #[arg(long, value_name = "URL")]
     pub(super) schema_registry: Option<String>,
 }
 
@@ -32,14 +32,18 @@ pub(super) struct Schemas {
     registry: Registered,
     /// Those of the key and of the value.
     of_subjects: [Option<Encoder>; 2],
-    of_ids: SortedMap<i32, Encoder>,
+    /// The topic that is written.
+    target: String,
+    /// The topic from which the current record was read, and the schemas of that topic.
+    source: String,
+    of_ids: SortedMap<(i32, Part), Encoder>,
     /// What standard error has been told.
     told: Vec<&'static str>,
 }
 
 impl Schemas {
     /// Loads the subjects, so that a wrong one fails before anything is created or written.
-    pub(super) fn load(args: &SchemaArgs, registry: Registered) -> Result<Self, String> {
+    pub(super) fn load(args: &SchemaArgs, topic: &str, registry: Registered) -> Result<Self, String> {
         let of_subject = |subject: &Option<String>| {
             subject
                 .as_deref()
@@ -47,38 +51,63 @@ impl Schemas {
                 .transpose()
         };
         let of_subjects = [of_subject(&args.key_subject)?, of_subject(&args.value_subject)?];
-        Ok(Self { registry, of_subjects, of_ids: SortedMap::new(), told: Vec::new() })
+        Ok(Self {
+            registry,
+            of_subjects,
+            target: topic.to_owned(),
+            source: String::new(),
+            of_ids: SortedMap::new(),
+            told: Vec::new(),
+        })
     }
 
-    pub(super) fn encode(&mut self, record: &mut Record, decoded: [Option<Decoded>; 2]) -> Result<(), String> {
-        let fields = [("key", &mut record.key), ("value", &mut record.value)];
-        for (index, ((name, bytes), decoded)) in fields.into_iter().zip(decoded).enumerate() {
-            let encoded = self.encode_field(index, bytes, decoded.as_ref());
-            encoded.map_err(|why| format!("the {name} cannot be encoded: {why}"))?;
+    /// `source` is the topic from which the record was read, if the input names it.
+    pub(super) fn encode(
+        &mut self,
+        record: &mut Record,
+        source: Option<&str>,
+        decoded: [Option<Decoded>; 2],
+    ) -> Result<(), String> {
+        let source = source.unwrap_or(&self.target);
+        if self.source != source {
+            self.source = source.to_owned();
+            self.of_ids.clear();
+        }
+        let fields = [(Part::Key, &mut record.key), (Part::Value, &mut record.value)];
+        for ((part, bytes), decoded) in fields.into_iter().zip(decoded) {
+            let wrong = |why| format!("the {} cannot be encoded: {why}", part.name());
+            if bytes.is_some() && self.of_subject(part).is_some() {
+                part.check_headers(record.headers.iter().map(|(name, _)| name.as_slice())).map_err(wrong)?;
+            }
+            self.encode_field(part, bytes, decoded.as_ref()).map_err(wrong)?;
         }
         Ok(())
     }
 
-    /// `index` is 0 for the key, and 1 for the value.
+    fn of_subject(&self, part: Part) -> Option<&Encoder> {
+        let [key, value] = &self.of_subjects;
+        if part == Part::Key { key.as_ref() } else { value.as_ref() }
+    }
+
     fn encode_field(
         &mut self,
-        index: usize,
+        part: Part,
         bytes: &mut Option<Vec<u8>>,
         decoded: Option<&Decoded>,
     ) -> Result<(), String> {
-        let has_subject = self.of_subjects.get(index).is_some_and(Option::is_some);
+        let has_subject = self.of_subject(part).is_some();
         let mut json = None;
         match decoded.map(|decoded| (decoded, decoded.is_edited)) {
             None | Some((_, Some(false))) => {}
             Some((decoded, Some(true))) if has_subject => json = Some(decoded.json.clone()),
             Some((decoded, Some(true))) => {
-                *bytes = Some(self.encoder(decoded.schema_id)?.apply_edit(bytes.as_deref(), &decoded.json)?);
+                *bytes = Some(self.encoder(decoded.schema_id, part)?.apply_edit(bytes.as_deref(), &decoded.json)?);
                 self.tell(
                     "the input has an edited `decoded`, which is encoded and written instead of the stored bytes",
                 );
             }
             Some((decoded, None)) if matches!(self.registry, Registered::At(_)) => {
-                if Some(self.encoder(decoded.schema_id)?.apply_edit(bytes.as_deref(), &decoded.json)?) != *bytes {
+                if Some(self.encoder(decoded.schema_id, part)?.apply_edit(bytes.as_deref(), &decoded.json)?) != *bytes {
                     return Err(
                         "its bytes and its `decoded` differ, and no checksum tells which is edited: export it again"
                             .to_owned(),
@@ -92,23 +121,22 @@ impl Schemas {
         }
         let Some(stored) = bytes.as_deref().filter(|_| has_subject) else { return Ok(()) };
         if let Some((id, _)) = unframe(stored).filter(|_| json.is_none()) {
-            json = Some(self.encoder(id)?.decode(stored)?);
+            json = Some(self.encoder(id, part)?.decode(stored)?);
         }
         let text = json.as_ref().map_or(stored, String::as_bytes);
-        *bytes =
-            self.of_subjects.get(index).and_then(Option::as_ref).map(|encoder| encoder.encode(text)).transpose()?;
+        *bytes = self.of_subject(part).map(|encoder| encoder.encode(text)).transpose()?;
         Ok(())
     }
 
-    fn encoder(&mut self, id: i32) -> Result<&Encoder, String> {
-        if !self.of_ids.contains_key(&id) {
-            let encoder = ask(&self.registry, async |registry| registry.encoder_of_id(id).await);
+    fn encoder(&mut self, id: i32, part: Part) -> Result<&Encoder, String> {
+        if !self.of_ids.contains_key(&(id, part)) {
+            let encoder = ask(&self.registry, async |registry| registry.encoder_of_id(id, &self.source, part).await);
             if self.of_ids.len() >= KEPT_SCHEMAS {
                 self.of_ids.clear();
             }
-            self.of_ids.insert(id, encoder.map_err(|why| format!("it needs the schema {id}, but {why}"))?);
+            self.of_ids.insert((id, part), encoder.map_err(|why| format!("it needs the schema {id}, but {why}"))?);
         }
-        self.of_ids.get(&id).ok_or_else(|| format!("the schema {id} is not loaded"))
+        self.of_ids.get(&(id, part)).ok_or_else(|| format!("the schema {id} is not loaded"))
     }
 
     fn tell(&mut self, note: &'static str) {

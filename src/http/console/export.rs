@@ -2,11 +2,13 @@
 //!
 //! An export holds one batch and two pieces of text at a time, and works for a tenth of the time at most.
 
+use std::collections::VecDeque;
 use std::ops::Range;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde_json::json;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{self, Sender};
 use tokio::time::{Instant, sleep, timeout};
@@ -14,18 +16,19 @@ use tokio::time::{Instant, sleep, timeout};
 use oncelog_engine::access::Operation;
 use oncelog_engine::batch::contents::Contents;
 use oncelog_engine::batch::{Header, RecordsError};
-use oncelog_engine::{Offset, PartitionId, Refusal};
+use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap};
 use oncelog_payload::json_line::{State, Transaction};
-use oncelog_payload::{Decoder, Search, Verdict, csv, json_line};
+use oncelog_payload::{Decoder, Obstacle, Search, Verdict, csv, json_line};
 use oncelog_runtime::owners::partition::readable::Readable;
 use oncelog_runtime::owners::partition::readable::whole_bounds;
 use oncelog_runtime::reading::transactions::OpenTxns;
 
 use super::outcomes::open_in;
-use super::parameters::{Rows, Start};
+use super::parameters::{NUMBER, Rows, Start};
 use super::stream::Piece;
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
+use crate::query::parse;
 use crate::routes::{CONSOLE, Route, read};
 
 pub(super) const MAX_EXPORTS: usize = 2;
@@ -40,17 +43,47 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long one slice waits for schemas. A file is not reloaded like a page, so it outlasts a lookup.
 const REGISTRY_PATIENCE: Duration = Duration::from_secs(6);
 
-pub(super) const ROUTES: &[Route] =
-    &[CONSOLE.get("/v1/topics/{topic}/export", |console, caller, [topic, ..], given| {
-        let format = given.take("format", "jsonl or csv")?.unwrap_or(Format::JsonLines);
+const KEPT_ENDS: usize = 64;
+
+/// The latest exports with an `id` that have ended: the topic, the id, and why it has failed. A browser does not tell a
+/// page why a download has failed, so the page asks.
+pub(super) type Ended = VecDeque<(String, u64, Option<String>)>;
+
+pub(super) const ROUTES: &[Route] = &[
+    CONSOLE.get("/v1/topics/{topic}/export", |console, caller, [topic, ..], given| {
+        let asked = Asked {
+            format: given.take("format", "jsonl or csv")?.unwrap_or(Format::JsonLines),
+            id: given.take("id", NUMBER)?,
+            skips_unsearched: given.take("skip_unsearched", "true or false")?.unwrap_or(false),
+        };
         let from = given.start()?;
         let partition = given.partition()?;
         let rows = given.filter_of_rows()?;
-        read(
-            caller.needs_on_topic(Operation::Read, topic),
-            console.export(topic, partition, from, rows, format, caller),
-        )
-    })];
+        read(caller.needs_on_topic(Operation::Read, topic), async move {
+            let begun = console.export(topic, partition, from, rows, asked, caller).await;
+            if let Err(why) = &begun {
+                console.note_end(topic, asked.id, Some(why)).await;
+            }
+            begun
+        })
+    }),
+    CONSOLE.get("/v1/topics/{topic}/export/{id}", |console, caller, [topic, id, ..], _| {
+        let id: u64 = parse("id", id, NUMBER)?;
+        read(caller.needs_on_topic(Operation::Read, topic), async move {
+            let ended = console.ended_exports.lock().await;
+            let failure = ended.iter().rfind(|end| (&end.0, end.1) == (topic, id)).map(|(.., failure)| failure);
+            console.reply(json!({ "ended": failure.is_some(), "failure": failure }))
+        })
+    }),
+];
+
+#[derive(Clone, Copy)]
+struct Asked {
+    format: Format,
+    id: Option<u64>,
+    /// Without this, an export fails if its search cannot judge a record.
+    skips_unsearched: bool,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Format {
@@ -75,10 +108,10 @@ struct Export {
     runtime: Handle,
     topic: String,
     rows: Rows,
-    format: Format,
+    asked: Asked,
     search: Search,
     /// How many records the search could not judge.
-    unsearched: u64,
+    unsearched: SortedMap<Obstacle, u64>,
     text: Vec<u8>,
     pieces: Sender<Piece>,
     /// When the current slice began, and how much of it was spent waiting or has had its pause.
@@ -115,13 +148,23 @@ impl Left {
 }
 
 impl Console {
+    async fn note_end(&self, topic: &str, id: Option<u64>, failure: Option<&ApiError>) {
+        // Only the name of a topic that exists has a bounded length.
+        let Some(id) = id.filter(|_| self.topic(topic).is_ok()) else { return };
+        let mut ended = self.ended_exports.lock().await;
+        if ended.len() >= KEPT_ENDS {
+            ended.pop_front();
+        }
+        ended.push_back((topic.to_owned(), id, failure.map(|why| why.sentence.clone())));
+    }
+
     async fn export(
         self: &Arc<Self>,
         topic: &str,
         partition: Option<i32>,
         from: Start,
         rows: Rows,
-        format: Format,
+        asked: Asked,
         caller: &Caller,
     ) -> ApiResult {
         let permit = Arc::clone(&self.exports).try_acquire_owned();
@@ -137,7 +180,7 @@ impl Console {
                 open: None,
             });
         }
-        let (extension, kind, heading) = match format {
+        let (extension, kind, heading) = match asked.format {
             Format::JsonLines => ("jsonl", "application/jsonl", ""),
             Format::Csv => ("csv", "text/csv; charset=utf-8", csv::HEADING),
         };
@@ -147,9 +190,9 @@ impl Console {
             runtime: Handle::current(),
             topic: topic.to_owned(),
             search: Search::new(&rows.filter),
-            unsearched: 0,
+            unsearched: SortedMap::new(),
             rows,
-            format,
+            asked,
             text: heading.into(),
             pieces: sender,
             began: Instant::now(),
@@ -157,11 +200,14 @@ impl Console {
         };
         let caller = caller.clone();
         let name = topic.to_owned();
+        let console = Arc::clone(self);
         #[expect(clippy::disallowed_methods, reason = "it ends with its connection, which ends with the broker")]
         tokio::spawn(async move {
-            if let Err(why) = export.run(view, caller).await {
+            let failure = export.run(view, caller).await.err();
+            if let Some(why) = &failure {
                 tracing::warn!(topic = name, why = why.sentence, "an export of the console was not completed");
             }
+            console.note_end(&name, asked.id, failure.as_ref()).await;
             drop(permit);
         });
         Ok(ApiReply::Export { file_name: format!("{topic}.{extension}"), kind, pieces })
@@ -182,12 +228,9 @@ impl Export {
                 sleep(worked? * PAUSE_FACTOR).await;
             }
         }
-        if self.unsearched > 0 {
-            tracing::warn!(
-                topic = self.topic,
-                records = self.unsearched,
-                "an export lacks the records that its search could not read"
-            );
+        if !self.unsearched.is_empty() && !self.asked.skips_unsearched {
+            let gaps: Vec<_> = self.unsearched.iter().map(|(obstacle, count)| obstacle.describe(*count)).collect();
+            return Err(ApiError::conflict(format!("The search is incomplete: {}.", gaps.join("; "))));
         }
         for piece in [Some(self.text.into()), None] {
             send(&self.pieces, piece).await?;
@@ -261,10 +304,14 @@ impl Export {
         let state = transaction.map_or(State::Committed, |transaction| transaction.state);
         for record in batch.records() {
             let record = record.map_err(|why| unreadable(left.index, left.offsets.start, why))?;
-            let Some(shown) = left.offsets.contains(&record.offset).then(|| decoder.show(&record)) else { continue };
+            let Some(shown) = left.offsets.contains(&record.offset).then(|| decoder.show(&self.topic, &record)) else {
+                continue;
+            };
             let verdict = self.search.decide(&shown).map_err(ApiError::unavailable)?;
-            self.unsearched += u64::from(matches!(verdict, Verdict::Unsearched(_)));
-            match self.format {
+            if let Verdict::Unsearched(obstacle) = verdict {
+                *self.unsearched.entry(obstacle).or_default() += 1;
+            }
+            match self.asked.format {
                 _ if verdict != Verdict::Match => {}
                 Format::Csv => csv::write(left.index, &shown, state, &mut self.text),
                 Format::JsonLines => {

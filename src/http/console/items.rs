@@ -157,7 +157,7 @@ impl Excerpt {
         let schema = framed.map(|Framed { schema_id: id, meaning }| {
             let (format, decoded, error) = match meaning {
                 Meaning::Unknown => (None, None, None),
-                Meaning::Decoded { format, json } => {
+                Meaning::Decoded { format, json, .. } => {
                     (Some(*format), Some(Self::of(json.as_bytes(), max, search)), None)
                 }
                 Meaning::Undecoded(why) | Meaning::Unanswered(why) => (None, None, Some(why.clone())),

@@ -94,6 +94,7 @@ pub struct Console {
     scans: records::Scans,
     streams: Arc<Semaphore>,
     exports: Arc<Semaphore>,
+    ended_exports: Mutex<export::Ended>,
     registry: Option<Arc<Registry>>,
     counts: counts::Counts,
     sizes: Mutex<Option<topics::Sizes>>,
@@ -131,6 +132,7 @@ impl Console {
             scans: records::Scans::within(memory_bytes(&ops.config)),
             streams: Arc::new(Semaphore::new(live::MAX_STREAMS)),
             exports: Arc::new(Semaphore::new(export::MAX_EXPORTS)),
+            ended_exports: Mutex::default(),
             // Startup has checked it, but in a cluster its CA file may have changed before this broker leads.
             registry: registry(&ops.config.console, memory_bytes(&ops.config)).unwrap_or_else(|why| {
                 tracing::warn!("{why}");

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::sync::Weak;
 
 use hyper::http::request::Parts;
 
@@ -21,12 +22,17 @@ const ROWS: usize = 200;
 const MAX_CUT_BYTES: usize = 1_024;
 const MAX_SEARCH_BYTES: usize = 1_024;
 const MAX_CONDITIONS: usize = 16;
+const STARTS: &str = "newest, oldest, offset:N, time:MS, or the next field of a response";
 pub(super) const NUMBER: &str = "a whole number";
 
 pub(super) struct Listing {
     pub(super) prefix: String,
     pub(super) limit: usize,
 }
+
+/// It has a value while the client of a request waits for the response.
+#[derive(Clone)]
+pub(super) struct Waiting(pub(super) Weak<()>);
 
 /// The filter and limits for a page of records.
 #[derive(Clone)]
@@ -40,11 +46,24 @@ pub(super) struct Rows {
     pub(super) until: Option<Offset>,
     /// The maximum bytes returned for a key, for a value, and for all headers together.
     pub(super) cut: usize,
+    client: Option<Waiting>,
 }
 
 impl Rows {
     pub(super) fn unfiltered(limit: usize, cut: usize) -> Self {
-        Self { limit, filter: RecordFilter::default(), only_committed: false, producer: None, until: None, cut }
+        Self {
+            limit,
+            filter: RecordFilter::default(),
+            only_committed: false,
+            producer: None,
+            until: None,
+            cut,
+            client: None,
+        }
+    }
+
+    pub(super) fn has_client_left(&self) -> bool {
+        self.client.as_ref().is_some_and(|Waiting(waiting)| waiting.strong_count() == 0)
     }
 }
 
@@ -72,6 +91,14 @@ impl FromStr for Start {
             _ => Err(()),
         }
     }
+}
+
+/// The partitions that a search reads at the moment. It goes through a topic in groups of `MAX_PARTITIONS`, and its
+/// cursors then end with `~FIRST~ORIGIN`.
+pub(super) struct Window {
+    pub(super) first: usize,
+    /// Where the search starts in each group. It is unknown if the search has begun with a cursor.
+    pub(super) origin: Option<String>,
 }
 
 /// An offset in each partition, written as `0.17,1.4`.
@@ -136,7 +163,8 @@ impl<'a> Parameters<'a> {
 
     pub(super) fn rows(&mut self) -> Result<Rows, ApiError> {
         let filter = self.filter_of_rows()?;
-        Ok(Rows { limit: self.bounded("limit", ROWS, MAX_ROWS)?, cut: self.cut()?, ..filter })
+        let client = self.request.extensions.get().cloned();
+        Ok(Rows { limit: self.bounded("limit", ROWS, MAX_ROWS)?, cut: self.cut()?, client, ..filter })
     }
 
     /// Takes the parameters that choose records, without those that limit a page.
@@ -154,10 +182,12 @@ impl<'a> Parameters<'a> {
         } else if conditions.len() > MAX_CONDITIONS {
             return Err(ApiError::invalid(format!("Search for at most {MAX_CONDITIONS} fields.")));
         }
+        let condition =
+            |text: &String| text.parse().map_err(|why| ApiError::invalid(format!("where is {text:?}: {why}.")));
         let filter = RecordFilter {
             text,
             key: Some(key).filter(|key| !key.is_empty()),
-            conditions: conditions.iter().map(|it| parse("where", it, "FIELD=VALUE")).collect::<Result<_, _>>()?,
+            conditions: conditions.iter().map(condition).collect::<Result<_, _>>()?,
             until_unix_ms: self.take("until_unix_ms", NUMBER)?,
         };
         let producer = self.take("producer", NUMBER)?;
@@ -166,8 +196,17 @@ impl<'a> Parameters<'a> {
     }
 
     pub(super) fn start(&mut self) -> Result<Start, ApiError> {
-        let from = self.take("from", "newest, oldest, offset:N, time:MS, or the next field of a response")?;
-        Ok(from.unwrap_or(Start::Newest))
+        Ok(self.take("from", STARTS)?.unwrap_or(Start::Newest))
+    }
+
+    pub(super) fn start_in_window(&mut self) -> Result<(Start, Window), ApiError> {
+        let from = self.take("from", STARTS)?.unwrap_or_else(|| "newest".to_owned());
+        let (start, first, origin) = match from.split('~').collect::<Vec<_>>().as_slice() {
+            [start, first, origin] => (parse("from", start, STARTS)?, parse("from", first, STARTS)?, *origin),
+            _ => (parse("from", &from, STARTS)?, 0, &*from),
+        };
+        let is_cursor = matches!(parse("from", origin, STARTS)?, Start::Before(_) | Start::After(_));
+        Ok((start, Window { first, origin: (!is_cursor).then(|| origin.to_owned()) }))
     }
 
     pub(crate) fn record(&mut self) -> Result<Place, ApiError> {

@@ -19,7 +19,7 @@ use oncelog_auth::tls::Acceptor;
 use oncelog_broker::net::tunnel::HttpPort;
 use oncelog_runtime::reading::log_reads::Reads;
 
-use super::parameters::Parameters;
+use super::parameters::{Parameters, Waiting};
 use super::sign_in::SignIn;
 use super::{ApiError, ApiReply, Console, files, guard, stream};
 use crate::connections::{self, Listening, Remote};
@@ -75,7 +75,10 @@ impl Port {
         })
     }
 
-    pub(crate) async fn handle(self: Arc<Self>, request: Request<Incoming>, peer: SocketAddr) -> Response<Body> {
+    pub(crate) async fn handle(self: Arc<Self>, mut request: Request<Incoming>, peer: SocketAddr) -> Response<Body> {
+        // A disconnect drops this future, and with it what a scan looks at.
+        let waiting = Arc::new(());
+        request.extensions_mut().insert(Waiting(Arc::downgrade(&waiting)));
         // A disconnect must neither cancel a change nor release a permit whose work is still running.
         let routed = run_detached(async move { self.route(request, peer).await }).await;
         let routed = routed.unwrap_or_else(|| Err(ApiError::unavailable(SHUTTING_DOWN)));

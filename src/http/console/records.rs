@@ -21,7 +21,7 @@ use oncelog_runtime::waiting::futures::join_all;
 
 use super::items::Item;
 use super::outcomes::{self, Txn};
-use super::parameters::{MAX_PARTITIONS, NUMBER, Positions, Rows, Start};
+use super::parameters::{MAX_PARTITIONS, NUMBER, Positions, Rows, Start, Window};
 use super::scan::{Cursor, Direction, EndedBy, Scan, Scanned};
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
@@ -43,7 +43,7 @@ const RECORD_CUT_BYTES: usize = 1 << 20;
 
 pub(super) const ROUTES: &[Route] = &[
     CONSOLE.get("/v1/topics/{topic}/records", |console, caller, [topic, ..], given| {
-        let from = given.start()?;
+        let from = given.start_in_window()?;
         let partition = given.partition()?;
         let rows = given.rows()?;
         let operation = if rows.limit == 0 { Operation::Describe } else { Operation::Read };
@@ -97,6 +97,8 @@ pub(super) struct Scans {
     permits: Semaphore,
     pub(super) max_decompressed_bytes: usize,
     next_search: Mutex<Instant>,
+    /// A schema for writing can take much memory, so one is loaded at a time.
+    encoding: Mutex<()>,
 }
 
 impl Scans {
@@ -105,11 +107,17 @@ impl Scans {
             permits: Semaphore::new((memory_bytes / (256 << 20)).clamp(1, 4)),
             max_decompressed_bytes: (memory_bytes / 32).clamp(2 << 20, 64 << 20),
             next_search: Mutex::new(Instant::now()),
+            encoding: Mutex::default(),
         }
     }
 
     pub(super) async fn permit(&self) -> Result<SemaphorePermit<'_>, ApiError> {
         timeout(SCAN_TIME, self.permits.acquire()).await.map_err(|_| busy())?.map_err(ApiError::internal)
+    }
+
+    pub(super) async fn turn_to_encode(&self) -> Result<MutexGuard<'_, ()>, ApiError> {
+        let busy = |_| ApiError::unavailable("Another record is being encoded; try again.");
+        timeout(SCAN_TIME, self.encoding.lock()).await.map_err(busy)
     }
 
     async fn throttle_search(&self) -> Result<MutexGuard<'_, Instant>, ApiError> {
@@ -168,7 +176,7 @@ impl Console {
         self: &Arc<Self>,
         topic: &str,
         partition: Option<i32>,
-        from: Start,
+        (from, window): (Start, Window),
         rows: Rows,
         caller: &Caller,
     ) -> ApiResult {
@@ -176,10 +184,12 @@ impl Console {
         if rows.limit == 0 {
             return self.reply(self.ends_only(&parts).await);
         }
+        let later =
+            parts.get(window.first..).ok_or_else(|| ApiError::invalid("from is not a cursor of this topic."))?;
         let throttle = if rows.filter.is_empty() { None } else { Some(self.scans.throttle_search().await?) };
         let mut tries_left = PAGE_TRIES;
         let ((mut page, took), unreadable) = loop {
-            let (logs, unreadable) = self.open_logs(&parts).await?;
+            let (logs, unreadable) = self.open_logs(later).await?;
             let read = self.page_from(&logs, &from, rows.clone(), caller).await;
             tries_left -= 1;
             if tries_left == 0 || !logs.iter().any(|(_, log)| log.was_compacted()) {
@@ -189,7 +199,14 @@ impl Console {
         if let Some(mut next) = throttle {
             *next = Instant::now() + (took * SEARCH_PAUSE_FACTOR).min(MAX_SEARCH_PAUSE);
         }
-        page.scan.partitions_left_out = parts.len().saturating_sub(MAX_PARTITIONS);
+        let beyond = later.len().saturating_sub(MAX_PARTITIONS);
+        match window.origin.filter(|_| !rows.filter.is_empty() && parts.len() > MAX_PARTITIONS) {
+            Some(origin) => {
+                let following = (beyond > 0).then(|| format!("{origin}~{}~{origin}", window.first + MAX_PARTITIONS));
+                page.next = page.next.map(|cursor| format!("{cursor}~{}~{origin}", window.first)).or(following);
+            }
+            None => page.scan.partitions_left_out = beyond,
+        }
         page.scan.unreadable.extend(unreadable);
         self.reply(page)
     }

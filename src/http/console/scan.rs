@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 use std::ops::Range;
+use std::sync::Arc;
 
 use serde::Serialize;
 use tokio::time::Instant;
@@ -27,8 +28,9 @@ const MAX_BATCH_BYTES: usize = 8 << 20;
 const MAX_ROW_BYTES: usize = 4 << 20;
 /// Batch headers that are read at a time.
 const HEADS: u8 = 128;
-/// Within a batch, the time is looked up after this many records.
+/// Within a batch, the time is looked up after this many records, and after each that is large or has a schema.
 const DEADLINE_EVERY: usize = 16;
+const LARGE_RECORD_BYTES: usize = 4_096;
 const MAX_REACH: i64 = 1 << 40;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -124,8 +126,11 @@ pub(super) struct Scanned {
     pub(super) ended_by: EndedBy,
     /// Records that were skipped, because their batch alone needs more memory than a scan has.
     pub(super) too_large: i64,
-    /// Records that a search has not found, and in which it has seen only the stored bytes.
+    /// Records that a search has not found, and in which it has seen only the stored or encrypted bytes.
     undecoded: i64,
+    /// The partition and the offset of a record whose schema the registry may give later.
+    #[serde(skip_serializing_if = "is_default")]
+    unanswered: Option<(i32, Offset)>,
     /// Records whose fields a search could not read, because their JSON is invalid or too deeply nested.
     #[serde(skip_serializing_if = "is_default")]
     unparsed: i64,
@@ -227,7 +232,7 @@ impl<'a> Scan<'a> {
     }
 
     fn is_late(&self) -> bool {
-        Instant::now() >= self.deadline + self.decoder.waited()
+        Instant::now() >= self.deadline + self.decoder.waited() || self.options.has_client_left()
     }
 
     /// Takes the cursor's next row, or skips the offsets before it.
@@ -262,11 +267,10 @@ impl<'a> Scan<'a> {
             }
         }
         while let Some((_, obstacle)) = cursor.unsearched.pop_front_if(|(offset, _)| passed.contains(offset)) {
-            *(if obstacle == Obstacle::Undecoded {
-                &mut self.scanned.undecoded
-            } else {
-                &mut self.scanned.unparsed
-            }) += 1;
+            match obstacle {
+                Obstacle::Undecoded | Obstacle::IdInHeader | Obstacle::Encrypted => self.scanned.undecoded += 1,
+                Obstacle::Unparsed => self.scanned.unparsed += 1,
+            }
         }
         let counted = if is_aborted { &mut self.scanned.aborted_records } else { &mut self.scanned.records };
         *counted += head.records_in(&passed);
@@ -332,14 +336,25 @@ impl<'a> Scan<'a> {
         if self.direction == Direction::Backward {
             records.reverse();
         }
+        let topic = self
+            .broker
+            .catalog()
+            .part(cursor.log.part())
+            .map(|(topic, _)| Arc::clone(topic))
+            .ok_or(Stop::Unreadable)?;
+        let mut was_slow = false;
         for (at, record) in records.iter().enumerate() {
             let is_full = self.items.len() + cursor.rows.len() >= self.options.limit;
             // Decoding can take much longer than reading.
-            if is_full || at > 0 && at % DEADLINE_EVERY == 0 && self.is_late() {
+            if is_full || at > 0 && (was_slow || at % DEADLINE_EVERY == 0) && self.is_late() {
                 cursor.decoded = self.direction.before(range, record.offset);
                 break;
             }
-            let shown = self.decoder.show(record);
+            let shown = self.decoder.show(topic.name.as_str(), record);
+            was_slow = shown.key.is_some() || shown.value.is_some() || record.size > LARGE_RECORD_BYTES;
+            if shown.is_unanswered() {
+                self.scanned.unanswered = Some((cursor.index, record.offset));
+            }
             let cut = self.options.cut;
             match self.search.judge(&shown) {
                 Verdict::Match => {

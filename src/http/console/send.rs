@@ -19,6 +19,7 @@ use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::coordinator::describe::{KafkaTxnState, SeenTxn, TxnDescription};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{Outcome, TopicId, TransactionalId};
+use oncelog_payload::Part;
 
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
@@ -191,16 +192,28 @@ impl Console {
         self.reply(response)
     }
 
-    /// `name` says which part of the record this is.
-    async fn encode(self: &Arc<Self>, name: &str, payload: Option<Payload>) -> Result<Option<Vec<u8>>, ApiError> {
+    async fn encode(
+        self: &Arc<Self>,
+        topic: &str,
+        part: Part,
+        payload: Option<Payload>,
+        record: &Record,
+    ) -> Result<Option<Vec<u8>>, ApiError> {
         let Some(Payload { bytes, encoding }) = payload else { return Ok(None) };
-        let wrong = |why: String| ApiError::invalid(format!("The {name} cannot be encoded: {why}."));
+        let wrong = |why: String| ApiError::invalid(format!("The {} cannot be encoded: {why}.", part.name()));
         let registry = || self.registry.as_ref().ok_or_else(|| wrong("console.schema_registry is not set".to_owned()));
+        let _turn = match encoding {
+            Encoding::AsGiven => None,
+            Encoding::Subject(_) | Encoding::Decoded { .. } => Some(self.scans.turn_to_encode().await?),
+        };
         let (encoder, edit) = match encoding {
             Encoding::AsGiven => return Ok(Some(bytes)),
             Encoding::Subject(subject) => (registry()?.encoder_of_subject(&subject).await, None),
-            Encoding::Decoded { schema_id, json } => (registry()?.encoder_of_id(schema_id).await, Some(json)),
+            Encoding::Decoded { schema_id, json } => {
+                (registry()?.encoder_of_id(schema_id, topic, part).await, Some(json))
+            }
         };
+        part.check_headers(record.headers.iter().map(|(name, _)| name.as_slice())).map_err(wrong)?;
         let encoder = encoder.map_err(wrong)?;
         let _permit = self.scans.permit().await?;
         let encode =
@@ -226,12 +239,15 @@ impl Console {
         new: NewRecord,
         caller: &Caller,
     ) -> Result<Value, ApiError> {
-        let mut headers = Vec::new();
+        let mut record = Record::default();
         for NewHeader { name, value } in new.headers {
-            headers.push((name.into(), self.encode("header", value).await?));
+            if value.as_ref().is_some_and(|value| !matches!(value.encoding, Encoding::AsGiven)) {
+                return Err(ApiError::invalid("Only a key and a value can be encoded with a schema."));
+            }
+            record.headers.push((name.into(), value.map(|value| value.bytes)));
         }
-        let [key, value] = [self.encode("key", new.key).await?, self.encode("value", new.value).await?];
-        let record = Record { key, value, headers, timestamp_ms: None };
+        record.key = self.encode(topic, Part::Key, new.key, &record).await?;
+        record.value = self.encode(topic, Part::Value, new.value, &record).await?;
         let partitions = self.topic(topic)?.partition_count();
         let any = self.now_ms().to_be_bytes();
         let index =

@@ -1,18 +1,30 @@
 //! Encodes JSON as Avro. A union takes its value alone, or in an object that names its branch, as Avro's own JSON has it.
 
+use std::ops::Range;
+
 use apache_avro::schema::{DecimalSchema, InnerDecimalSchema, NamesRef, RecordSchema, UuidSchema};
 use apache_avro::{Schema, Uuid};
 use prost::encoding::encode_varint;
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::Place;
-use crate::avro::{DEFAULT_KEY, MAX_DECIMAL_BYTES, MAX_SCALE, Schemas};
+use crate::avro::{DEFAULT_KEY, MAX_DECIMAL_BYTES, MAX_SCALE, Schemas, as_written};
 use crate::json::decimal;
+use crate::limits::{Flaw, MAX_JSON_BYTES, spend, stop};
 use crate::node::Node;
 
 type Written = Result<(), String>;
 
-pub(super) fn encode(schemas: &Schemas, json: &RawValue, place: &Place<'_>, out: &mut Vec<u8>) -> Written {
+const MS_PER_DAY: i64 = 86_400_000;
+/// The years 1 to 9999, in days since 1970. Python's deserializer fails at any other.
+const DAYS: Range<i64> = -719_162..2_932_897;
+
+pub(super) fn is_string(schemas: &Schemas) -> bool {
+    matches!(schemas.main, Schema::String | Schema::Uuid(_) | Schema::Enum(_))
+}
+
+pub(super) fn encode(schemas: &Schemas, json: &RawValue, out: &mut Vec<u8>) -> Written {
+    let place = &Place::default();
     // Confluent's serializers write plain bytes without their length.
     if matches!(schemas.main, Schema::Bytes) {
         out.extend(place.bytes(json)?);
@@ -35,23 +47,26 @@ impl<'a> Walk<'a> {
     }
 
     fn write(self, schema: &'a Schema, json: &RawValue, place: &Place<'_>, out: &mut Vec<u8>) -> Written {
+        if out.len() > MAX_JSON_BYTES {
+            stop(Flaw::TooLarge);
+        }
         let schema = self.resolve(schema);
         if let Schema::Record(record) = schema {
             return self.write_record(record, json, place, out);
         } else if let Schema::Union(union) = schema {
-            return self.write_union(union.variants(), json, &place.within("")?, out);
+            return self.write_union(union.variants(), json, place, out);
         } else if let Schema::Array(array) = schema {
             let items = place.items(json)?;
             begin_block(items.len(), out);
             for (index, item) in items.iter().enumerate() {
-                self.write(&array.items, item, &place.within(&index.to_string())?, out)?;
+                self.write(&array.items, item, &place.within(&index.to_string()), out)?;
             }
         } else if let Schema::Map(map) = schema {
             let entries = place.fields(json)?;
             begin_block(entries.len(), out);
             for (name, value) in &entries {
                 put_bytes(name.as_bytes(), out);
-                self.write(&map.types, value, &place.within(name)?, out)?;
+                self.write(&map.types, value, &place.within(name), out)?;
             }
         } else {
             return self.write_plain(schema, json, place, out);
@@ -61,17 +76,21 @@ impl<'a> Walk<'a> {
     }
 
     fn write_record(self, record: &'a RecordSchema, json: &RawValue, place: &Place<'_>, out: &mut Vec<u8>) -> Written {
-        let given = place.fields(json)?;
-        if let Some((name, _)) = given.iter().find(|(name, _)| !record.lookup.contains_key(&**name)) {
-            return Err(place.within(name)?.wrong("is not in the schema"));
+        let mut given = vec![None; record.fields.len()];
+        spend(given.len() / 64);
+        for (name, value) in place.fields(json)? {
+            let slot = record.lookup.get(&*name).and_then(|index| given.get_mut(*index));
+            *slot.ok_or_else(|| place.within(&name).wrong("is not in the schema"))? = Some(value);
         }
-        for field in &record.fields {
-            let place = place.within(&field.name)?;
-            if let Some((_, value)) = given.iter().find(|(name, _)| *name == field.name) {
+        for (field, value) in record.fields.iter().zip(given) {
+            let place = place.within(&field.name);
+            if let Some(value) = value {
                 self.write(&field.schema, value, &place, out)?;
             } else {
                 let default = field.custom_attributes.get(DEFAULT_KEY).and_then(|it| to_raw_value(it).ok());
                 let default = default.ok_or_else(|| place.wrong("is missing, and has no default"))?;
+                // Nothing else makes a value much longer than its JSON.
+                spend(default.get().len() / 4);
                 Self { is_default: true, ..self }.write(&field.schema, &default, &place, out)?;
             }
         }
@@ -88,22 +107,34 @@ impl<'a> Walk<'a> {
         let mut fitting = Vec::new();
         let mut misfits = Vec::new();
         for (index, branch) in (0..).zip(branches.iter().map(|branch| self.resolve(branch))) {
-            let name = name_of(branch);
-            let inner = wrapped.as_ref().filter(|(given, _)| *given == name).map(|(_, inner)| *inner);
-            let mut bytes = Vec::new();
-            put_long(index, &mut bytes);
-            match self.write(branch, inner.unwrap_or(json), place, &mut bytes) {
-                Ok(()) if inner.is_some() || self.is_default => {
+            let inner = wrapped.as_ref().filter(|(given, _)| *given == name_of(branch)).map(|(_, inner)| *inner);
+            let attempt = |json| {
+                spend(1);
+                let mut bytes = Vec::new();
+                put_long(index, &mut bytes);
+                self.write(branch, json, place, &mut bytes).map(|()| bytes)
+            };
+            // A map may have the key `map`, and a record a field with its own name.
+            let tried = match inner.map(attempt) {
+                Some(Ok(bytes)) => {
                     fitting = vec![(branch, bytes)];
                     break;
                 }
-                Ok(()) => fitting.push((branch, bytes)),
-                Err(_) if matches!(branch, Schema::Null) => {}
-                Err(why) => misfits.push(why),
+                Some(Err(why)) => attempt(json).map_err(|_| why),
+                None if matches!(branch, Schema::Null) && json.get() != "null" => continue,
+                None => attempt(json),
+            };
+            match tried {
+                Ok(bytes) => fitting.push((branch, bytes)),
+                Err(why) => misfits.push(format!("{why:.1000}")),
+            }
+            // These two round what the others keep.
+            fitting.sort_by_key(|(branch, _)| (matches!(branch, Schema::Float), matches!(branch, Schema::Double)));
+            fitting.truncate(2);
+            if self.is_default && !fitting.is_empty() {
+                break;
             }
         }
-        // These two round what the others keep.
-        fitting.sort_by_key(|(branch, _)| (matches!(branch, Schema::Float), matches!(branch, Schema::Double)));
         match fitting.as_slice() {
             [(first @ Schema::Record(_), _), (second @ Schema::Record(_), _), ..] => {
                 let [first, second] = [first, second].map(|branch| name_of(branch));
@@ -127,6 +158,11 @@ impl<'a> Walk<'a> {
             let units = i64::try_from(time_ns / unit_ns).ok().filter(|_| time_ns % unit_ns == 0);
             units.ok_or_else(|| place.wrong("is more precise than its type, or out of its range"))
         };
+        let within = |number: i64, per_day: i64, days: Range<i64>, what: &str| {
+            if days.contains(&number.div_euclid(per_day)) { Ok(number) } else { Err(place.needs(what)) }
+        };
+        let moment = |number, per_day| within(number, per_day, DAYS, "in the years 1 to 9999");
+        let of_day = |number, per_day| within(number, per_day, 0..1, "a time of day, counted from midnight");
         match schema {
             Schema::Null if json.get() == "null" => {}
             Schema::Null => return Err(place.needs("null")),
@@ -134,27 +170,35 @@ impl<'a> Walk<'a> {
             Schema::Date if is_text => {
                 let date = jiff::civil::Date::strptime("%Y-%m-%d", place.text(json)?);
                 let date = date.map_err(|_| place.needs("a date such as 2026-12-24"))?;
-                put_long(date.duration_since(jiff::civil::date(1970, 1, 1)).as_hours() / 24, out);
+                put_long(moment(date.duration_since(jiff::civil::date(1970, 1, 1)).as_hours() / 24, 1)?, out);
             }
-            Schema::Int | Schema::TimeMillis | Schema::Date => put_long(int()?, out),
-            Schema::Long
-            | Schema::TimeMicros
-            | Schema::LocalTimestampMillis
-            | Schema::LocalTimestampMicros
-            | Schema::LocalTimestampNanos => put_long(long()?, out),
-            Schema::TimestampMillis => put_long(time(1_000_000)?, out),
-            Schema::TimestampMicros => put_long(time(1_000)?, out),
+            Schema::Int => put_long(int()?, out),
+            Schema::Long | Schema::LocalTimestampNanos => put_long(long()?, out),
+            Schema::Date => put_long(moment(int()?, 1)?, out),
+            Schema::TimeMillis => put_long(of_day(int()?, MS_PER_DAY)?, out),
+            Schema::TimeMicros => put_long(of_day(long()?, 1_000 * MS_PER_DAY)?, out),
+            Schema::LocalTimestampMillis => put_long(moment(long()?, MS_PER_DAY)?, out),
+            Schema::LocalTimestampMicros => put_long(moment(long()?, 1_000 * MS_PER_DAY)?, out),
+            Schema::TimestampMillis => put_long(moment(time(1_000_000)?, MS_PER_DAY)?, out),
+            Schema::TimestampMicros => put_long(moment(time(1_000)?, 1_000 * MS_PER_DAY)?, out),
             Schema::TimestampNanos => put_long(time(1)?, out),
             Schema::Float => out.extend(place.float::<f32>(json)?.to_le_bytes()),
             Schema::Double => out.extend(place.float::<f64>(json)?.to_le_bytes()),
-            Schema::String | Schema::Uuid(UuidSchema::String) => put_bytes(place.text(json)?.as_bytes(), out),
+            Schema::String => put_bytes(place.text(json)?.as_bytes(), out),
+            Schema::Uuid(UuidSchema::String) => {
+                // Java takes only the form with hyphens.
+                let text = Some(place.text(json)?).filter(|text| text.len() == 36 && text.parse::<Uuid>().is_ok());
+                put_bytes(text.ok_or_else(|| place.needs("a UUID"))?.as_bytes(), out);
+            }
             Schema::Enum(choices) => {
                 let symbol = place.text(json)?;
-                let found = (0..).zip(&choices.symbols).find(|(_, it)| **it == symbol);
-                put_long(
-                    found.ok_or_else(|| place.needs(&format!("one of {:.200}", choices.symbols.join(", "))))?.0,
-                    out,
-                );
+                spend(choices.symbols.len() / 64);
+                let Some((index, _)) = (0..).zip(&choices.symbols).find(|(_, it)| **it == symbol) else {
+                    let some: Vec<_> = choices.symbols.iter().take(20).map(|it| format!("{it:.50}")).collect();
+                    spend(some.len());
+                    return Err(place.needs(&format!("one of {}", some.join(", "))));
+                };
+                put_long(index, out);
             }
             Schema::Bytes
             | Schema::BigDecimal
@@ -188,6 +232,7 @@ impl<'a> Walk<'a> {
     fn bytes_of(self, schema: &Schema, json: &RawValue, place: &Place<'_>) -> Result<Vec<u8>, String> {
         let decimal = || decimal(json.get().trim_matches('"')).ok_or_else(|| place.needs("a decimal"));
         let mut bytes = Vec::new();
+        spend(4 + json.get().len() / 16);
         if self.is_default {
             let bytes: Result<_, _> = place.text(json)?.chars().map(u8::try_from).collect();
             return bytes.map_err(|_| place.wrong("has an invalid default"));
@@ -209,7 +254,7 @@ impl<'a> Walk<'a> {
             for part in ["months", "days", "millis"] {
                 let found = given.iter().find(|(name, _)| name == part).filter(|_| given.len() == 3);
                 let (_, number) = found.ok_or_else(|| place.needs("an object with months, days and millis"))?;
-                bytes.extend(place.within(part)?.parsed::<u32>(number, "a whole number, 0 or more")?.to_le_bytes());
+                bytes.extend(place.within(part).parsed::<u32>(number, "a whole number, 0 or more")?.to_le_bytes());
             }
         } else {
             bytes = place.bytes(json)?;
@@ -221,7 +266,9 @@ impl<'a> Walk<'a> {
 /// The name by which Avro's JSON chooses this branch of a union.
 fn name_of(branch: &Schema) -> String {
     if let Some(name) = branch.name() {
-        return name.to_string();
+        return as_written(&name.to_string());
+    } else if let Schema::Array(_) | Schema::Map(_) = branch {
+        return if matches!(branch, Schema::Map(_)) { "map" } else { "array" }.to_owned();
     }
     let written = serde_json::to_value(branch).unwrap_or_default();
     written.get("type").unwrap_or(&written).as_str().unwrap_or_default().to_owned()

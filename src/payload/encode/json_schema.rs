@@ -8,17 +8,20 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::Place;
-use crate::json::{canonical, decimal};
+use crate::json::{decimal, respell};
 use crate::json_record::compact;
+use crate::limits::spend;
 use crate::node::{Field, Node};
 use crate::schema::Source;
 
 const UNCHECKED: [&str; 6] =
     ["unevaluatedProperties", "unevaluatedItems", "$dynamicRef", "$recursiveRef", "minContains", "maxContains"];
 
-/// A schema and those that it refers to, each with its name. Reading needs none of them.
-#[derive(Default)]
-pub(crate) struct Documents(Vec<(String, Value)>);
+/// A schema and those that it refers to, each with its name.
+pub(crate) struct Documents {
+    all: Vec<(String, Value)>,
+    pub(super) is_string: bool,
+}
 
 enum Failure {
     Misfit(String),
@@ -38,11 +41,14 @@ impl Documents {
     pub(crate) fn parse(text: &str, references: &[Source]) -> Result<Self, String> {
         let sources = [("", text)].into_iter().chain(references.iter().map(|it| (&*it.name, &*it.text)));
         let parsed = sources.map(|(name, text)| Ok((name.to_owned(), serde_json::from_str(text)?)));
-        parsed.collect::<serde_json::Result<_>>().map(Self).map_err(|error| error.to_string())
+        let all: Vec<(String, Value)> = parsed.collect::<serde_json::Result<_>>().map_err(|error| error.to_string())?;
+        let is_string = all.first().is_some_and(|(_, root)| root.get("type").is_some_and(|kind| kind == "string"));
+        Ok(Self { all, is_string })
     }
 
-    pub(super) fn encode(&self, json: &RawValue, place: &Place<'_>, out: &mut Vec<u8>) -> Result<(), String> {
-        let (_, root) = self.0.first().ok_or("the schema is not loaded")?;
+    pub(super) fn encode(&self, json: &RawValue, out: &mut Vec<u8>) -> Result<(), String> {
+        let place = &Place::default();
+        let (_, root) = self.all.first().ok_or("the schema is not loaded")?;
         let checked = Walk { documents: self, root }.check(root, json, place);
         checked.map_err(|(Failure::Misfit(why) | Failure::Unusable(why))| why)?;
         out.extend(compact(json.get()).map_err(|_| place.wrong("has half of a surrogate pair"))?);
@@ -67,7 +73,7 @@ impl Walk<'_> {
     }
 
     fn check(self, schema: &Value, json: &RawValue, place: &Place<'_>) -> Checked {
-        let place = &place.within("")?;
+        let place = &place.within("");
         if schema == false {
             return Err(place.wrong("is not allowed by the schema").into());
         } else if let Some(keyword) = UNCHECKED.iter().find(|keyword| schema.get(keyword).is_some()) {
@@ -97,7 +103,7 @@ impl Walk<'_> {
             let (name, pointer) = target.split_once('#').unwrap_or((target, ""));
             let mut named = self
                 .documents
-                .0
+                .all
                 .iter()
                 .filter(|(known, it)| known == name || it.get("$id").is_some_and(|id| id == name));
             let root = if name.is_empty() { Some(self.root) } else { named.next().map(|(_, document)| document) };
@@ -138,7 +144,7 @@ impl Walk<'_> {
         let mut lacking = schema.get("contains");
         for (index, item) in items.iter().enumerate() {
             let name = index.to_string();
-            let place = &place.within(&name)?;
+            let place = &place.within(&name);
             first.get(index).or(others).map_or(Ok(()), |inner| self.check(inner, item, place))?;
             if schema.get("uniqueItems").is_some_and(|it| it == true) && !seen.insert(canonical(item.get())) {
                 return Err(place.wrong("repeats an earlier element").into());
@@ -163,7 +169,7 @@ impl Walk<'_> {
                     None => {}
                 }
             }
-            let place = &place.within(name)?;
+            let place = &place.within(name);
             if let Some(inner) = schema.get("propertyNames") {
                 self.check(inner, &serde_json::value::to_raw_value(name).map_err(|error| error.to_string())?, place)?;
             }
@@ -180,7 +186,7 @@ impl Walk<'_> {
             .filter_map(Value::as_str)
             .find(|wanted| fields.iter().all(|(name, _)| name != wanted))
         {
-            Some(name) => Err(place.within(name)?.wrong("is missing").into()),
+            Some(name) => Err(place.within(name).wrong("is missing").into()),
             None => Ok(()),
         }
     }
@@ -205,7 +211,12 @@ fn check_kind(schema: &Value, node: &Node<'_>, json: &RawValue, place: &Place<'_
     let only = schema.get("const").map(std::slice::from_ref);
     for allowed in only.into_iter().chain(schema.get("enum").map(|all| listed(Some(all)))) {
         let given = canonical(json.get());
-        if !allowed.iter().any(|it| given == canonical(&it.to_string())) {
+        let is_given = |it: &Value| match (it, node) {
+            (Value::String(one), Node::Text(other)) => one == other,
+            (_, _) => given == canonical(&it.to_string()),
+        };
+        spend(allowed.len() / 64);
+        if !allowed.iter().any(is_given) {
             return Err(place.needs(&format!("one of {:.200}", Value::from(allowed).to_string())));
         }
     }
@@ -244,6 +255,15 @@ fn check_size(schema: &Value, [min, max, unit]: [&str; 3], size: usize, place: &
         (_, Some(max)) if size as u64 > max => Err(place.wrong(&format!("must have at most {max} {unit}"))),
         (_, _) => Ok(()),
     }
+}
+
+fn canonical(json: &str) -> Option<String> {
+    let mut text = String::new();
+    let spelled = respell(json, &mut |piece| {
+        spend(2 + piece.len() / 4);
+        text.push_str(piece);
+    });
+    spelled.map(|()| text)
 }
 
 fn listed(value: Option<&Value>) -> &[Value] {

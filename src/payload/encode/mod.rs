@@ -6,7 +6,8 @@ mod protobuf;
 #[cfg(test)]
 mod tests;
 
-use std::cell::Cell;
+use std::fmt::Display;
+use std::hash::{BuildHasher, Hasher, RandomState};
 use std::str::FromStr;
 
 use base64::Engine;
@@ -15,17 +16,12 @@ use serde_json::value::RawValue;
 
 use oncelog_engine::SortedSet;
 
-use super::json::canonical;
-use super::node::{Field, Node, is_too_deep};
-use super::panics::contain;
+use super::json::respell;
+use super::limits::{Flaw, LIST_NODES, MAX_JSON_BYTES, OBJECT_NODES, bounded, count, spend};
+use super::node::{Field, Node, Tokens, content, is_too_deep};
 use super::registry::{Registry, Wanted};
-use super::schema::{Flaw, MAX_DEPTH, Schema};
-use super::unframe;
-
-/// Unions, defaults and references can make the work exponential in the size of a schema.
-const MAX_STEPS: usize = 2_000_000;
-/// A level of a value may take several steps through its schema.
-const MAX_LEVELS: usize = 3 * MAX_DEPTH;
+use super::schema::{Parts, Purpose, Schema};
+use super::{Part, unframe};
 
 /// A schema that is ready for writing.
 pub struct Encoder {
@@ -51,21 +47,31 @@ impl Registry {
         Ok(Encoder { id, schema, message })
     }
 
-    pub async fn encoder_of_id(&self, id: i32) -> Result<Encoder, String> {
-        let (id, schema) = self.load_for_writing(Wanted::Id(id)).await?;
+    /// Loads the schema that the id means in this part of a record of the topic.
+    pub async fn encoder_of_id(&self, id: i32, topic: &str, part: Part) -> Result<Encoder, String> {
+        let (id, schema) = self.load_for_writing(Wanted::Id(id, &part.subject(topic))).await?;
         Ok(Encoder { id, schema, message: None })
     }
 }
 
 impl Encoder {
-    /// Text that does not fit as JSON is tried as a string, unless it begins as an object or a list.
+    /// Takes a schema that is at hand, and that has no references.
+    pub fn new(id: i32, kind: &str, text: &str) -> Result<Self, String> {
+        Ok(Self { id, schema: Schema::parse(kind, text, &[], Purpose::Writing, &mut Parts::default())?, message: None })
+    }
+
+    /// The text is JSON. Only if the schema allows nothing but a string, that may lack its quotes.
     pub fn encode(&self, text: &[u8]) -> Result<Vec<u8>, String> {
         let text = str::from_utf8(text).map_err(|_| "it is not UTF-8, so it cannot be JSON")?;
-        let as_json = self.write(text, None);
-        if as_json.is_ok() || text.trim_start().starts_with(['{', '[', '"']) {
-            return as_json;
+        let is_string = match &self.schema {
+            Schema::Avro(schemas) => avro::is_string(schemas),
+            Schema::Protobuf(_) => false,
+            Schema::Json(documents) => documents.as_ref().is_some_and(|it| it.is_string),
+        };
+        if is_string && !text.trim_start().starts_with(['{', '[', '"']) {
+            return self.write(&serde_json::Value::from(text).to_string(), None);
         }
-        self.write(&serde_json::Value::from(text).to_string(), None).or(as_json)
+        self.write(text, None)
     }
 
     /// Returns the stored bytes if `decoded` is what they mean, and otherwise the encoding of `decoded`.
@@ -78,7 +84,7 @@ impl Encoder {
             ));
         };
         let original = self.decode(stored)?;
-        if canonical(&original).is_some_and(|it| Some(it) == canonical(decoded)) {
+        if self.checked(decoded, |_| Ok(mean_the_same(&original, decoded)))? {
             return Ok(stored.to_vec());
         }
         // An edit of one field must not move another to a different branch of its union, or drop an unknown field.
@@ -103,41 +109,85 @@ impl Encoder {
 
     /// `like` is an earlier body, whose Protobuf message is kept.
     fn write(&self, text: &str, like: Option<&[u8]>) -> Result<Vec<u8>, String> {
-        let json: &RawValue = serde_json::from_str(text).map_err(|error| format!("it is not JSON: {error}"))?;
-        if is_too_deep(text.as_bytes()) {
+        self.checked(text, |json| {
+            let mut out = [&[0][..], &self.id.to_be_bytes()].concat();
+            match &self.schema {
+                Schema::Avro(schemas) => avro::encode(schemas, json, &mut out),
+                Schema::Protobuf(file) => protobuf::encode(file, self.message.as_deref(), like, json.get(), &mut out),
+                Schema::Json(documents) => documents.as_ref().ok_or("the schema is not loaded")?.encode(json, &mut out),
+            }?;
+            Ok(out)
+        })
+    }
+
+    /// All text enters the encoders here, and `work` runs within the limits.
+    fn checked<T>(&self, text: &str, work: impl FnOnce(&RawValue) -> Result<T, String>) -> Result<T, String> {
+        if text.len() > MAX_JSON_BYTES {
+            return Err(Flaw::TooLarge.to_string());
+        } else if is_too_deep(text.as_bytes()) {
             return Err(Flaw::TooDeep.to_string());
         }
-        let write = || {
-            let steps = Cell::new(MAX_STEPS);
-            let place = Place { parent: None, name: "", level: 0, steps: &steps };
-            let mut out = [&[0][..], &self.id.to_be_bytes()].concat();
-            let written = match &self.schema {
-                Schema::Avro(schemas) => avro::encode(schemas, json, &place, &mut out),
-                Schema::Protobuf(file) => protobuf::encode(file, self.message.as_deref(), like, json, &place, &mut out),
-                Schema::Json(documents) => documents.encode(json, &place, &mut out),
-            };
-            // A limit that was reached in one branch of a union must not count as a branch that does not fit.
-            if steps.get() == 0 { Err("checking it takes too many steps".to_owned()) } else { written.map(|()| out) }
-        };
-        let written = contain(write).unwrap_or_else(|_| Err("the encoder has failed at it".to_owned()));
-        written.map_err(|why| format!("it does not fit the {} schema {}: {why}", self.schema.format(), self.id))
+        let json: &RawValue = serde_json::from_str(text).map_err(|error| format!("it is not JSON: {error}"))?;
+        let are_messages = matches!(&self.schema, Schema::Protobuf(file) if protobuf::has_well_known_types(file));
+        let done =
+            bounded(|| measure(text, are_messages).and_then(|()| work(json))).map_err(|flaw| flaw.to_string())?;
+        done.map_err(|why| format!("it does not fit the {} schema {}: {why:.1000}", self.schema.format(), self.id))
     }
 }
 
+/// Counts the nodes of valid JSON. It refuses a name that is given twice, because readers differ in which they take.
+/// `are_messages` says that each value may become a Protobuf message, and each part of a string a path of a `FieldMask`.
+fn measure(json: &str, are_messages: bool) -> Result<(), String> {
+    let least = if are_messages { OBJECT_NODES } else { 1 };
+    let mut tokens = Tokens(json.as_bytes());
+    let mut names = Vec::new();
+    while let Some(token) = tokens.next() {
+        match (token, content(token).map_err(|_| "it has half of a surrogate pair")?) {
+            (b"{", _) => {
+                count(OBJECT_NODES + least - 1);
+                names.push(SortedSet::new());
+            }
+            (b"}", _) => drop(names.pop()),
+            (b"[", _) => count(LIST_NODES * least),
+            (b"]", _) => {}
+            (_, Some(name)) if tokens.0.trim_ascii_start().starts_with(b":") => {
+                count(1);
+                if names.last_mut().is_some_and(|seen| !seen.insert(name)) {
+                    return Err(format!("the name {} is given twice", String::from_utf8_lossy(token)));
+                }
+            }
+            _ if are_messages => count(least + memchr::memchr_iter(b',', token).count()),
+            _ => count(least),
+        }
+    }
+    Ok(())
+}
+
+fn mean_the_same(one: &str, other: &str) -> bool {
+    let keys = RandomState::new();
+    let [one, other] = [one, other].map(|json| {
+        let mut hasher = keys.build_hasher();
+        respell(json, &mut |piece| hasher.write(piece.as_bytes())).map(|()| hasher.finish())
+    });
+    one.is_some() && one == other
+}
+
+/// Words a library's refusal of the field with this path.
+fn misfit(path: &str, why: &dyn Display) -> String {
+    if path.is_empty() { why.to_string() } else { format!("the field {path:.200} must fit the schema: {why}") }
+}
+
 /// Where in a value an encoder is.
+#[derive(Default)]
 pub(super) struct Place<'a> {
     parent: Option<&'a Place<'a>>,
     name: &'a str,
-    level: usize,
-    steps: &'a Cell<usize>,
 }
 
 impl Place<'_> {
-    /// An empty name is a step in the schema alone.
-    fn within<'a>(&'a self, name: &'a str) -> Result<Place<'a>, String> {
-        self.steps.set(if self.level < MAX_LEVELS { self.steps.get().saturating_sub(1) } else { 0 });
-        let inner = Place { parent: Some(self), name, level: self.level + 1, steps: self.steps };
-        if self.steps.get() == 0 { Err(String::new()) } else { Ok(inner) }
+    fn within<'a>(&'a self, name: &'a str) -> Place<'a> {
+        spend(1);
+        Place { parent: Some(self), name }
     }
 
     /// `problem` is the rest of a sentence about this field.
@@ -145,6 +195,7 @@ impl Place<'_> {
         let places = std::iter::successors(Some(self), |place| place.parent);
         let mut names: Vec<&str> = places.map(|place| place.name).filter(|name| !name.is_empty()).collect();
         names.reverse();
+        spend(names.iter().map(|name| 1 + name.len() / 64).sum());
         if names.is_empty() { format!("it {problem}") } else { format!("the field {} {problem}", names.join(".")) }
     }
 
@@ -153,14 +204,8 @@ impl Place<'_> {
     }
 
     fn read<'a>(&self, json: &'a RawValue) -> Result<Node<'a>, String> {
-        let node = Node::read(json.get()).map_err(|_| self.wrong("has half of a surrogate pair"))?;
-        if let Node::Object(fields) = &node {
-            let mut seen = SortedSet::new();
-            if let Some((name, _)) = fields.iter().find(|(name, _)| !seen.insert(name)) {
-                return Err(self.within(name)?.wrong("is given twice"));
-            }
-        }
-        Ok(node)
+        spend(1 + json.get().len() / 64);
+        Node::read(json.get()).map_err(|error| self.wrong(&format!("cannot be read: {error}")))
     }
 
     fn fields<'a>(&self, json: &'a RawValue) -> Result<Vec<Field<'a>>, String> {
@@ -181,11 +226,13 @@ impl Place<'_> {
 
     /// Reads a number or a boolean.
     fn parsed<T: FromStr>(&self, json: &RawValue, what: &str) -> Result<T, String> {
+        spend(json.get().len() / 64);
         json.get().parse().map_err(|_| self.needs(what))
     }
 
     /// Infinity and NaN are strings. A number that is too large does not become one of them.
     fn float<T: FromStr + Into<f64> + Copy>(&self, json: &RawValue) -> Result<T, String> {
+        spend(json.get().len() / 64);
         match json.get().trim_matches('"').parse::<T>() {
             Ok(number) if number.into().is_finite() != json.get().starts_with('"') => Ok(number),
             Ok(_) | Err(_) => Err(self.needs("a number in its range")),

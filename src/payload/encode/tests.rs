@@ -1,3 +1,4 @@
+use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::Encoder;
@@ -29,7 +30,7 @@ fn each_avro_type_is_encoded_as_it_is_decoded_or_refused_by_name() {
     let logical = |kind: &str, name: &str| json!({"type": kind, "logicalType": name, "precision": 4, "scale": 2});
     let fixed = |size: usize, name: &str| json!({"type": "fixed", "name": "F", "size": size, "logicalType": name, "precision": 4, "scale": 2});
     let event = |name: &str| json!({"type": "record", "name": name, "fields": [{"name": "id", "type": "int"}]});
-    let rows: [(Value, &str, &str, &str); 17] = [
+    let rows: [(Value, &str, &str, &str); 20] = [
         (json!("int"), "-2147483648", "2147483648", "x must be a whole number of 32 bits"),
         (json!("long"), "9007199254740993", "1.5", "x must be a whole number of 64 bits"),
         (json!("float"), "0.1", "1e39", "x must be a number in its range"),
@@ -39,7 +40,7 @@ fn each_avro_type_is_encoded_as_it_is_decoded_or_refused_by_name() {
         (json!(["null", "string"]), r#""Zoë""#, "1", "x must be a string"),
         (json!({"type": "enum", "name": "E", "symbols": ["A", "B"]}), r#""B""#, r#""C""#, "x must be one of A, B"),
         (json!({"type": "array", "items": "int"}), "[1,2]", "[1,null]", "x.1 must be"),
-        (json!({"type": "map", "values": "null"}), r#"{"a":null}"#, r#"{"a":null,"a":null}"#, "x.a is given twice"),
+        (json!({"type": "map", "values": "null"}), r#"{"a":null}"#, r#"{"a":null,"a":null}"#, r#""a" is given twice"#),
         (logical("bytes", "decimal"), r#""-12.30""#, "1.234", "x may have 4 digits, 2 of them"),
         (fixed(4, "decimal"), r#""-0.01""#, "100", "x may have 4 digits"),
         (fixed(16, "uuid"), r#""00112233-4455-6677-8899-aabbccddeeff""#, r#""1""#, "x must be a UUID"),
@@ -50,6 +51,14 @@ fn each_avro_type_is_encoded_as_it_is_decoded_or_refused_by_name() {
             r#""9999-12-31T23:59:59.999Z""#,
             r#""2026-12-24T18:00:00.0001Z""#,
             "x is more precise",
+        ),
+        (logical("string", "uuid"), r#""00112233-4455-6677-8899-aabbccddeeff""#, r#""order-17""#, "x must be a UUID"),
+        (logical("int", "time-millis"), "86399999", "86400000", "x must be a time of day"),
+        (
+            logical("long", "timestamp-millis"),
+            r#""0001-01-01T00:00:00Z""#,
+            "1798135200000000",
+            "x must be in the years",
         ),
         (json!(["null", event("A")]), r#"{"id":1}"#, r#"{"id":1,"di":2}"#, "x.di is not in the schema"),
     ];
@@ -68,6 +77,9 @@ fn each_avro_type_is_encoded_as_it_is_decoded_or_refused_by_name() {
         &encoder("AVRO", r#""string""#),
         &[("471", Ok(r#""471""#)), ("a b", Ok(r#""a b""#)), ("{a", Err("not JSON"))],
     );
+    check(&encoder("AVRO", r#"["int", "string"]"#), &[("null", Err("must be")), ("a", Err("not JSON"))]);
+    let map = holder(json!(["null", {"type": "map", "values": "string"}]), Value::Null);
+    check(&map, &[(r#"{"x":{"map":"y"}}"#, Ok(r#"{"x":{"map":"y"}}"#))]);
     let wide = holder(json!(["float", "double", "int", "long"]), Value::Null);
     check(&wide, &[r#"{"x":9007199254740993}"#, r#"{"x":0.123456789012345}"#].map(|json| (json, Ok(json))));
     let long = wide.encode(br#"{"x":{"long":1}}"#).unwrap();
@@ -80,8 +92,19 @@ fn each_avro_type_is_encoded_as_it_is_decoded_or_refused_by_name() {
 #[test]
 fn a_schema_cannot_make_the_work_endless() {
     let endless = r#"{"type": "record", "name": "R", "fields": [{"name": "a", "type": "R", "default": {}}]}"#;
-    check(&encoder("AVRO", endless), &[("{}", Err("too many steps"))]);
-    check(&encoder("JSON", r##"{"not": {"$ref": "#"}}"##), &[("{}", Err("too many steps"))]);
+    check(&encoder("AVRO", endless), &[("{}", Err("nested deeper"))]);
+    check(&encoder("JSON", r##"{"not": {"$ref": "#"}}"##), &[("{}", Err("nested deeper"))]);
+    let list = |item: &str, count| format!("[{}]", vec![item; count].join(","));
+    let line = json!({"type": "record", "name": "L", "fields": [{"name": "a", "type": "string", "default": "t".repeat(1_000)}]});
+    let lines = encoder("AVRO", &json!({"type": "array", "items": line}).to_string());
+    check(&lines, &[(&list("{}", 20_000), Err("larger than")), (&list("{}", 300_000), Err("300000 parts"))]);
+    let fork = |at: usize| {
+        (format!("{at}"), json!({"allOf": vec![json!({"items": {"$ref": format!("#/$defs/{}", at + 1)}}); 2]}))
+    };
+    let forks: Value = (0..40).map(fork).chain([("40".to_owned(), json!({"minimum": 0}))]).collect();
+    let forks = encoder("JSON", &json!({"$ref": "#/$defs/0", "$defs": forks}).to_string());
+    let nested = forks.encode(format!("{}-1{}", "[".repeat(40), "]".repeat(40)).as_bytes());
+    assert!(nested.is_err());
     check(&encoder("JSON", "{}"), &[(&format!("{}{}", "[".repeat(9_999), "]".repeat(9_999)), Err("nested deeper"))]);
 }
 
@@ -93,19 +116,25 @@ const SHOP: &str = r#"syntax = "proto3"; import "google/protobuf/timestamp.proto
 #[test]
 fn protobuf_is_encoded_as_it_is_decoded_or_refused_by_name() {
     let full =
-        r#"{"order_id":-1,"state":"PAID","items":{"2":{"sizes":[3]}},"token":"/w==","at":"1969-12-31T23:59:59.5Z"}"#;
+        r#"{"order_id":-1,"state":"PAID","items":{"2":{"sizes":[3]}},"token":"/w==","at":"1969-12-31T23:59:59.500Z"}"#;
     check(
         &encoder("PROTOBUF", SHOP),
         &[
             (full, Ok(full)),
             (r#"{"orderId":"5","card":null}"#, Ok(r#"{"order_id":5,"state":"OPEN","items":{}}"#)),
-            (r#"{"state":"LOST"}"#, Err("state must be one of OPEN, PAID")),
-            (r#"{"items":{"2":{"sizes":[-3]}}}"#, Err("items.2.sizes.0 must be an unsigned")),
-            (r#"{"card":"","token":""}"#, Err("token cannot be set together with card")),
-            (r#"{"id":1}"#, Err("id is not in the schema")),
+            (r#"{"state":"LOST"}"#, Err("state must fit the schema: unrecognized enum value 'LOST'")),
+            (r#"{"items":{"2":{"sizes":[-3]}}}"#, Err("items.2.sizes[0] must fit")),
+            (r#"{"card":"","token":""}"#, Err("multiple fields provided for oneof 'pay'")),
+            (r#"{"id":1}"#, Err("unrecognized field name 'id'")),
         ],
     );
     check(&encoder("PROTOBUF", "message M { required int32 a = 1; }"), &[("{}", Err("a is missing"))]);
+    let closed =
+        encoder("PROTOBUF", "enum E { option allow_alias = true; A = 1; B = 1; } message M { optional E e = 1; }");
+    check(&closed, &[(r#"{"e":2}"#, Err("M.e must be a value of E"))]);
+    assert_eq!(closed.encode(br#"{"e":"B"}"#), closed.encode(br#"{"e":1}"#));
+    let zeros = encoder("PROTOBUF", r#"syntax = "proto3"; message M { double a_b = 1; optional double ab = 2; }"#);
+    check(&zeros, &[(r#"{"a_b":-0.0}"#, Err("written as 0")), (r#"{"ab":-0.0}"#, Ok(r#"{"a_b":0.0,"ab":-0.0}"#))]);
 }
 
 #[test]
@@ -158,4 +187,56 @@ fn each_keyword_of_json_schema_refuses_by_name() {
         let [right, wrong] = [right, wrong].map(|json| format!(r#"{{"x":{json}}}"#));
         check(&encoder("JSON", &schema.to_string()), &[(&right, Ok(&right)), (&wrong, Err(why))]);
     }
+}
+
+/// An order with random fields, which each of the three schemas below describes.
+fn order() -> impl Strategy<Value = Value> {
+    let double = || any::<u64>().prop_map(f64::from_bits).prop_filter("JSON has it", |it| it.is_normal());
+    let line = (".{0,8}", any::<i32>(), double())
+        .prop_map(|(sku, count, price)| json!({"sku": sku, "count": count, "price": price}));
+    let lines = prop::collection::vec(line, 0..4);
+    let tags = prop::collection::btree_map(".{0,3}", any::<i64>(), 0..4);
+    let bytes = any::<Vec<u8>>().prop_map(|bytes| base64::Engine::encode(&base64::prelude::BASE64_STANDARD, bytes));
+    let at = (-60_000_000_000_i64..250_000_000_000)
+        .prop_map(|seconds| jiff::Timestamp::from_second(seconds).unwrap().to_string());
+    (any::<i64>(), any::<bool>(), lines, tags, bytes, "OPEN|PAID", at).prop_map(|(id, paid, lines, tags, token, state, at)| {
+        json!({"id": id, "paid": paid, "lines": lines, "tags": tags, "token": token, "state": state, "at": at})
+    })
+}
+
+const ORDERS: [(&str, &str); 3] = [
+    (
+        "AVRO",
+        r#"{"type": "record", "name": "Order", "fields": [{"name": "id", "type": ["null", "double", "long"]},
+        {"name": "paid", "type": "boolean"}, {"name": "lines", "type": {"type": "array", "items": {"type": "record", "name": "Line",
+        "fields": [{"name": "sku", "type": "string"}, {"name": "count", "type": "int"}, {"name": "price", "type": "double"}]}}},
+        {"name": "tags", "type": {"type": "map", "values": "long"}}, {"name": "token", "type": "bytes"},
+        {"name": "state", "type": {"type": "enum", "name": "State", "symbols": ["OPEN", "PAID"]}},
+        {"name": "at", "type": {"type": "long", "logicalType": "timestamp-micros"}}]}"#,
+    ),
+    (
+        "PROTOBUF",
+        r#"syntax = "proto3"; import "google/protobuf/timestamp.proto"; import "google/protobuf/wrappers.proto";
+        message Order { sint64 id = 1; google.protobuf.BoolValue paid = 2; repeated Line lines = 3; map<string, int64> tags = 4;
+        bytes token = 5; State state = 6; google.protobuf.Timestamp at = 7; }
+        message Line { string sku = 1; int32 count = 2; double price = 3; } enum State { OPEN = 0; PAID = 1; }"#,
+    ),
+    (
+        "JSON",
+        r#"{"required": ["id"], "properties": {"id": {"type": "integer"}, "state": {"enum": ["OPEN", "PAID"]},
+        "lines": {"items": {"properties": {"sku": {"maxLength": 8}}}}, "tags": {"additionalProperties": {"type": "integer"}}}}"#,
+    ),
+];
+
+#[test]
+fn a_random_value_is_read_back_as_it_was_written() {
+    let encoders = ORDERS.map(|(kind, text)| encoder(kind, text));
+    proptest!(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() }, |(order in order())| {
+        for encoder in &encoders {
+            let stored = encoder.encode(order.to_string().as_bytes()).unwrap();
+            let decoded = encoder.decode(&stored).unwrap();
+            prop_assert_eq!(&serde_json::from_str::<Value>(&decoded).unwrap(), &order);
+            prop_assert_eq!(encoder.apply_edit(Some(&stored), &format!("{order:#}")), Ok(stored));
+        }
+    });
 }

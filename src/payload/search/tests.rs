@@ -6,18 +6,24 @@ use serde_json::{Value, json};
 use oncelog_engine::batch::build::{Batch, Record};
 use oncelog_engine::batch::contents::Contents;
 
-use super::Obstacle::{Undecoded, Unparsed};
+use super::Obstacle::{Encrypted, IdInHeader, Undecoded, Unparsed};
 use super::Verdict::{Match, Miss, Unsearched};
 use super::*;
 use crate::Decoder;
 
 fn judge(filter: &Filter, key: Option<&[u8]>, value: &[u8]) -> Verdict {
-    let record = Record { key: key.map(Vec::from), value: Some(value.into()), ..Record::default() };
+    judge_record(filter, Record { key: key.map(Vec::from), value: Some(value.into()), ..Record::default() }, None)
+}
+
+/// `meaning` is what a registry would make of the value.
+fn judge_record(filter: &Filter, record: Record, meaning: Option<Meaning>) -> Verdict {
     let batch =
         Batch { producer: (-1, -1, -1), transactional: false, wall_ms: 50, records: vec![record] }.encode().unwrap();
     let contents = Contents::of(&batch, usize::MAX).unwrap();
     let record = contents.records().next().unwrap().unwrap();
-    Search::new(filter).judge(&Decoder::new(None, std::time::Duration::ZERO).show(&record))
+    let mut shown = Decoder::new(None, std::time::Duration::ZERO).show("t", &record);
+    shown.value = meaning.map(|meaning| Framed { schema_id: 1, meaning }).or(shown.value);
+    Search::new(filter).judge(&shown)
 }
 
 fn text(text: &str) -> Filter {
@@ -72,10 +78,47 @@ fn fields_are_compared_exactly_and_what_cannot_be_read_is_told() {
         (&["id=1"], "id=1", Miss),
         (&["l.1=y"], r#"{"l":[{"1":"y"}]}"#, Match),
         (&["id=1"], r#"{"a": NaN, "id": 1}"#, Unsearched(Unparsed)),
+        (&["0.0.0.0.0.0.0.0.0.0.0.0.a=xy"], &format!(r#"{}"xy",1{}"#, "[".repeat(60), "]".repeat(60)), Miss),
+        (&[r#""a[0]"="=1""#], r#"{"a[0]":"=1"}"#, Match),
+        (&["l=[1, 2]"], r#"{"l":[[1],[],[1,2]]}"#, Match),
+        (&["l=[1]"], r#"{"l":[[1,1],{}],"m":[1]}"#, Miss),
         (&["id=1"], &deep, Unsearched(Unparsed)),
         (&["id=1"], "\0\0\0\0\x01x", Unsearched(Undecoded)),
     ] {
         assert_eq!(judge(&fields(conditions), None, stored.as_bytes()), verdict, "{conditions:?}");
+    }
+}
+
+#[test]
+fn another_notation_is_refused_with_ours() {
+    for text in ["id", "id = 7", "id= 7", "id==7", "id!=8", "id>=7", "id=~7", ".id=7", "$.id=7", "a[0].b=1", "a.*.b=1"]
+    {
+        assert!(text.parse::<Condition>().unwrap_err().contains("such as customer.id=42"), "{text}");
+    }
+}
+
+#[test]
+fn what_a_schema_hides_is_no_miss() {
+    let decoded =
+        |format, is_encrypted| Some(Meaning::Decoded { format, json: r#"{"order_id":5}"#.to_owned(), is_encrypted });
+    for (condition, value, header, meaning, verdict) in [
+        ("orderId=5", "", "h", decoded("Protobuf", false), Match),
+        ("orderId=5", "", "h", decoded("Avro", false), Miss),
+        ("order_id=6", "", "h", decoded("Avro", true), Unsearched(Encrypted)),
+        ("id=1", "\x02", "__value_schema_id", None, Unsearched(IdInHeader)),
+        ("id=1", "{\x02", "__value_schema_id", None, Unsearched(IdInHeader)),
+        ("id=1", r#"{"id":2}"#, "__value_schema_id", None, Miss),
+        ("id=1", "\x02", "__key_schema_id", None, Miss),
+    ] {
+        let record = Record { value: Some(value.into()), headers: vec![(header.into(), None)], ..Record::default() };
+        assert_eq!(
+            judge_record(&fields(&[condition]), record.clone(), meaning.clone()),
+            verdict,
+            "{condition} {value}"
+        );
+        if verdict != Match {
+            assert_eq!(judge_record(&text("absent"), record, meaning), verdict, "{value}");
+        }
     }
 }
 
@@ -168,7 +211,7 @@ proptest! {
                 }
             }
             for (path, leaf) in leaves.iter().chain(&other_leaves) {
-                for wanted in spellings(leaf).into_iter().chain(leaf.as_str().map(str::to_owned)) {
+                for wanted in spellings(leaf).into_iter().chain(leaf.as_str().filter(|it| !it.starts_with(' ')).map(str::to_owned)) {
                     let parsed = serde_json::from_str::<Value>(&wanted).ok().filter(|_| wanted.trim() == wanted);
                     let is_wanted = |it: &Value| Some(it) == parsed.as_ref() || *it == wanted;
                     let has_field = leaves.iter().any(|(at, it)| at == path && is_wanted(it));

@@ -35,6 +35,21 @@ fn a_scan_says_which_limit_ended_it() {
 }
 
 #[test]
+fn a_search_goes_through_all_partitions() {
+    let (broker, mut client) = with_topic(130);
+    for partition in [0, 64, 64, 64, 129] {
+        client.produce("t", partition, None, &one("needle"));
+    }
+    for from in ["newest", "oldest", "time:0"] {
+        let pages = broker.pages(from, "search=needle&limit=2");
+        let found: Value =
+            pages.iter().flat_map(|page| list(&page["items"])).map(|item| item["partition"].clone()).collect();
+        assert_eq!(found, json!([0, 64, 64, 64, 129]), "{from}");
+        assert!(pages.iter().all(|page| page["scan"]["partitions_left_out"] == 0));
+    }
+}
+
+#[test]
 fn a_batch_that_unpacks_beyond_the_memory_is_skipped_and_counted() {
     let broker = TestBroker::with(|config| config.memory.limit_bytes = 64 << 20);
     let mut client = broker.connect();

@@ -25,8 +25,18 @@ fn answer(mut socket: TcpStream) {
         BufReader::new(&socket).lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
     let state = |version| json!({"name": "State", "subject": "a/b", "version": version});
     let holder = |version| json!({"name": "Holder", "subject": "holder", "version": version});
-    let (status, body) = match head[0].split(' ').nth(1).unwrap() {
+    let (status, body) = match head[0].split(' ').nth(1).unwrap().trim_end_matches("?deleted=true") {
         _ if !head.iter().any(|line| line.ends_with("Basic bWU6c2VjcmV0")) => (401, json!({})),
+        "/api/schemas/ids/1?subject=staged-value" => {
+            (200, json!({"subject": ":.staging:staged-value", "schema": ORDER, "references": [state(3)]}))
+        }
+        "/api/subjects/:.staging:a%2Fb/versions/3" if head[0].contains("?deleted=true") => {
+            (200, json!({"schema": STATE.replace("SHIPPED", "STAGED")}))
+        }
+        "/api/subjects/secret/versions/latest" => {
+            let rule = json!({"name": "hide", "type": "ENCRYPT", "mode": "WRITEREAD"});
+            (200, json!({"id": 9, "schema": r#""string""#, "ruleSet": {"domainRules": [rule]}}))
+        }
         "/api/schemas/ids/1" => (200, json!({"schema": ORDER, "references": [state(3)]})),
         "/api/subjects/a%2Fb/versions/3" => (200, json!({"schema": STATE})),
         "/api/subjects/t-value/versions/latest" => (200, json!({"id": 1, "schema": ORDER, "references": [state(3)]})),
@@ -145,6 +155,8 @@ fn json_is_encoded_and_an_edit_is_used_or_refused() {
         ("produce t --value-subject t-value", &*url, r#"{"state":"OPEN"}"#, "wrote 1", 0),
         ("produce t --value-subject t-value", &url, r#"{"state":"LOST"}"#, "line 1: the value cannot be encoded", 0),
         ("produce t --value-subject other", &url, "{}", "does not have the subject other", 0),
+        ("produce t --value-subject secret", &url, "x", "has the rule hide (ENCRYPT)", 0),
+        ("produce t --value-subject t-value -H __value_schema_id=1", &url, r#"{"state":"SHIPPED"}"#, "misread", 0),
         ("produce t --json --value-subject t-value", &url, r#"{"value":{"state":"SHIPPED"}}"#, "wrote 1", 2),
         ("produce t --json", "", &edited, "no schema registry is set", 2),
         ("produce t --json", &url, &edited, "has an edited `decoded`", 0),
@@ -228,4 +240,29 @@ fn references_are_read_in_their_order_and_two_versions_of_one_are_not_mixed_up()
     let shown = schemas(&broker);
     assert_eq!(shown[6]["decoded"]["text"], r#"{"state":"OPEN"}"#, "{}", shown[6]);
     assert!(shown[7]["error"].to_string().contains("two different definitions of State"), "{}", shown[7]);
+}
+
+#[test]
+fn an_id_and_its_references_are_those_of_the_topics_context() {
+    let broker = with_values(Some(&registry().0), "secret");
+    let mut client = broker.connect();
+    client.create_topic("staged", 1);
+    client.produce(
+        "staged",
+        0,
+        None,
+        &Batch { records: vec![(None, Some(vec![0, 0, 0, 0, 1, 2]))], ..Batch::plain(1) },
+    );
+    assert_eq!(schemas(&broker)[0]["decoded"]["text"], r#"{"state":"SHIPPED"}"#);
+    let decoded = || broker.get("topics/staged/records")["items"][0]["value"]["schema"]["decoded"]["text"].clone();
+    assert_eq!(eventually("the lookup", || Some(decoded()).filter(Value::is_string)), r#"{"state":"STAGED"}"#);
+}
+
+#[test]
+fn a_registrys_url_is_refused_with_advice_and_without_its_password() {
+    let broker = TestBroker::start();
+    for (url, advice) in [("http://me:secret@127.0.0.1:1", "schema_registry_user"), ("http://a,http://b", "only one")] {
+        let said = crate::commands::ask(broker.address(), &format!("consume t --schema-registry {url}"));
+        assert!(said.stderr.contains(advice) && !said.stderr.contains("secret"), "{said:?}");
+    }
 }

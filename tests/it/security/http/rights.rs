@@ -34,6 +34,7 @@ const CONSOLE: &[Route] = &[
     ("GET /v1/topics/mine/partitions/0/records/0/value", "", "Read topic mine", 200),
     ("GET /v1/topics/mine/partitions/0/records/0/key", "", "Read topic mine", 404),
     ("GET /v1/topics/mine/export", "", "Read topic mine", 200),
+    ("GET /v1/topics/mine/export/1", "", "Read topic mine", 200),
     ("GET /v1/transaction-of-record?topic=mine&partition=0&offset=1", "", "Read topic mine, Describe txn mine", 200),
     ("GET /v1/history", "", HISTORY, 200),
     ("GET /v1/history-summary", "", HISTORY, 200),
