@@ -3,10 +3,12 @@
 /** @import * as T from './types.js' */
 /** @typedef {Pick<T.Entry, 'key' | 'value' | 'headers' | 'partition'>} Copy */
 
-/** Text that a field would hand back unchanged: it has one line, or only line feeds between its lines. @param {T.Bytes | null | undefined} bytes */
-const typable = (bytes, lines = false) => !bytes || (bytes.text !== undefined && !(lines ? /\r/ : /[\r\n]/).test(bytes.text));
+/** A text area knows only line feeds, so a copy of such text gets its carriage returns back when it is sent. @param {T.Bytes | null | undefined} bytes */
+const hasCrlf = (bytes) => /\r\n/.test(bytes?.text ?? '') && !/\r(?!\n)|(?<!\r)\n/.test(bytes?.text ?? '');
+/** Text that a field would hand back unchanged: it has one line, or one kind of line break. @param {T.Bytes | null | undefined} bytes */
+const typable = (bytes, lines = false) => !bytes || (bytes.text !== undefined && ((lines && hasCrlf(bytes)) || !(lines ? /\r/ : /[\r\n]/).test(bytes.text)));
 const base64 = (/** @type {T.Bytes} */ bytes) => bytes.base64 ?? btoa(Array.from(new TextEncoder().encode(bytes.text), (byte) => String.fromCharCode(byte)).join(''));
-const field = (/** @type {T.Bytes | null | undefined} */ bytes, lines = false) => (bytes && !typable(bytes, lines) ? base64(bytes) : bytes?.text ?? '');
+const field = (/** @type {T.Bytes | null | undefined} */ bytes, lines = false) => (bytes && !typable(bytes, lines) ? base64(bytes) : bytes?.text?.replaceAll('\r\n', '\n') ?? '');
 const line = (/** @type {T.Header} */ { name, value }) => `${name.replaceAll(/[\r\n]/g, ' ')}: ${value === null ? '(null)' : typable(value) ? value.text : `(base64) ${base64(value)}`}`;
 
 /** The JSON that bytes with a schema stand for, if all of it is here. @param {T.Bytes | null | undefined} bytes */
@@ -56,7 +58,7 @@ export function recordOf(draft, copy) {
   };
   return {
     key: key === '' && copy?.key?.size !== 0 ? null : keyFormat === 'schema' || keySubject ? encoded(key, keySubject, copy?.key) : bytesOf('key', key, keyFormat),
-    value: format === 'schema' ? encoded(value, subject, copy?.value) : bytesOf('value', value, format),
+    value: format === 'schema' ? encoded(value, subject, copy?.value) : bytesOf('value', hasCrlf(copy?.value) && format !== 'base64' ? value.replaceAll('\n', '\r\n') : value, format),
     headers: headers.split('\n').filter((each) => each.trim()).map(header),
     ...(partition === 'librdkafka' ? { partition: null, partitioner: partition } : { partition: partition === '' ? keptPartition(draft, copy) : Number(partition) }), transaction: transaction || null,
   };

@@ -28,13 +28,15 @@ export function joined(before, page, newest) {
   const all = newest ? [...near.items, ...further] : [...further, ...near.items];
   const items = all.slice(-MOST_ROWS);
   const needed = new Set([...items.map((item) => item.txn), ...near.transactions.filter((txn) => txn.state === 'open').map((txn) => txn.ref)]);
+  // A search reads the partitions of a wide topic in groups.
+  const partitions = [...near.partitions, ...far.partitions.filter((one) => near.partitions.every((other) => other.partition !== one.partition))];
   const sum = (/** @type {'offsets' | 'records' | 'aborted_records' | 'markers' | 'too_large' | 'undecoded' | 'unparsed'} */ name) => (before.scan[name] ?? 0) + (page.scan[name] ?? 0);
   return {
-    now_unix_ms: near.now_unix_ms, partitions: near.partitions, items, transactions: [...transactions.values()].filter((txn) => needed.has(txn.ref)),
+    now_unix_ms: near.now_unix_ms, partitions, items, transactions: [...transactions.values()].filter((txn) => needed.has(txn.ref)),
     next: page.next, offsets_left: page.offsets_left, dropped: before.dropped + all.length - items.length,
     scan: {
       ...page.scan, offsets: sum('offsets'), records: sum('records'), aborted_records: sum('aborted_records'), markers: sum('markers'), too_large: sum('too_large'), undecoded: sum('undecoded'), unparsed: sum('unparsed'),
-      unreadable: [...new Set([...before.scan.unreadable, ...page.scan.unreadable])],
+      unanswered: before.scan.unanswered ?? page.scan.unanswered, unreadable: [...new Set([...before.scan.unreadable, ...page.scan.unreadable])],
     },
   };
 }

@@ -47,7 +47,7 @@ export type Txn = {
   ref: string, transactional_id: string | null, producer_id: number, producer_epoch: number, partition: number, state: 'open' | 'committed' | 'aborted', first_offset: number, marker_offset: number | null,
   records: number, records_exact: boolean, began_unix_ms: number, open_ms: number | null,
 };
-export type Scan = { offsets: number, records: number, aborted_records: number, markers: number, ended_by: string, partitions_left_out: number, too_large: number, undecoded: number, unparsed?: number, unreadable: number[] };
+export type Scan = { offsets: number, records: number, aborted_records: number, markers: number, ended_by: string, partitions_left_out: number, too_large: number, undecoded: number, unparsed?: number, unanswered?: [partition: number, offset: number], unreadable: number[] };
 export type Log = { now_unix_ms: number, partitions: Bounds[], items: Item[], transactions: Txn[], scan: Scan, next: string | null, offsets_left: number };
 /** Pages that follow each other, without the `dropped` rows that were read first. */
 export type Stretch = Log & { dropped: number };

@@ -43,6 +43,11 @@ export function Messages({ topic, query, round, lost, onEdit }) {
   const outdated = released || moved(answer, ends, 'high_watermark') || moved(answer, ends, 'log_start');
   useEffect(() => { if (answer && !lost) again(); }, [round, lost]);
   useEffect(() => { if (outdated && !found && answer?.items.length === 0 && !answer.next) again(); }, [ends]);
+  // The rows are read again once the registry gives a schema that it has not given for them.
+  const waits = answer?.scan.unanswered;
+  const probe = useAsk(waits ? `/v1/topics/${encodeURIComponent(topic.name)}/records` : null, { partition: waits?.[0], from: `offset:${waits?.[1]}`, limit: 1, cut: 1 }, { every_ms: 2000 }).answer;
+  const isBack = !!probe && !probe.scan.unanswered;
+  useEffect(() => { if (isBack) again(); }, [isBack]);
   useTick(1000);
   const [opened, open] = useState(/** @type {Set<string>} */ (new Set()));
   const shown = useMemo(() => answer && arrange(answer, { view, opened, newest, single: single && !found, found, atEnd: newest ? answer.dropped === 0 : !answer.next }), [answer, opened, single]);
@@ -199,10 +204,13 @@ function Progress({ answer: { scan, offsets_left: left, items, dropped }, stop }
     <p>Searching: ${count(scan.offsets)} of ${counted(scan.offsets + left, 'offset')} read, ${count(items.length + dropped)} found.</p><button type="button" onClick=${stop}>Stop</button></${Notice}>`;
 }
 
+const lacks = (/** @type {T.Scan} */ scan) => scan.partitions_left_out + scan.too_large + scan.undecoded + (scan.unparsed ?? 0) + scan.unreadable.length > 0;
+
 /** Ends the sentence about the offsets that were searched. @param {T.Log} log */
 function unsearched({ next, scan, partitions }) {
   if (next) return '. The rest has not been searched.';
-  return scan.partitions_left_out + scan.too_large + scan.undecoded + (scan.unparsed ?? 0) + scan.unreadable.length === 0 && scan.offsets >= stored(partitions) ? '. The search is complete.' : '. There are no more records in this direction.';
+  if (lacks(scan)) return '. The search is incomplete, as the notice above says.';
+  return scan.offsets >= stored(partitions) ? '. The search is complete.' : '. There are no more records in this direction.';
 }
 
 const stored = (/** @type {T.Bounds[]} */ partitions) => partitions.reduce((sum, each) => sum + each.high_watermark - each.log_start - (each.unused_offsets ?? 0), 0);
@@ -223,7 +231,7 @@ function Nothing({ topic, answer, view, filters, from, more }) {
   const search = isFiltered(filters);
   const on = next && html`<button type="button" onClick=${more}>${search ? 'Continue search' : 'Read more'}</button> `;
   const waiting = partitions.reduce((sum, each) => sum + each.high_watermark - each.last_stable_offset, 0);
-  if (search) return html`<${Empty} title=${next ? 'Nothing found yet' : 'Nothing found'}><p class="wrap">No record contains <${Sought} filters=${filters} /> in the ${counted(scan.offsets, 'offset')} that were read${unsearched(answer)}</p><p>${on}<button type="button" onClick=${() => adjust(NO_FILTERS)}>Clear the search</button></p></${Empty}>`;
+  if (search) return html`<${Empty} title=${next ? 'Nothing found yet' : lacks(scan) ? 'Not everything could be searched' : 'Nothing found'}><p class="wrap">No record contains <${Sought} filters=${filters} /> in the ${counted(scan.offsets, 'offset')} that were read${unsearched(answer)}</p><p>${on}<button type="button" onClick=${() => adjust(NO_FILTERS)}>Clear the search</button></p></${Empty}>`;
   if (scan.too_large + scan.unreadable.length > 0 && !next) return null;
   if (stored(partitions) === 0) return html`<${Empty} title="No records yet"><p>Press <kbd>m</kbd> to send a record, or run this in a terminal:</p><${Command} before="echo hello | kcat -b" after="-t ${topic.name} -P" /></${Empty}>`;
   if (view === 'committed' && scan.offsets + waiting > 0) {

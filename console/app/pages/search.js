@@ -16,18 +16,11 @@ import { clock, count, counted, iso, place, zone } from '../words.js';
 /** @typedef {{ logs: Map<string, T.Stretch>, problems: Map<string, T.Problem>, busy: boolean }} Found */
 /** @typedef {T.Entry & { topic: string, standing: T.Standing }} Hit */
 
-const MOST_PARTITIONS = 64;
 /** @type {Found} */
 const NOTHING = { logs: new Map(), problems: new Map(), busy: false };
 /** @type {Record<string, string | undefined>} */
 const STANDINGS = { waits: 'waits', open: 'open', never: 'aborted' };
 const hitsIn = (/** @type {Found['logs']} */ logs) => [...logs.values()].reduce((sum, log) => sum + log.items.length + log.dropped, 0);
-
-/** One request reads only a topic's first partitions, so each further one is searched on its own, as "topic/partition". @param {string} topic @param {Found['logs']} logs */
-function partsOf(topic, logs) {
-  const log = logs.get(topic);
-  return [topic, ...Array.from({ length: log?.scan.partitions_left_out ?? 0 }, (_, n) => `${topic}/${MOST_PARTITIONS + n}`)];
-}
 
 /**
  * Searches until a page of records is found or all is read.
@@ -43,7 +36,7 @@ function useSearch(topics, filters, closed) {
     /** @type {Found['problems']} */
     const problems = new Map();
     const enough = hitsIn(logs) + PAGE;
-    const turns = isStopped ? [] : topics.flatMap((topic) => partsOf(topic, logs)).filter((topic) => logs.get(topic)?.next !== null);
+    const turns = isStopped ? [] : topics.filter((topic) => logs.get(topic)?.next !== null);
     let isWanted = true;
     const show = () => set({ logs: new Map(logs), problems: new Map(problems), busy: turns.length > 0 && hitsIn(logs) < enough });
     (async () => {
@@ -51,11 +44,10 @@ function useSearch(topics, filters, closed) {
         const topic = turns.shift() ?? '';
         const earlier = logs.get(topic);
         try {
-          const [name, partition] = topic.split('/');
-          const page = await ask(`/v1/topics/${encodeURIComponent(name)}/records`, { ...filters, partition, from: earlier?.next, limit: PAGE, cut: 256 });
+          const page = await ask(`/v1/topics/${encodeURIComponent(topic)}/records`, { ...filters, from: earlier?.next, limit: PAGE, cut: 256 });
           logs.set(topic, earlier ? joined(earlier, page, true) : { ...page, dropped: 0 });
           problems.delete(topic);
-          turns.push(...(earlier ? [] : partsOf(topic, logs).slice(1)), ...(page.next ? [topic] : []));
+          if (page.next) turns.push(topic);
         } catch (failure) {
           const problem = /** @type {T.Problem} */ (failure);
           if (passing(problem)) { turns.push(topic); await new Promise((resolve) => { setTimeout(resolve, RETRY_MS); }); }
@@ -82,9 +74,9 @@ export function Search({ query }) {
   const { logs, problems, busy, more, stop } = useSearch(isFiltered(filters) ? topics : [], filters, answer ? topics.filter((topic) => !names.has(topic)) : []);
   const hits = [...logs].flatMap(([topic, log]) => log.items.filter((item) => item.kind === 'record').map((item) => {
     const bounds = log.partitions.find((each) => each.partition === item.partition) ?? log.partitions[0];
-    return { ...item, topic: topic.split('/')[0], standing: standing(item, log.transactions.find((txn) => txn.ref === item.txn), bounds) };
+    return { ...item, topic, standing: standing(item, log.transactions.find((txn) => txn.ref === item.txn), bounds) };
   }));
-  const done = topics.filter((topic) => partsOf(topic, logs).every((part) => logs.get(part)?.next === null)).length;
+  const done = topics.filter((topic) => logs.get(topic)?.next === null).length;
   const read = [...logs.values()].reduce((sum, log) => sum + log.scan.offsets, 0);
   const left = [...logs.values()].reduce((sum, log) => sum + log.offsets_left, 0);
   /** @type {T.Column<Hit>[]} */
@@ -101,7 +93,7 @@ export function Search({ query }) {
       <label class="pair"><span>Topics</span><input class="exact" placeholder="all, or a, b, c" spellcheck="false" value=${query.topics ?? ''} onChange=${(/** @type {T.Typed} */ event) => adjust({ topics: event.target.value })} /></label><${ExactFields} query=${query} /></div>
     <${Failed} ...${{ problem, again }} />
     ${[...problems].map(([topic, { message }]) => html`<${Notice} key=${topic} kind="bad"><p role="alert"><strong>${topic} is not searched to its end.</strong> ${message}</p></${Notice}>`)}
-    ${[...logs].map(([topic, log]) => html`<${LeftOut} key=${topic} of=${topic} scan=${{ ...log.scan, partitions_left_out: 0 }} partitions=${log.partitions.length} />`)}
+    ${[...logs].map(([topic, log]) => html`<${LeftOut} key=${topic} of=${topic} scan=${log.scan} partitions=${log.partitions.length} />`)}
     ${busy && html`<${Notice}><${Meter} share=${read / (read + left || 1)} late=${false} label="Search progress" /><p>Searching: ${counted(read, 'offset')} read, ${count(done)} of ${counted(topics.length, 'topic')} done, ${count(hits.length)} found.</p><button type="button" onClick=${stop}>Stop</button></${Notice}>`}
     ${hits.length > 0 && html`<div class="written"><${Table} stack caption="Records that were found" columns=${columns} items=${hits} sorted=${{ head: columns[2].head, down: false }} keyOf=${(/** @type {Hit} */ hit) => `${place(hit)} ${hit.offset}`} /></div>`}
     ${!isFiltered(filters) ? html`<${Empty} title="Follow a record through its topics"><p>Give a text, a key or a field. The search covers all topics that you may read, unless you name some.</p></${Empty}>`

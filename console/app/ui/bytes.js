@@ -30,7 +30,9 @@ export function indent(text) {
     else if (token === ':') { const [, name] = out[out.length - 1]; out[out.length - 1] = ['name', name]; names[depth - 1] = JSON.parse(name); out.push(['', ': ']); }
     else {
       const path = names.filter((name) => name !== undefined).join('.');
-      out.push([token[0] === '"' ? 'string' : 'literal', token, /^[^=\n]+$/.test(path) && token.length < 300 ? `${path}=${token}` : undefined]);
+      // The broker takes these signs for another tool's notation, unless the path is in quotes.
+      const field = /^(\$?\.|\s)|[[*"]|[!<>~\s]$/.test(path) ? JSON.stringify(path) : path;
+      out.push([token[0] === '"' ? 'string' : 'literal', token, /^[^=\n]+$/.test(path) && token.length < 300 ? `${field}=${token}` : undefined]);
     }
   }
   return out;

@@ -46,7 +46,7 @@ export function LeftOut({ scan: { partitions_left_out: left, too_large: large, u
   const note = (/** @type {string} */ text, kind = '') => html`<${Notice} kind=${kind}><p>${of && html`<strong>${of}:</strong> `}${text}</p></${Notice}>`;
   return html`${left > 0 && note(`Only the first ${partitions - left} of ${counted(partitions, 'partition')} are read together. To see another partition, select it under “Partition”.`)}
     ${large > 0 && note(`${counted(large, 'record is', 'records are')} left out, because reading the batch would need more memory than the console may use. Consumers are not affected.`)}
-    ${undecoded > 0 && note(`${counted(undecoded, 'record')} could not be decoded, so the search has seen only the stored bytes and may have missed a match.`)}
+    ${undecoded > 0 && note(`${counted(undecoded, 'record')} could not be decoded or decrypted, so the search has seen only the stored bytes and may have missed a match.`)}
     ${unparsed > 0 && note(`${counted(unparsed, 'record')} could not be searched, because the JSON is invalid or too deeply nested.`)}
     ${unreadable.length > 0 && note(`${unreadable.length === 1 ? 'Partition' : 'Partitions'} ${unreadable.join(', ')} could not be read: records are missing here.`, 'bad')}`;
 }

@@ -57,6 +57,39 @@ scene('the current view is downloaded in both formats', async (tab) => {
   assert.deepEqual((await file('Download CSV')).map((line) => line.split(',')[5]), ['value', `"'=cmd|calc"`, '"calc"']);
 });
 
+scene('a download that fails says why, and can leave out what cannot be searched', async (tab) => {
+  await clients.send('opaque', [...VALUES, { value: 'needle' }]);
+  await tab.open('topics/opaque?search=needle');
+  await tab.click('Download…');
+  tab.expectsRefusals = true;
+  const link = tab.page.getByRole('link', { name: 'Download JSON Lines' });
+  await link.click();
+  await tab.says('dialog [role=alert]', 'The search is incomplete: 2 records could not be decoded');
+  await tab.page.getByText('Leave out records that cannot be searched').click();
+  const [download] = await Promise.all([tab.page.waitForEvent('download', (each) => each.url().includes('skip')), link.click()]);
+  assert.equal(JSON.parse(readFileSync(await download.path(), 'utf8')).value, 'needle');
+});
+
+scene('rows are decoded once the registry is back', async (tab) => {
+  let status = 500;
+  const registry = createServer((_, response) => response.writeHead(status).end(JSON.stringify({ schema: JSON.stringify(SCHEMA) }))).listen(0, '127.0.0.1').unref();
+  await once(registry, 'listening');
+  const own = await new Broker().start({ 'console.schema_registry': `http://127.0.0.1:${/** @type {import('node:net').AddressInfo} */ (registry.address()).port}` });
+  await own.clients.send('framed', VALUES.slice(0, 1));
+  await tab.open('topics/framed', own);
+  await tab.lists('tr.record .value', ['schema 7, 7 B, not decoded']);
+  status = 200;
+  await tab.lists('tr.record .value', ['{"cents":42,"state":"SETTLED"}']);
+});
+
+scene('a search reads all partitions of a wide topic', async (tab) => {
+  await clients.create('wide', 70);
+  await clients.send('wide', [{ value: 'needle', partition: 69 }]);
+  await tab.open('topics/wide?search=needle');
+  await tab.lists('tr.record .value', ['needle']);
+  await tab.says('.scan', 'The search is complete.');
+});
+
 scene('a record leads to everything that its transaction wrote', async (tab) => {
   const transfer = await clients.begin('transfer', 'debits', [{ key: 'alice', value: '-5' }]);
   await clients.send('debits', ['beside']);

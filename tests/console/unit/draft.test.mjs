@@ -14,5 +14,13 @@ test('adding a header to a copy leaves all else as it was', () => {
   const copy = { partition: 0, key: { size: 0, text: '' }, value: { size: 2, text: '\r\n' }, headers: [{ name: 'a', value: { size: 6, text: '(null)' } }, { name: 'a', value: null }, { name: ' b:\n', value: { size: 1, text: ' ' } }] };
   const draft = draftOf(copy);
   const { key, value, headers } = recordOf({ ...draft, headers: `${draft.headers}\nc: d` }, copy);
-  assert.deepEqual([key, value, headers], [{ text: '' }, { base64: 'DQo=' }, [...copy.headers, { name: 'c', value: { text: 'd' } }]]);
+  assert.deepEqual([key, value, headers], [{ text: '' }, { text: '\r\n' }, [...copy.headers, { name: 'c', value: { text: 'd' } }]]);
+});
+
+test('a copy of text keeps its kind of line break', () => {
+  const copy = (/** @type {string} */ text) => ({ partition: 0, key: null, value: { size: text.length, text }, headers: [] });
+  const draft = draftOf(copy('a\r\nb'));
+  assert.deepEqual([draft.format, draft.value], ['text', 'a\nb']);
+  assert.deepEqual(recordOf({ ...draft, value: 'a\nb\nc' }, copy('a\r\nb')).value, { text: 'a\r\nb\r\nc' });
+  assert.equal(draftOf(copy('a\r\nb\n')).format, 'base64');
 });
