@@ -14,6 +14,7 @@
 #[cfg(feature = "broker")]
 mod broker;
 mod schemas;
+mod search;
 
 use std::path::Path;
 use std::sync::LazyLock;
@@ -32,6 +33,8 @@ const DECODERS: &[Target] = &[
     Target { name: "protobuf", seeds: schemas::protobuf_seeds, check: schemas::check_protobuf },
     Target { name: "descriptor", seeds: schemas::descriptor_seeds, check: schemas::check_descriptor },
     Target { name: "json", seeds: schemas::json_seeds, check: schemas::check_json },
+    Target { name: "encoders", seeds: schemas::encoder_seeds, check: schemas::check_encoders },
+    Target { name: "search", seeds: search::seeds, check: search::check },
 ];
 
 static CHOSEN: LazyLock<&Target> = LazyLock::new(|| {

@@ -4,12 +4,12 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use oncelog_payload::{Meaning, decode_with};
+use oncelog_payload::{Encoder, Meaning, decode_with};
 use prost::Message;
 
 use crate::Seeds;
 
-const SEPARATOR: &[u8] = b"\xff\xfe";
+pub(crate) const SEPARATOR: &[u8] = b"\xff\xfe";
 const REFERENCE: &str = "other.proto";
 
 const ORDER: &str = r#"{"type":"record","name":"Order","namespace":"shop","fields":[{"name":"id","type":"long"},
@@ -30,7 +30,7 @@ const TREE_VALUE: &[u8] =
 const OLD_VALUE: &[u8] = b"\0\x0d\x01\0\0\0\x13\x18\x01\x14";
 
 /// Splits at the first separator.
-fn split(input: &[u8]) -> Option<(&[u8], &[u8])> {
+pub(crate) fn split(input: &[u8]) -> Option<(&[u8], &[u8])> {
     let at = input.windows(SEPARATOR.len()).position(|bytes| bytes == SEPARATOR)?;
     Some((&input[..at], &input[at + SEPARATOR.len()..]))
 }
@@ -72,6 +72,50 @@ pub(crate) fn check_descriptor(input: &[u8]) {
 
 pub(crate) fn check_json(input: &[u8]) {
     check("JSON", &[SEPARATOR, input].concat(), lossy);
+}
+
+/// The first byte chooses the format, and the value is JSON.
+pub(crate) fn check_encoders(input: &[u8]) {
+    let Some((format, (schema, value))) = input.split_first().and_then(|(first, rest)| Some((first, split(rest)?)))
+    else {
+        return;
+    };
+    let kind = ["AVRO", "PROTOBUF", "JSON"][usize::from(*format) % 3];
+    let encode = || {
+        let encoder = Encoder::new(1, kind, &lossy(schema))?;
+        let stored = encoder.encode(value)?;
+        // It may be beyond a limit of reading, but it must match its schema.
+        let read = encoder.decode(&stored);
+        assert!(!read.as_ref().is_err_and(|why| why.contains("does not match")), "{read:?}");
+        assert_eq!(encoder.apply_edit(Some(&stored), &read?).ok().filter(|again| *again != stored), None);
+        Ok::<(), String>(())
+    };
+    let refusal = std::thread::scope(|scope| scope.spawn(encode).join().unwrap()).err();
+    assert!(refusal.as_ref().is_none_or(|why| !why.is_empty() && why.len() < 5_000), "{refusal:?}");
+}
+
+pub(crate) fn encoder_seeds() -> Seeds {
+    let known = r#"syntax = "proto3"; import "google/protobuf/any.proto"; import "google/protobuf/struct.proto";
+    message M { google.protobuf.Any a = 1; google.protobuf.Struct s = 2; double d = 3; }"#;
+    let rules = r##"{"properties":{"a":{"pattern":"^[\\w-.]{1,9}$"},"b":{"items":{"$ref":"#"},"uniqueItems":true}},
+    "anyOf":[{"required":["a"]},{"enum":[1.5,null]}],"additionalProperties":{"multipleOf":0.01}}"##;
+    let rows = [
+        (
+            0,
+            ORDER,
+            r#"{"id":1,"next":{"id":2,"tags":{},"sum":0,"days":[]},"tags":{"k":1.5},"sum":"1.25","days":["2026-12-24"]}"#,
+        ),
+        (0, STATE, "OPEN"),
+        (
+            1,
+            TREE,
+            r#"{"child":{"f":"NaN"},"sizes":[1,"2"],"leaves":{"k":{"name":"x"}},"state":"NEW","at":"2026-12-24T18:00:00Z"}"#,
+        ),
+        (1, OLD, r#"{"a":1,"g":[{"b":true}]}"#),
+        (1, known, r#"{"a":{"@type":"x/M","d":1e2},"s":{"k":[1,null,{"b":"c"}]}}"#),
+        (2, rules, r#"{"a":"x.y","b":[{"a":"z"},null],"c":19.99}"#),
+    ];
+    rows.map(|(format, schema, value)| [&[format], schema.as_bytes(), SEPARATOR, value.as_bytes()].concat()).to_vec()
 }
 
 pub(crate) fn avro_seeds() -> Seeds {
