@@ -97,11 +97,12 @@ fn run() -> Result<ExitCode, Failure> {
         Command::Run(args) => return serve_temporarily(&args, flags),
         Command::RunCleanup => cleanup::run().map_err(Failure::Run),
         Command::Config => check_config(&load(&flags)?),
-        Command::Healthcheck(credentials) => {
-            let output = credentials
-                .local_port(&load(&flags)?.config)
-                .and_then(|port| probe::ready(&port))
-                .map_err(Failure::Health)?;
+        Command::Healthcheck { admin, credentials } => {
+            let port = match admin {
+                Some(admin) => credentials.named_admin(&admin),
+                None => credentials.local_port(&load(&flags)?.config),
+            };
+            let output = port.and_then(|port| probe::ready(&port)).map_err(Failure::Health)?;
             Ok(io::stdout().write_all(output.as_bytes())?)
         }
         Command::Txn(args) => {

@@ -23,7 +23,7 @@ NAME* is a prefix, and * is every name:
 #[command(after_help = RULES)]
 pub(crate) struct Acls {
     /// Print JSON
-    #[arg(long, global = true)]
+    #[arg(long, short = 'J', global = true)]
     pub json: bool,
     #[command(flatten)]
     pub broker: BrokerArgs,

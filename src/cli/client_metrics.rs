@@ -20,7 +20,7 @@ pub(crate) struct ClientMetrics {
     #[arg(long, value_name = "HOST:PORT", allow_hyphen_values = true, value_parser = values::admin)]
     pub admin: Option<HostPort>,
     /// Print the broker's JSON response
-    #[arg(long)]
+    #[arg(long, short = 'J')]
     pub json: bool,
     #[command(flatten)]
     pub credentials: Credentials,

@@ -54,6 +54,9 @@ pub(crate) struct Consume {
     #[arg(long, short = 'o', alias = "offset", value_name = "WHERE", default_value = "beginning")]
     #[arg(allow_negative_numbers = true, value_parser = start)]
     from: Start,
+    /// Like --from, for a time or an age; a number is a time in Unix milliseconds
+    #[arg(long, value_name = "TIME", conflicts_with_all = ["from", "from_beginning", "tail"], value_parser = values::time_or_age)]
+    since: Option<i64>,
     /// Start with the topic's last N visible records, counted across all partitions
     #[arg(long, value_name = "N", conflicts_with_all = ["from", "from_beginning", "group", "by_transaction"])]
     #[arg(allow_negative_numbers = true)]
@@ -72,7 +75,7 @@ pub(crate) struct Consume {
     #[arg(long, short, short_alias = 'G', value_name = "GROUP", value_parser = NonEmptyStringValueParser::new())]
     group: Option<String>,
     /// Stop after N records
-    #[arg(long, short = 'n', short_alias = 'c', alias = "max-messages", value_name = "N")]
+    #[arg(long, short = 'n', short_alias = 'c', aliases = ["max-messages", "limit"], value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     max_records: Option<u64>,
     /// Wait for new records (default: stop at the current end of the log)
@@ -119,6 +122,13 @@ enum Start {
     Tail(usize),
 }
 
+impl Start {
+    /// ListOffsets gives negative times other meanings.
+    fn since(unix_ms: i64) -> Self {
+        Self::Lookup(OffsetSpec::Since(unix_ms.max(0)))
+    }
+}
+
 fn start(text: &str) -> Result<Start, String> {
     match (text, text.parse::<i64>()) {
         ("beginning" | "earliest" | "start", _) => Ok(Start::Lookup(OffsetSpec::Start)),
@@ -129,8 +139,7 @@ fn start(text: &str) -> Result<Start, String> {
             let as_in_kcat = text.strip_prefix("s@").and_then(|unix_ms| unix_ms.parse().ok());
             let since = as_in_kcat.map_or_else(|| values::time_or_age(text), Ok);
             let since = since.map_err(|advice| format!("{advice}, an offset, beginning or end"))?;
-            // ListOffsets gives negative times other meanings.
-            Ok(Start::Lookup(OffsetSpec::Since(since.max(0))))
+            Ok(Start::since(since))
         }
     }
 }
@@ -162,6 +171,10 @@ struct Bounds {
 }
 
 impl Consume {
+    fn start(&self) -> Start {
+        self.since.map_or(self.from, Start::since)
+    }
+
     pub(crate) fn registry(&self, flags: Flags) -> Result<Registered, ConfigError> {
         if self.raw { Ok(Registered::Unwanted) } else { Registered::find(self.schema_registry.as_deref(), flags) }
     }
@@ -244,7 +257,7 @@ impl Consume {
         let mut blocked = ends.clone();
         blocked.retain(|part, end| written.get(part).is_some_and(|written| *written > *end));
         let firsts = look_up(Isolation::ReadUncommitted, OffsetSpec::Start).await?;
-        let from = self.tail.map_or(self.from, Start::Tail);
+        let from = self.tail.map_or(self.start(), Start::Tail);
         let mut starts: Offsets = match from {
             // A partition without a record at or after the time starts at its end.
             Start::Lookup(at) => ends.clone().into_iter().chain(look_up(self.isolation, at).await?).collect(),

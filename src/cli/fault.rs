@@ -23,7 +23,7 @@ pub(crate) struct Fault {
     #[arg(long, value_name = "HOST:PORT", global = true, allow_hyphen_values = true, value_parser = values::admin)]
     pub admin: Option<HostPort>,
     /// Print the broker's JSON response
-    #[arg(long, global = true)]
+    #[arg(long, short = 'J', global = true)]
     pub json: bool,
     #[command(flatten)]
     pub credentials: Credentials,

@@ -24,7 +24,7 @@ use super::table::{done, escape, json, or_dash, table, time, with_header};
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Group {
     /// Print JSON
-    #[arg(long, global = true)]
+    #[arg(long, short = 'J', global = true)]
     pub json: bool,
     #[command(flatten)]
     pub broker: BrokerArgs,

@@ -46,7 +46,7 @@ use std::ffi::OsString;
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use oncelog_config::{ConfigError, Flags};
+use oncelog_config::{ConfigError, Flags, HostPort};
 
 pub(crate) use credentials::Credentials;
 pub(crate) use servers::variable as bootstrap_variable;
@@ -75,8 +75,14 @@ pub(crate) enum Command {
     RunCleanup,
     /// Print every setting, its value and where it came from
     Config,
-    /// Check whether the broker at admin.bind is ready; exit 0 if it is
-    Healthcheck(Credentials),
+    /// Check whether the broker is ready; exit 0 if it is
+    Healthcheck {
+        /// The broker's admin port (default: admin.bind)
+        #[arg(long, value_name = "HOST:PORT", allow_hyphen_values = true, value_parser = values::admin)]
+        admin: Option<HostPort>,
+        #[command(flatten)]
+        credentials: Credentials,
+    },
     /// Write the lines of standard input to a topic, with or without a transaction
     Produce(produce::Produce),
     /// Print the records of a topic

@@ -22,7 +22,7 @@ const EXAMPLES: &str = "\
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Quota {
     /// Print JSON
-    #[arg(long, global = true)]
+    #[arg(long, short = 'J', global = true)]
     pub json: bool,
     #[command(flatten)]
     pub broker: BrokerArgs,

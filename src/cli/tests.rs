@@ -62,7 +62,7 @@ fn read(words: &[&str]) -> Result<String, String> {
         Command::DevCerts(args) => format!("dev-certs {:?}", args.hosts),
         Command::Cluster(args) => format!("cluster {:?}", args.subcommand),
         Command::Import(_) => "import".to_owned(),
-        Command::Healthcheck(_) => "healthcheck".to_owned(),
+        Command::Healthcheck { .. } => "healthcheck".to_owned(),
         Command::Version => "version".to_owned(),
         Command::Run(_) | Command::RunCleanup => "run".to_owned(),
         Command::Completions(args) => format!("completions {}", args.shell),

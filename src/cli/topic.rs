@@ -17,7 +17,7 @@ use super::{size, values};
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Topic {
     /// Print JSON
-    #[arg(long, global = true)]
+    #[arg(long, short = 'J', global = true)]
     pub json: bool,
     #[command(flatten)]
     pub broker: BrokerArgs,

@@ -16,7 +16,7 @@ use super::table::{self, done, escape, with_header};
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct User {
     /// Print JSON
-    #[arg(long, global = true)]
+    #[arg(long, short = 'J', global = true)]
     pub json: bool,
     #[command(flatten)]
     pub broker: BrokerArgs,

@@ -13,6 +13,8 @@ use oncelog_config::HostPort;
 use super::reset::TopicArg;
 
 const MAX_MS: i64 = 365 * 24 * 3_600_000;
+/// A smaller number is more likely a time in seconds, an age or an offset than a time before 1974.
+const EARLIEST_UNIX_MS: i64 = 100_000_000_000;
 
 /// Parses `HOST:PORT` or `PLAINTEXT://HOST:PORT`.
 pub(super) fn bootstrap(text: &str) -> Result<HostPort, String> {
@@ -105,8 +107,11 @@ pub(super) fn time_or_age(text: &str) -> Result<i64, String> {
     }
 }
 
-/// Parses a date and time. Without a zone it is UTC.
+/// Parses a date and time, which is UTC without a zone, or Unix milliseconds as JSON output has them.
 pub(super) fn unix_ms(text: &str) -> Result<i64, String> {
+    if let Ok(unix_ms @ EARLIEST_UNIX_MS..) = text.parse() {
+        return Ok(unix_ms);
+    }
     let utc = |_| text.parse::<DateTime>().and_then(|time| TimeZone::UTC.to_timestamp(time));
     let time = text.parse::<Timestamp>().or_else(utc);
     let time = time.map_err(|_| "write a time such as 2026-12-24T18:00:00Z or 2026-12-24T18:00:00+01:00")?;

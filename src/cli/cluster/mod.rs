@@ -44,7 +44,7 @@ pub(crate) enum ClusterCommand {
     /// Show the cluster's brokers, its journal in the database and its checkpoints in the bucket (default)
     Status {
         /// Print JSON
-        #[arg(long)]
+        #[arg(long, short = 'J')]
         json: bool,
     },
     /// Check that the database and the bucket can be used; exit 0 if they can
@@ -56,7 +56,7 @@ pub(crate) enum ClusterCommand {
     /// List the points in time that `cluster restore --at` can restore
     History {
         /// Print JSON
-        #[arg(long)]
+        #[arg(long, short = 'J')]
         json: bool,
     },
     /// Show the age of the newest complete state in a replica of the bucket; exit 1 if that state is too old

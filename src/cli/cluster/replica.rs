@@ -24,7 +24,7 @@ pub(crate) struct Replica {
     #[arg(long, value_name = "AGE", default_value = "15m", value_parser = values::seconds)]
     pub max_age: Duration,
     /// Print JSON
-    #[arg(long)]
+    #[arg(long, short = 'J')]
     pub json: bool,
 }
 

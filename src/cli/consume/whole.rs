@@ -173,7 +173,7 @@ impl<'a> WholeReader<'a> {
 
     async fn start(&mut self, history: &mut HistoryReader) -> Result<(), Stop> {
         let all = history.numbers();
-        match self.args.from {
+        match self.args.start() {
             Start::Lookup(OffsetSpec::Start) => {
                 let oldest = self.oldest_whole(history).await?;
                 history.seek(oldest);

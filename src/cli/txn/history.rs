@@ -39,13 +39,20 @@ pub(crate) struct History {
     #[arg(long)]
     aborted: bool,
     /// Show only transactions that ended since a time such as 2026-12-24T18:00:00Z, or since an age such as 12h
-    #[arg(long, value_name = "TIME", value_parser = values::time_or_age)]
+    #[arg(long, alias = "from", value_name = "TIME", value_parser = values::time_or_age)]
     since: Option<i64>,
     /// Show only transactions that ended until this time or age
     #[arg(long, value_name = "TIME", value_parser = values::time_or_age)]
     until: Option<i64>,
     /// Show the newest N transactions; 0 shows all
-    #[arg(long, short = 'n', value_name = "N", default_value = "1000", conflicts_with = "summary")]
+    #[arg(
+        long,
+        short = 'n',
+        alias = "max-records",
+        value_name = "N",
+        default_value = "1000",
+        conflicts_with = "summary"
+    )]
     limit: u64,
     /// For each client id, count the commits and the aborts by cause, and show the median and p99 of the duration
     #[arg(long)]

@@ -30,8 +30,9 @@ pub(crate) struct RecordArg {
 
 pub(super) fn record(text: &str) -> Result<RecordArg, String> {
     let parsed = || {
-        let (topic, (partition, offset)) =
-            text.split_once(':').and_then(|(topic, rest)| Some((topic, rest.split_once(':')?)))?;
+        let (place, offset) = text.rsplit_once(':')?;
+        // Tables print a partition as `orders-0`.
+        let (topic, partition) = place.split_once(':').or_else(|| place.rsplit_once('-'))?;
         Some(RecordArg { topic: topic.to_owned(), partition: partition.parse().ok()?, offset: offset.parse().ok()? })
     };
     parsed().ok_or_else(|| "write TOPIC:PARTITION:OFFSET, such as orders:0:17".to_owned())

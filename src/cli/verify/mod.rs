@@ -49,7 +49,7 @@ pub(crate) struct Verify {
     #[arg(long = "final", requires = "accept_copy", conflicts_with = "even_damaged")]
     pub is_final: bool,
     /// Print the findings as JSON
-    #[arg(long)]
+    #[arg(long, short = 'J')]
     pub json: bool,
 }
 
