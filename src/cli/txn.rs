@@ -12,11 +12,12 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use oncelog_config::{Flags, HostPort};
 use oncelog_engine::coordinator::describe::KafkaTxnState;
+use oncelog_engine::coordinator::diagnosis::LONG_HELD_MS;
 use oncelog_engine::history::Cause;
 use oncelog_http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_http::v1::{AbortCause, Action, ActionReport, BlockedPartition, Client, Page, TopicPartition, Transaction};
 
-use super::table::{escape, table, time};
+use super::table::{escape, json, table, time};
 use super::{Credentials, settings, values};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -48,7 +49,7 @@ pub(crate) enum TxnCommand {
     /// List all transactional ids and their states (default)
     #[command(alias = "ls")]
     List,
-    /// List the partitions and groups whose consumers are blocked by an open transaction
+    /// List the partitions and groups whose consumers are blocked by a transaction that is at least a second old
     #[command(alias = "find-hanging")]
     Blocked,
     /// List past transactions, newest first, with their outcome, cause, duration and client
@@ -176,9 +177,10 @@ pub(crate) fn run(txn: &Txn, admin: &AdminPort, operator: &str, flags: &Flags) -
         TxnCommand::List => {
             show(get(&format!("/v1/transactions?{}", query(txn)))?, &|body| Ok(list(&parse_body(body)?)))
         }
-        TxnCommand::Blocked => show(get("/v1/partitions/blocked")?, &|body| {
-            Ok(blocked(&parse_body(body)?) + &waiting_groups(&parse_body(&get(LONG_OPEN)?)?))
-        }),
+        TxnCommand::Blocked => {
+            let page = held_long(parse_body(&get("/v1/partitions/blocked")?)?);
+            if txn.json { json(&page) } else { Ok(blocked(&page) + &waiting_groups(&parse_body(&get(LONG_OPEN)?)?)) }
+        }
         TxnCommand::History(args) => args.run(txn, admin),
         TxnCommand::Show(Show { id: Some(id), .. }) => show(get(&path_of(id))?, &|body| {
             let txn: Transaction = parse_body(body)?;
@@ -241,6 +243,17 @@ fn list(page: &Page<Transaction>) -> String {
         ]
     }));
     table(&rows) + &more(page)
+}
+
+/// Leaves out what healthy transactions hold for a moment. The oldest come first, so no unlisted partition is held for
+/// longer than the last one.
+fn held_long(mut page: Page<BlockedPartition>) -> Page<BlockedPartition> {
+    let listed = page.items.len();
+    page.items.retain(|part| part.held_ms >= LONG_HELD_MS);
+    if page.items.len() < listed {
+        page.total = page.items.len();
+    }
+    page
 }
 
 fn blocked(page: &Page<BlockedPartition>) -> String {

@@ -41,7 +41,8 @@ pub(crate) fn txn(admin: SocketAddr, words: &[&str]) -> (bool, String) {
 
 #[test]
 fn a_blocking_transaction_is_listed_with_owner_age_and_time_left() {
-    let broker = TestBroker::start();
+    let clock = oncelog_clock::Clock::manual(Batch::plain(1).timestamp);
+    let broker = TestBroker::on(|_| {}, |parts| parts.clock = clock.clone());
     let mut client = broker.connect();
     assert_eq!(client.create_topic("t", 2), 0);
     let id = "billing/7 \u{e4}";
@@ -76,6 +77,9 @@ fn a_blocking_transaction_is_listed_with_owner_age_and_time_left() {
     assert_eq!(series(&broker, "oncelog_partition_lso_lag_records{topic=\"t\"}"), 5.0);
     assert_eq!(series(&broker, "oncelog_partitions_with_late_transactions"), 0.0);
 
+    clock.advance(999);
+    assert!(txn(broker.admin(), &["blocked"]).1.starts_with("no partition"), "a healthy transaction is this young");
+    clock.advance(1);
     let (done, table) = txn(broker.admin(), &["blocked"]);
     assert!(done && table.contains("t-1") && table.contains("billing/7 \u{e4}"), "{table}");
     let (done, table) = txn(broker.admin(), &["list", "--state", "ongoing"]);

@@ -61,7 +61,7 @@ impl<'a> WholeReader<'a> {
             topics,
             spans: SpanReader::new(KEPT_BYTES),
             remaining: args.max_records.unwrap_or(u64::MAX),
-            may_skip: args.from == Start::Lookup(OffsetSpec::Start),
+            may_skip: args.start() == Start::Lookup(OffsetSpec::Start),
             has_skipped: false,
             held: None,
         })
