@@ -23,6 +23,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     if verdict.is_ok() {
         stuck_producer::await_offsets(&call.peer.state, id);
     }
+    call.trace_group(group);
     let code = Codes::new(ctx, call).in_group(group).in_transaction(Some(transactional_id)).of(verdict.err());
     Ok(Handled::of_body(AddOffsets::response(call.version, code)))
 }

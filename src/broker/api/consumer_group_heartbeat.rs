@@ -20,11 +20,14 @@ const UNCHANGED: i32 = -1;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: ConsumerGroupHeartbeatRequest = call.decode()?;
+    call.trace_group(&request.group_id);
     let group = GroupId::from(request.group_id.as_str());
+    let instance_id = request.instance_id.clone();
+    let codes = || Codes::new(ctx, call).in_group(group.as_str()).of_instance(instance_id.as_deref());
     if !ctx.config.groups.offers(GroupType::Consumer) {
         let message =
             "group.protocol=consumer is switched off by groups.protocols (group.coordinator.rebalance.protocols).";
-        return refuse(ctx, call, &group, Refusal::UnsupportedVersion, Some(message.to_owned()));
+        return refuse(call, codes(), Refusal::UnsupportedVersion, Some(message.to_owned()));
     }
     let mut heartbeat = heartbeat(call, request);
     // From version 1 on, the client chooses its member id.
@@ -34,15 +37,15 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let permissions = || ctx.broker.reader().permissions(call.peer.principal(), call.peer.address.ip());
     match ctx.broker.consumer_heartbeat(group.clone(), heartbeat, permissions).await {
         Ok(reply) => {
-            call.peer.state.last_member.set(group, reply.member.clone());
+            call.peer.state.last_member.set(group.clone(), reply.member.clone());
             call.encode(&to_response(reply))
         }
-        Err(error) => refuse(ctx, call, &group, error.refusal, error.message),
+        Err(error) => refuse(call, codes(), error.refusal, error.message),
     }
 }
 
-fn refuse(ctx: &Ctx, call: &Call, group: &GroupId, refusal: Refusal, message: Option<String>) -> HandlerResult {
-    let code = Codes::new(ctx, call).in_group(group.as_str()).because(refusal, message.as_deref());
+fn refuse(call: &Call, mut codes: Codes<'_>, refusal: Refusal, message: Option<String>) -> HandlerResult {
+    let code = codes.because(refusal, message.as_deref());
     let response = ConsumerGroupHeartbeatResponse::default().with_error_code(code);
     call.encode(&response.with_error_message(message.map(StrBytes::from_string)))
 }

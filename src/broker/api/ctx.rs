@@ -115,6 +115,10 @@ impl Call {
         }
     }
 
+    pub(super) fn trace_group(&self, group: &str) {
+        self.trace(TraceFact::Group(group));
+    }
+
     pub(crate) fn trace_end(&self, handled: &Handled) {
         if let Some(trace) = &self.trace {
             trace.responded(handled);
@@ -268,6 +272,12 @@ impl<'a> Codes<'a> {
 
     pub(super) fn in_group(mut self, group: &'a str) -> Self {
         self.subject.group = Some(group);
+        self
+    }
+
+    /// Names the static member that has sent the request.
+    pub(super) fn of_instance(mut self, instance_id: Option<&'a str>) -> Self {
+        self.subject.instance_id = instance_id;
         self
     }
 

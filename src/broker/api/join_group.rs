@@ -15,14 +15,16 @@ const PREFIX_CHARS: usize = 255;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: JoinGroupRequest = call.decode()?;
+    call.trace_group(&request.group_id);
     let fresh_member = ctx.broker.new_member_id(&member_id_prefix(call, &request));
     let join = join(call, &request, fresh_member);
     let group = GroupId::from(request.group_id.as_str());
+    let instance_id = request.group_instance_id.as_deref().map(str::to_owned);
     let member = join.member.clone();
     drop(request);
     let joined = call.parked(ctx, ctx.broker.join(group.clone(), join)).await;
     let joined = joined.unwrap_or_else(|refusal| JoinReply::refused(refusal, member));
-    let code = Codes::new(ctx, call).in_group(group.as_str()).of(joined.refusal);
+    let code = Codes::new(ctx, call).in_group(group.as_str()).of_instance(instance_id.as_deref()).of(joined.refusal);
     call.encode(&to_response(&joined, call.version).with_error_code(code))
 }
 

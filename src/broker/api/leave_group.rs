@@ -16,6 +16,7 @@ const REASON_CHARS: usize = 255;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: LeaveGroupRequest = call.decode()?;
+    call.trace_group(&request.group_id);
     let mut codes = Codes::new(ctx, call);
     let response = match leave(ctx, call.version, &request).await {
         Err(refusal) => LeaveGroupResponse::default().with_error_code(codes.of(Some(refusal))),

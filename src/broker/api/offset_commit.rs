@@ -24,6 +24,7 @@ const MEMBER_EPOCHS_SINCE: i16 = 9;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: OffsetCommitRequest = call.decode()?;
+    call.trace_group(&request.group_id);
     let mut entries = CommitEntries::check(ctx, call, named(call, &request.topics));
     let verdict = match entries.take_accepted() {
         None => Ok(()),
@@ -33,7 +34,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
                 .await
         }
     };
-    let mut codes = Codes::new(ctx, call).in_group(&request.group_id);
+    let mut codes = Codes::new(ctx, call).in_group(&request.group_id).of_instance(request.group_instance_id.as_deref());
     respond(call, request.topics, &mut entries.verdicts(verdict).map(|verdict| codes.of(verdict)))
 }
 

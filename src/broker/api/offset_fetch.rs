@@ -63,6 +63,9 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let mut codes = Codes::new(ctx, call);
     let rights = call.rights(ctx);
     for query in queries(call.version, request) {
+        if requested.is_empty() {
+            call.trace_group(&query.group);
+        }
         let first = requested.insert(query.group.clone());
         let found = match rights.group(Operation::Describe, &query.group).and_then(|()| list.admit(0)) {
             Err(refusal) => refused(query, refusal),

@@ -74,6 +74,7 @@ const STOPS_FRANZ_GO: &str = "the topic was deleted, and franz-go reads no new t
 #[derive(Clone, Copy, Default)]
 pub(super) struct Subject<'a> {
     pub(super) group: Option<&'a str>,
+    pub(super) instance_id: Option<&'a str>,
     pub(super) transactional_id: Option<&'a str>,
     pub(super) topic: Option<&'a str>,
     pub(super) partition: Option<i32>,
@@ -89,7 +90,7 @@ impl Subject<'_> {
             is_franz_go && refusal == Refusal::UnknownTopicId && matches!(call.api, Api::Fetch | Api::ShareFetch);
         let warning = if stops { Some(STOPS_FRANZ_GO) } else { find(WARNINGS) };
         let Some(usual_cause) = warning.or(find(NOTICES)) else { return };
-        let Self { group, transactional_id, topic, partition } = self;
+        let Self { group, instance_id, transactional_id, topic, partition } = self;
         let is_named = group.or(transactional_id).or(topic).is_some();
         // The probe's refusals have another cause, and their own line.
         let may_be_probe =
@@ -101,13 +102,14 @@ impl Subject<'_> {
         let line = names.clone().map(Option::unwrap_or_default);
         let Some(silenced) = reader.refusals.admit(&refusal, line, reader.clock().now().mono_ms) else { return };
         let [client_id, group, transactional_id, topic] = names;
+        let instance_id = instance_id.map(cut);
         let cause = cut(cause.unwrap_or(usual_cause));
         let error = codes::name_of(call.code(refusal));
         macro_rules! line {
             ($level:ident) => {
                 tracing::$level!(
-                    api = call.api.name(), error, client_id, address = %call.peer.address, group, transactional_id, topic,
-                    partition, cause, silenced, "request refused"
+                    api = call.api.name(), error, client_id, address = %call.peer.address, group, instance_id,
+                    transactional_id, topic, partition, cause, silenced, "request refused"
                 )
             };
         }

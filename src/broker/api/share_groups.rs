@@ -21,6 +21,7 @@ use super::large_responses::{ListResponse, TOO_LARGE};
 
 pub(super) async fn heartbeat(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: ShareGroupHeartbeatRequest = call.decode()?;
+    call.trace_group(&request.group_id);
     let names = request.subscribed_topic_names.as_ref();
     let heartbeat = ShareHeartbeat {
         member: convert::member(&request.member_id),

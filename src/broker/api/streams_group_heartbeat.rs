@@ -25,6 +25,7 @@ const UNCHANGED: i32 = -1;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: StreamsGroupHeartbeatRequest = call.decode()?;
+    call.trace_group(&request.group_id);
     let group = request.group_id.clone();
     let response = respond(ctx, call, request).await.unwrap_or_else(|error| {
         let code = Codes::new(ctx, call).in_group(&group).because(error.refusal, error.message.as_deref());

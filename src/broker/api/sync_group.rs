@@ -13,7 +13,9 @@ const NAMES_PROTOCOL: i16 = 5;
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: SyncGroupRequest = call.decode()?;
+    call.trace_group(&request.group_id);
     let group = GroupId::from(request.group_id.as_str());
+    let instance_id = request.group_instance_id.as_deref().map(str::to_owned);
     let synced = if is_complete(&request, call.version) {
         let sync = sync(&request);
         drop(request);
@@ -22,7 +24,9 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         SyncReply::refused(Refusal::InconsistentGroupProtocol)
     };
     let response = SyncGroupResponse::default()
-        .with_error_code(Codes::new(ctx, call).in_group(group.as_str()).of(synced.refusal))
+        .with_error_code(
+            Codes::new(ctx, call).in_group(group.as_str()).of_instance(instance_id.as_deref()).of(synced.refusal),
+        )
         .with_protocol_type(synced.protocol_type.as_deref().map(convert::text))
         .with_protocol_name(synced.protocol.as_deref().map(convert::text))
         .with_assignment(synced.assignment);

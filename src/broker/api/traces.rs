@@ -27,6 +27,8 @@ pub enum TraceFact<'a> {
     /// The request's transactional id.
     Transaction(&'a str),
     Producer(Producer),
+    /// The consumer group that the request is about.
+    Group(&'a str),
     /// A partition that the request lists.
     Partition {
         topic: &'a str,

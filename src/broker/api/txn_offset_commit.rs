@@ -20,6 +20,7 @@ use super::{convert, late};
 
 pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
     let request: TxnOffsetCommitRequest = call.decode()?;
+    call.trace_group(&request.group_id);
     let catalog = ctx.broker.catalog();
     call.trace(TraceFact::Transaction(&request.transactional_id));
     call.trace(TraceFact::Producer(convert::producer(request.producer_id, request.producer_epoch)));
@@ -44,7 +45,10 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         let aborted = Box::pin(ctx.broker.end_txn(id, producer, Outcome::Abort, TxnProtocol::Classic, None)).await;
         verdict = aborted.and(verdict);
     }
-    let mut codes = Codes::new(ctx, call).in_group(&request.group_id).in_transaction(Some(&request.transactional_id));
+    let mut codes = Codes::new(ctx, call)
+        .in_group(&request.group_id)
+        .of_instance(request.group_instance_id.as_deref())
+        .in_transaction(Some(&request.transactional_id));
     respond(call, request.topics, &mut entries.verdicts(verdict).map(|verdict| codes.of(verdict)))
 }
 

@@ -75,9 +75,10 @@ where
     // A line that cannot be written is dropped. Reporting it would write to the same closed pipe, and that panics.
     let lines = fmt::layer().log_internal_errors(false);
     match log.format {
-        LogFormat::Text => Box::new(
-            lines.with_writer(MakeWriterExt::with_filter(io::stderr, admits)).with_ansi(io::stderr().is_terminal()),
-        ),
+        LogFormat::Text => {
+            let has_colors = io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|it| it.is_empty());
+            Box::new(lines.with_writer(MakeWriterExt::with_filter(io::stderr, admits)).with_ansi(has_colors))
+        }
         LogFormat::Json => {
             let lines = lines.with_writer(MakeWriterExt::with_filter(|| EscapedJson(io::stderr()), admits));
             Box::new(lines.json().flatten_event(true).with_current_span(in_spans).with_span_list(!in_spans))

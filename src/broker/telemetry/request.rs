@@ -130,6 +130,7 @@ impl Trace for Request {
         match fact {
             TraceFact::Transaction(id) => self.record_transaction(id),
             TraceFact::Producer(producer) => self.record_producer(producer),
+            TraceFact::Group(group) => self.span.set_attribute("messaging.consumer.group.name", shorten(group)),
             TraceFact::Partition { topic, index } => self.facts.lock().record_partition(topic, index),
             TraceFact::Batch { header, bytes } => self.record_batch(header, bytes),
             TraceFact::Refused(refusal) => {

@@ -369,12 +369,14 @@ impl Events {
 fn log_member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, members_left }: &Departure) {
     let group = group.as_str();
     let member_id = member.id.as_str();
+    let instance_id = member.instance.as_ref().map(|id| id.as_str());
     let client_id = &*member.client_id;
     let host = member.client_host.trim_start_matches('/');
     match why {
         DepartureReason::Left(reason) => tracing::info!(
             group,
             member_id,
+            instance_id,
             client_id,
             host,
             reason = reason.as_deref(),
@@ -386,7 +388,17 @@ fn log_member_lost(group: &GroupId, Departure { member, reason: why, silent_ms, 
         | DepartureReason::DidNotSync
         | DepartureReason::DidNotRevoke
         | DepartureReason::GroupFull => {
-            tracing::warn!(group, member_id, client_id, host, ?why, silent_ms, members_left, "a group lost a member")
+            tracing::warn!(
+                group,
+                member_id,
+                instance_id,
+                client_id,
+                host,
+                ?why,
+                silent_ms,
+                members_left,
+                "a group lost a member"
+            )
         }
     }
 }
