@@ -11,6 +11,7 @@ use oncelog_runtime::owners::partition::published::{Availability, Published};
 pub(crate) use oncelog_runtime::owners::partition::published::{held_ms, holds_back};
 
 use super::Ops;
+use super::scrapes::{Rendered, render};
 
 /// Kafka counts a transaction as late once it exceeds the maximum timeout by this much (KIP-664).
 const LATE_GRACE_MS: i64 = 300_000;
@@ -26,7 +27,12 @@ struct PartitionTotals {
 }
 
 impl Ops {
-    pub(super) async fn set_gauges(&self) {
+    pub(super) async fn render_metrics(&self) -> Rendered {
+        self.set_gauges().await;
+        render(self.broker.metrics())
+    }
+
+    async fn set_gauges(&self) {
         self.broker.metrics().set_ready(self.broker.readiness().ready);
         if let Some(traces) = &self.traces {
             self.broker.metrics().trace_spans_dropped(traces.take_dropped());

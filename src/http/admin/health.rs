@@ -6,6 +6,7 @@ use oncelog_engine::access::Operation;
 use oncelog_runtime::events::readiness::Readiness;
 
 use super::State;
+use super::scrapes::render;
 use crate::Caller;
 use crate::response::{FullResponse, build_response, text};
 use crate::routes::{ADMIN, Route, Target};
@@ -47,15 +48,12 @@ pub(super) fn ready(state: &State, caller: Option<&Caller>) -> FullResponse {
 
 pub(super) async fn scrape(state: &State) -> FullResponse {
     let rendered = match state {
-        State::Running(ops) => {
-            ops.set_gauges().await;
-            ops.broker.metrics().render()
-        }
+        State::Running(ops) => ops.scrapes.share(ops.render_metrics()).await,
         State::Waiting { metrics, member, .. } => {
             if let Some((membership, _)) = &member {
                 membership.set_gauges(metrics);
             }
-            metrics.render()
+            render(metrics)
         }
     };
     match rendered {

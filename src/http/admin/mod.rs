@@ -21,6 +21,7 @@ pub mod log_level;
 mod lost_commits;
 mod named_ids;
 mod ops;
+mod scrapes;
 pub(super) mod transactions;
 pub mod verdicts;
 mod watchdog;

@@ -17,6 +17,7 @@ use oncelog_runtime::events::timelines::Timelines;
 
 use super::lags::EndsCache;
 use super::lost_commits::RunningReplays;
+use super::scrapes::Scrapes;
 use crate::ApiError;
 use crate::console::ApiReply;
 use crate::routes::{BOTH, Route, Site, read};
@@ -47,6 +48,7 @@ pub struct Ops {
     /// The high watermarks at the last scrape.
     pub(super) last_high_watermarks: Mutex<SortedMap<PartitionId, Offset>>,
     pub(super) ends_cache: EndsCache,
+    pub(super) scrapes: Scrapes,
     pub(super) replays: RunningReplays,
     /// The transactions that the console displays, or `None` if it is off.
     pub timelines: Option<Arc<Timelines>>,
@@ -72,6 +74,7 @@ impl Ops {
             started_wall_ms,
             last_high_watermarks,
             ends_cache,
+            scrapes: Scrapes::default(),
             replays,
             timelines,
             history_scans: Arc::new(Semaphore::new(super::history::MAX_SCANS)),
