@@ -12,14 +12,25 @@ use super::Broker;
 use crate::owners::partition::readable::Readable;
 use crate::waiting::futures::{blocking, join_all};
 
-const MAX_BYTES: usize = 8 << 20;
-/// A remembered step without the name of its group.
-const STEP_BYTES: usize = 96;
+/// A remembered step, and a group without its name. Each is less than a quarter of what the offset or the group counts in
+/// `memory.state_bytes`.
+const STEP_BYTES: usize = 64;
+const GROUP_BYTES: usize = 192;
 const HEADS_PER_READ: usize = 16;
 
 /// The last step of each committed offset. It saves the next read, and outlasts the deletion of the markers.
+pub(super) struct MarkerSteps {
+    known: Mutex<KnownSteps>,
+    /// The steps of all offsets that can exist fit in it. So only those of deleted offsets can fill the table, which then
+    /// begins again.
+    max_bytes: usize,
+}
+
 #[derive(Default)]
-pub(super) struct MarkerSteps(Mutex<(SortedMap<OffsetKey, Step>, usize)>);
+struct KnownSteps {
+    groups: SortedMap<GroupId, SortedMap<PartitionId, Step>>,
+    bytes: usize,
+}
 
 #[derive(Clone, Copy)]
 struct Step {
@@ -29,21 +40,27 @@ struct Step {
 }
 
 impl MarkerSteps {
+    pub(super) fn new(state_bytes: usize) -> Self {
+        Self { known: Mutex::default(), max_bytes: state_bytes / 4 }
+    }
+
     fn get(&self, key: &OffsetKey, committed: Offset) -> Step {
-        let known = self.0.lock().0.get(key).copied().filter(|step| step.committed == committed);
+        let known = self.known.lock().groups.get(&key.group).and_then(|steps| steps.get(&key.part)).copied();
+        let known = known.filter(|step| step.committed == committed);
         known.unwrap_or(Step { committed, reached: committed, is_at_record: false })
     }
 
-    fn put(&self, key: OffsetKey, step: Step) {
-        let (steps, bytes) = &mut *self.0.lock();
-        if !steps.contains_key(&key) {
-            if *bytes >= MAX_BYTES {
-                steps.clear();
-                *bytes = 0;
-            }
-            *bytes += STEP_BYTES + key.group.as_str().len();
+    fn put(&self, OffsetKey { group, part }: OffsetKey, step: Step) {
+        let known = &mut *self.known.lock();
+        if known.bytes >= self.max_bytes {
+            *known = KnownSteps::default();
         }
-        steps.insert(key, step);
+        if !known.groups.contains_key(&group) {
+            known.bytes += GROUP_BYTES + group.as_str().len();
+        }
+        if known.groups.entry(group).or_default().insert(part, step).is_none() {
+            known.bytes += STEP_BYTES;
+        }
     }
 }
 
@@ -91,5 +108,20 @@ impl Broker {
             };
         }
         Ok(step)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_steps_of_as_many_offsets_as_can_exist_are_all_kept() {
+        let steps = MarkerSteps::new(100_000 * 320);
+        let keys = || {
+            (0..100_000).map(|n| OffsetKey { group: format!("g-{}", n / 2_000).into(), part: PartitionId(n % 2_000) })
+        };
+        keys().for_each(|key| steps.put(key, Step { committed: 1, reached: 2, is_at_record: true }));
+        assert!(keys().all(|key| steps.get(&key, 1).reached == 2));
     }
 }

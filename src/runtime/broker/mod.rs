@@ -108,7 +108,7 @@ impl Broker {
             client_reports: Mutex::default(),
             connected: Arc::default(),
             ticks: AtomicU64::new(FIRST_TICK),
-            marker_steps: marker_steps::MarkerSteps::default(),
+            marker_steps: marker_steps::MarkerSteps::new(config.memory.state_bytes),
             settings: SettingsCache::default(),
         }
     }
