@@ -115,6 +115,9 @@ fn run() -> Result<ExitCode, Failure> {
             print(txn::run(&args, &admin, &operator, &flags))
         }
         Command::Fault(args) => return run_fault(&args, &flags),
+        Command::Clients(args) => {
+            print(cli::clients::run(&args, &admin(args.admin.as_ref(), &args.credentials, &flags)?.0))
+        }
         Command::ClientMetrics(args) => {
             let (admin, _) = admin(args.admin.as_ref(), &args.credentials, &flags)?;
             print(cli::client_metrics::run(&args, &admin))

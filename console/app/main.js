@@ -3,6 +3,7 @@ import { useAsk } from './api.js';
 import { html, render, useEffect, useState } from './html.js';
 import { KEYS, keysOn, setKeysOn, useKeys } from './keys.js';
 import { Access } from './pages/access.js';
+import { Clients } from './pages/clients.js';
 import { Cluster } from './pages/cluster.js';
 import { Group } from './pages/group.js';
 import { Groups } from './pages/groups.js';
@@ -24,7 +25,7 @@ import { counted, sentence } from './words.js';
 
 /** @import { Route } from './router.js' */
 
-const NAV = [['topics', 'Topics'], ['groups', 'Groups'], ['transactions', 'Transactions'], ['cluster', 'Cluster'], ['access', 'Access']];
+const NAV = [['topics', 'Topics'], ['groups', 'Groups'], ['transactions', 'Transactions'], ['clients', 'Clients'], ['cluster', 'Cluster'], ['access', 'Access']];
 
 /** @param {Route} route */
 function page({ steps: [first = 'topics', second, third], query }) {
@@ -33,6 +34,7 @@ function page({ steps: [first = 'topics', second, third], query }) {
   if (first === 'transactions' && (query.of || query.number)) return html`<${Whole} key=${`${query.of} ${query.record} ${query.number}`} topic=${query.of} record=${query.record} number=${query.number} />`;
   if (first === 'transactions') return second ? html`<${Transaction} key=${second} id=${second} />` : html`<${Transactions} query=${query} />`;
   if (first === 'search') return html`<${Search} query=${query} />`;
+  if (first === 'clients') return html`<${Clients} query=${query} />`;
   if (first === 'cluster') return html`<${Cluster} />`;
   if (first === 'access') return html`<${Access} query=${query} />`;
   return html`<${Missing} />`;

@@ -130,10 +130,13 @@ export type User = { name: string, mechanisms: string[], rules: number, declared
 export type Rule = { principal: string, allow: boolean, operations: string[], resource: string, pattern: 'literal' | 'prefixed', name: string, host: string };
 export type Access = { users: User[] | null, rules: Rule[] | null, total_users: number, total_rules: number, super_users: string[], allow_everyone_if_no_acl_found: boolean };
 
+export type Connected = { client_id: string, user: string, host: string, software_name: string | null, software_version: string | null, connections: number, wrote: string[], read: string[] };
+
 /** The response type of each API path. */
 export type Answer<Path extends string> =
   Path extends '/v1/broker' ? Broker
   : Path extends '/v1/access' ? Access
+  : Path extends '/v1/clients' ? Page<Connected> & { is_complete: boolean }
   : Path extends '/v1/topics' ? Page<Topic>
   : Path extends `/v1/topics/${string}/records/${string}` ? Located
   : Path extends `/v1/topics/${string}/records` ? Log

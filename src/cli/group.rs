@@ -19,7 +19,7 @@ use super::broker::{BrokerArgs, explain};
 use super::configure::Changes;
 use super::redrive::Redrive;
 use super::reset::Reset;
-use super::table::{done, escape, json, or_dash, table, time, with_header};
+use super::table::{cell, done, escape, json, or_dash, table, time, with_header};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Group {
@@ -245,11 +245,6 @@ pub(super) async fn explain_with_absences(cluster: &mut Cluster, name: &str, fai
         }
     }
     text
-}
-
-/// Escapes text for a table. Empty text becomes `-`.
-fn cell(text: &str) -> String {
-    if text.is_empty() { "-".to_owned() } else { escape(text) }
 }
 
 async fn describe(cluster: &mut Cluster, name: &str) -> Result<GroupOutput, ClientError> {

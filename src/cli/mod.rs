@@ -7,6 +7,7 @@ mod acl;
 pub(crate) mod backup;
 mod broker;
 pub(crate) mod client_metrics;
+pub(crate) mod clients;
 pub(crate) mod cluster;
 mod completions;
 mod configure;
@@ -107,6 +108,8 @@ pub(crate) enum Command {
     /// List transactions, find those that block consumers, abort them and fence producers
     #[command(alias = "transactions")]
     Txn(txn::Txn),
+    /// List the connected clients, with their users, software and the topics that they write and read
+    Clients(clients::Clients),
     /// Show the metrics that clients have pushed
     ClientMetrics(client_metrics::ClientMetrics),
     /// Show a running broker's log level, or change it for a limited time

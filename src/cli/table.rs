@@ -15,6 +15,11 @@ pub(super) fn escape(text: &str) -> String {
     text.split_inclusive(is_plain).map(escaped).collect()
 }
 
+/// Escapes text for a table. Empty text becomes `-`.
+pub(super) fn cell(text: &str) -> String {
+    if text.is_empty() { "-".to_owned() } else { escape(text) }
+}
+
 /// Formats a duration, or `-` for `None`.
 pub(super) fn time(ms: Option<i64>) -> String {
     match ms {

@@ -27,6 +27,7 @@
 #![deny(clippy::arithmetic_side_effects)]
 
 pub mod access;
+pub mod activity;
 pub mod batch;
 pub mod catalog;
 pub mod client_metrics;

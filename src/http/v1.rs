@@ -10,7 +10,7 @@ use oncelog_engine::history::{self, Cause, Entry, Fenced, Gap, Spans};
 use super::query::Parameter;
 
 pub(super) const DEFAULT_LIMIT: usize = 1_000;
-pub(crate) const MAX_LIMIT: usize = 10_000;
+pub const MAX_LIMIT: usize = 10_000;
 
 /// The first items of a list, and the length of the whole list.
 #[derive(Debug, Serialize, Deserialize)]

@@ -38,6 +38,7 @@ mod requests;
 mod rounds;
 mod security;
 mod series;
+mod software;
 mod storage;
 mod streams;
 mod topics;
@@ -76,6 +77,7 @@ use requests::Requests;
 use rounds::Rounds;
 use security::Security;
 use series::{Counters, Gauges, Registrar};
+use software::Software;
 use storage::Storage;
 use streams::Streams;
 use topics::{ByTopic, OTHER};
@@ -113,6 +115,7 @@ const WRONG_LISTENERS: &str = "Connections from other machines to a listener tha
 /// - `topics.rs`: last stable offset lag by topic
 /// - `traffic.rs`: records and bytes by topic
 /// - `security.rs`: authentication and certificates
+/// - `software.rs`: connections by the software of their clients
 /// - this file: startup, topic counts, connections, fetches, and [`Metrics::render`]
 #[derive(Debug)]
 pub struct Metrics {
@@ -129,6 +132,7 @@ pub struct Metrics {
     ids: Ids,
     requests: Requests,
     security: Security,
+    software: Software,
     connections: Gauges<ListenerName>,
     wrong_listeners: Counters<ListenerName>,
     topics: IntGauge,
@@ -176,6 +180,7 @@ impl Metrics {
             ids: Ids::new(&registrar)?,
             requests: Requests::new(&registrar, apis)?,
             security: Security::new(&registrar)?,
+            software: Software::new(&registrar)?,
             connections: registrar.gauges_named("connections", "Open client connections", "listener", &listeners)?,
             wrong_listeners: registrar.counters_named(
                 "wrong_door_connections_total",
@@ -285,6 +290,7 @@ impl Metrics {
 
     /// Encodes all metrics in the Prometheus text format ([`CONTENT_TYPE`]).
     pub fn render(&self) -> Result<Vec<u8>, Error> {
+        let _software = self.software.filling.lock();
         let gather = || self.streams.with_lock(|| self.ids.with_lock(|| self.registry.gather()));
         let mut families = self.lag.with_lock(|| self.groups.with_lock(gather));
         if self.hides_state.load(Ordering::Acquire) {
@@ -343,7 +349,12 @@ fn register_info(registrar: &Registrar, config: &Config) -> Result<(), Error> {
 
 /// Whether a gauge is correct before the broker's state is first read: a constant, or one that events keep current.
 fn is_always_valid(name: &str) -> bool {
-    const ALWAYS: [&str; 3] = ["oncelog_ready", "oncelog_connections", "oncelog_transaction_max_timeout_seconds"];
+    const ALWAYS: [&str; 4] = [
+        "oncelog_ready",
+        "oncelog_connections",
+        "oncelog_client_connections",
+        "oncelog_transaction_max_timeout_seconds",
+    ];
     name.starts_with("process_")
         || name.starts_with("oncelog_cluster_")
         || name.starts_with("oncelog_certificate_")

@@ -18,6 +18,7 @@
 pub mod audit;
 pub mod background;
 pub mod broker;
+pub mod clients;
 pub mod cluster;
 pub mod dead_letters;
 pub mod events;

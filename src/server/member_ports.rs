@@ -22,6 +22,7 @@ use oncelog_http::console::Console;
 use oncelog_http::member::MemberPorts;
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::cluster::{Address, Contact, Lead, Leadership, Membership, RealTiming};
+use oncelog_runtime::events::fencing::ConnectedClients;
 
 use super::following::Member;
 use super::http_ports::HttpTls;
@@ -47,6 +48,7 @@ pub(super) struct ClusterPorts {
     dialer: Arc<Dialer>,
     following: Following,
     network: Arc<Network>,
+    connected: Arc<ConnectedClients>,
     http: Arc<MemberPorts>,
     broker: Arc<OnceLock<Arc<Broker>>>,
 }
@@ -65,7 +67,12 @@ fn contact(config: &Config, listening: &[(ListenerName, SocketAddr)], tunnel_por
 }
 
 /// Holds or closes connections when the lease has passed, and closes tunnels when they are idle, until the broker leads.
-async fn keep(following: Following, dialer: Arc<Dialer>, mut stopping: watch::Receiver<bool>) {
+async fn keep(
+    following: Following,
+    dialer: Arc<Dialer>,
+    report: impl Fn() -> String,
+    mut stopping: watch::Receiver<bool>,
+) {
     let ticking = async {
         while dialer.membership.lead() != Lead::Own {
             for _ in 0..TICKS_PER_SWEEP {
@@ -78,7 +85,7 @@ async fn keep(following: Following, dialer: Arc<Dialer>, mut stopping: watch::Re
         dialer.membership.check_lease();
     };
     tokio::select! {
-        _ = async { tokio::join!(ticking, dialer.probe(), dialer.report_outages()) } => {}
+        _ = async { tokio::join!(ticking, dialer.probe(report), dialer.report_outages()) } => {}
         _ = stopping.wait_for(|stop| *stop) => {}
     }
 }
@@ -119,14 +126,19 @@ impl ClusterPorts {
         };
         let network = Network::new(Arc::new(following.clone()), Arc::new(observer), NetLimits::new(config));
         let why = Arc::clone(&membership.status);
-        let member = Some((Arc::clone(&membership), keys.status()));
+        let member = Some((Arc::clone(&membership), keys.status(), Arc::clone(connected)));
         let rules = Arc::clone(&membership);
         let gate = Gate::with_users(config, http_tls.admin.clone(), move || Some(Arc::clone(&rules.rules()?.access)));
         let port = admin::Port { state: State::Waiting { metrics: Arc::clone(metrics), why, member }, gate };
         let http = MemberPorts::new(Arc::clone(config), Arc::clone(&dialer), port);
         http_tls.report_to(metrics);
         serving.spawn(|stopping| Arc::clone(&http).serve_admin(admin_port, stopping));
-        serving.spawn(|stopping| keep(following.clone(), Arc::clone(&dialer), stopping));
+        let report = {
+            let connected = Arc::clone(connected);
+            let clock = clock.clone();
+            move || connected.clients.report(clock.mono_ms())
+        };
+        serving.spawn(|stopping| keep(following.clone(), Arc::clone(&dialer), report, stopping));
         let config = Arc::clone(config);
         let clock = clock.clone();
         let metrics = Arc::clone(metrics);
@@ -141,6 +153,7 @@ impl ClusterPorts {
             dialer,
             following,
             network,
+            connected: Arc::clone(connected),
             http,
             broker: Arc::default(),
         })
@@ -201,10 +214,10 @@ impl ClusterPorts {
         // The last leader redirects clients until this broker's row says that it serves.
         leadership.refresh_members();
         self.member.metrics.set_following(false, false);
-        let Self { member, mut serving, tunnels, dialer, network: net, http, .. } = self;
+        let Self { member, mut serving, tunnels, dialer, network: net, connected, http, .. } = self;
         serving.spawn(|stopping| {
             let http = http.tunnels(stopping.clone());
-            TunnelPort { dialer, leadership, net, metrics: member.metrics, http }.serve(tunnels, stopping)
+            TunnelPort { dialer, leadership, net, metrics: member.metrics, connected, http }.serve(tunnels, stopping)
         });
         Ok(serving)
     }

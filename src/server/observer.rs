@@ -25,6 +25,7 @@ impl Observer for ConnectionObserver {
         let metrics = &self.metrics;
         metrics.connection_opened(&peer.listener);
         self.connected.opened(peer.address);
+        peer.state.listed.get_or_init(|| self.connected.clients.opened(peer.connection, peer.address.ip()));
         self.wrong_listener.check(&peer.listener, peer.address.ip(), metrics);
     }
 
@@ -35,6 +36,7 @@ impl Observer for ConnectionObserver {
         }
         self.metrics.connection_closed(&peer.listener);
         self.connected.closed(peer.address);
+        self.connected.clients.closed(peer.connection);
     }
 
     fn authenticated(&self, credential: Credential, result: AuthenticationResult) {

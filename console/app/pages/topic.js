@@ -11,6 +11,7 @@ import { GroupLink, WaitedFor } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw } from '../ui/text.js';
 import { ago, count, counted, countOrUnknown, GROUP_TYPES, isLong, keeping, recordsOf, size } from '../words.js';
+import { Writers } from './clients.js';
 import { Missing } from './missing.js';
 import { Messages } from './messages.js';
 import { Produce } from './produce.js';
@@ -35,6 +36,7 @@ export function Topic({ name, tab = '', query }) {
   return html`<header class="head"><nav class="crumbs" aria-label="Where you are"><${Link} to=${['topics']}>Topics</${Link}></nav><h1 class="long" title=${name}><${Raw} text=${name} /></h1>
       ${topic && html`<p class="dim facts-line">${counted(topic.partitions, 'partition')}, ${recordsOf(topic)}${topic.aborted_records ? ` and ${count(topic.aborted_records)} aborted` : ''}${topic.size_bytes !== null && `, ${size(topic.size_bytes)}`}${may(topic, 'DescribeConfigs') && `, ${keeping(topic)}`}</p>`}
       <span class="push"></span><button type="button" class="main" disabled=${problem?.status === 403} ...${needs(topic, 'Write')} onClick=${() => setDock({ copy: null })}>Send a record</button></header>
+    <${Writers} name=${name} />
     <${Failed} ...${{ problem, since_ms, again }} />
     ${topic?.held && html`<${Held} name=${name} />`}
     ${topic?.aborted_readers && html`<${AbortedReaders} name=${name} readers=${topic.aborted_readers} />`}

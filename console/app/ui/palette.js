@@ -8,7 +8,7 @@ import { Raw } from './text.js';
 /** @import * as T from '../types.js' */
 /** @typedef {{ kind: string, name: string, to: string[] }} Goal */
 
-const PAGES = ['Topics', 'Groups', 'Transactions', 'Cluster', 'Access'].map((name) => ({ kind: 'page', name, to: [name.toLowerCase()] }));
+const PAGES = ['Topics', 'Groups', 'Transactions', 'Clients', 'Cluster', 'Access'].map((name) => ({ kind: 'page', name, to: [name.toLowerCase()] }));
 const LISTS = [['topics', 'topic', 'name'], ['groups', 'group', 'group_id'], ['transactions', 'transaction', 'transactional_id']];
 
 /** @param {{ onClose: () => void }} props */

@@ -71,10 +71,11 @@ pub(super) fn respond(
         return call.encode(&response);
     }
     let kept = |text: &str| text.chars().take(SOFTWARE_CHARS).collect();
-    call.peer
-        .state
-        .software
-        .get_or_init(|| (kept(&request.client_software_name), kept(&request.client_software_version)));
+    let named = || (kept(&request.client_software_name), kept(&request.client_software_version));
+    let software = call.peer.state.software.get_or_init(named);
+    if let Some(listed) = call.peer.state.listed.get() {
+        listed.software.get_or_init(|| software.clone());
+    }
     // Feature levels change only across a restart.
     let epoch = i64::from(incarnation);
     let features = features(transaction_version);

@@ -11,6 +11,8 @@ use oncelog_runtime::reading::FetchReader;
 use parking_lot::Mutex;
 
 use oncelog_config::{Config, ListenerName};
+use oncelog_engine::activity::Activity;
+use oncelog_engine::catalog::Topic;
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::history::READER_CLIENT_ID;
 use oncelog_engine::{Refusal, SortedSet, TransactionalId};
@@ -156,6 +158,14 @@ impl Call {
     pub(super) fn count_as_consumer(&self, reader: &FetchReader) {
         let add = || reader.consumers().add(self.peer.address.ip(), self.client_id.as_deref());
         self.peer.state.consumer.get_or_init(add);
+    }
+
+    /// Notes a topic that the client writes or reads, with one of [`Activity`]'s methods. It reads no clock.
+    #[inline]
+    pub(super) fn note_topic(&self, reader: &FetchReader, topic: &Topic, note: fn(&mut Activity, &Topic, i64)) {
+        if let Some(listed) = self.peer.state.listed.get() {
+            note(&mut listed.activity(), topic, reader.clock().latest_us() / 1_000);
+        }
     }
 
     pub(super) fn transactional_id(&self, name: &str) -> TransactionalId {

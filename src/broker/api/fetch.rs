@@ -24,6 +24,7 @@ use kafka_protocol::messages::fetch_request::FetchPartition;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use oncelog_engine::access::Operation;
+use oncelog_engine::activity::Activity;
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::fetch::session::{FetchOutcome, PartitionFetch, ReportedOffsets};
 use oncelog_engine::fetch::{FetchPosition, Isolation};
@@ -264,7 +265,7 @@ async fn fetch(
                     aborted_reads::count(ctx, call, &catalog, targets, &served);
                 }
                 for (requested, served) in requested.iter().zip(&served) {
-                    record_metrics(ctx, &catalog, requested, served, isolation);
+                    record_metrics(ctx, call, &catalog, requested, served, isolation);
                 }
                 return entries(ctx, call, nodes, &selection, served);
             }
@@ -311,16 +312,21 @@ fn entries(
 
 fn record_metrics(
     ctx: &FetchCtx<'_>,
+    call: &Call,
     catalog: &Catalog,
     requested: &PartitionFetch,
     served: &FetchData,
     isolation: Isolation,
 ) {
-    let FetchData::Records { bounds, aborted, records, .. } = served else { return };
+    let FetchData::Records { bounds, aborted, records, sent } = served else { return };
     let metrics = ctx.reader.metrics();
     if records.size() > 0 {
         if let Some(topic) = Named::from(&requested.topic).lookup(catalog) {
             metrics.topic(&topic.name).fetched(u64::try_from(records.size()).unwrap_or(0));
+            call.note_topic(ctx.reader, topic, Activity::read);
+            if let Some((listed, part)) = call.peer.state.listed.get().zip(topic.part(requested.index)) {
+                listed.fetched(part, requested.position.offset, sent.end);
+            }
         }
         if let Some(logs) = ctx.reader.followed() {
             logs.count_served(records.size() as u64);

@@ -30,6 +30,7 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 
 use oncelog_engine::access::Operation;
+use oncelog_engine::activity::Activity;
 use oncelog_engine::batch::CodecBudget;
 use oncelog_engine::batch::check::{Keys, Rejection, Rules};
 use oncelog_engine::catalog::{Catalog, LogSettings, Topic, is_internal};
@@ -266,6 +267,7 @@ impl<'a> Validator<'a> {
                     continue;
                 }
             };
+            self.call.note_topic(self.ctx.broker.reader(), topic, Activity::wrote);
             let settings = self.ctx.broker.settings_of(topic);
             for partition in &data.partitions {
                 let one =

@@ -7,6 +7,7 @@ use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::txn::late::{Tick, UNKNOWN};
 use oncelog_runtime::audit::ConsumerGuard;
 use oncelog_runtime::broker::share_groups::SessionsGuard;
+use oncelog_runtime::clients::Connection;
 use oncelog_runtime::cluster::Login;
 use oncelog_runtime::reading::log_reads::Transfer;
 use oncelog_runtime::scheduler::rounds::{Placement, Rounds};
@@ -65,6 +66,8 @@ pub struct ConnectionState {
     pub reservation: Mutex<Weak<MemoryReservation>>,
     /// The name and version of the client's software, from its first ApiVersions request that has them.
     pub software: OnceLock<(String, String)>,
+    /// Its entry in the list of clients. A tunnel has none, because its follower lists the client.
+    pub listed: OnceLock<Arc<Connection>>,
     /// The client as its first transactional request named it. Later requests rarely use another client id.
     pub txn_client: OnceLock<Arc<TxnClient>>,
     /// The first transactional id that it named, which later requests share.

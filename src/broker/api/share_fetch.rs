@@ -14,6 +14,7 @@ mod take;
 use kafka_protocol::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
 
 use oncelog_engine::access::Operation;
+use oncelog_engine::activity::Activity;
 use oncelog_engine::coordinator::share_fetches::{Begun, SessionRequest};
 use oncelog_engine::group::share::SessionKey;
 use oncelog_engine::group::share::{AckBatch, SessionEpoch, is_valid_id};
@@ -78,7 +79,7 @@ async fn serve(ctx: &Ctx, call: &Call, request: ShareRequest) -> Result<ShareRes
             let taker = Taker::new(ctx, call, ticket, limits, quota.max_bytes());
             let taken = taker.take(view, turn_of(epoch), may_wait).await;
             throttle_ms = quota.served(|| taken.iter().flat_map(|(_, one)| one).map(|one| one.records.len()).sum());
-            add_taken(ctx, taken, &mut results);
+            add_taken(ctx, call, taken, &mut results);
         }
     }
     Ok(ShareResponse { throttle_ms, error_code: 0, lock_duration_ms, topics: topics(ctx, call, results) })
@@ -155,7 +156,7 @@ fn session_request(
     (session, acked)
 }
 
-fn add_taken(ctx: &Ctx, taken: Vec<(PartitionId, Result<Taken, Refusal>)>, results: &mut Results) {
+fn add_taken(ctx: &Ctx, call: &Call, taken: Vec<(PartitionId, Result<Taken, Refusal>)>, results: &mut Results) {
     let catalog = ctx.broker.catalog();
     for (part, taken) in taken {
         let Some((topic, index)) = catalog.part(part) else { continue };
@@ -163,6 +164,9 @@ fn add_taken(ctx: &Ctx, taken: Vec<(PartitionId, Result<Taken, Refusal>)>, resul
         match taken {
             Ok(taken) => {
                 ctx.broker.metrics().topic(&topic.name).fetched(u64::try_from(taken.records.len()).unwrap_or(0));
+                if !taken.records.is_empty() {
+                    call.note_topic(ctx.broker.reader(), topic, Activity::read);
+                }
                 result.taken = taken;
             }
             Err(refusal) => result.fetch_refusal = Some(refusal),

@@ -99,6 +99,9 @@ fn start(ready: ReadyRequest, peer: &Arc<Peer>, net: &Network) -> (RequestSlot, 
             if let RequestMemory::Reserved(reservation) = &memory {
                 *peer.state.reservation.lock() = Arc::downgrade(reservation);
             }
+            if let Some(listed) = peer.state.listed.get() {
+                listed.identify(request.client_id.as_deref(), &peer.principal);
+            }
             let api = request.api;
             let version = request.version;
             let correlation_id = request.correlation_id;

@@ -37,6 +37,7 @@ impl Ops {
         if let Some(traces) = &self.traces {
             self.broker.metrics().trace_spans_dropped(traces.take_dropped());
         }
+        self.broker.connected().clients.set_gauges(self.broker.metrics());
         self.set_partition_gauges();
         // The coordinator answers only after a group is confirmed, and a scrape must work while the database is away.
         match self.broker.leadership() {

@@ -36,7 +36,9 @@ pub(super) fn live() -> FullResponse {
 pub(super) fn ready(state: &State, caller: Option<&Caller>) -> FullResponse {
     let readiness = match state {
         State::Running(ops) => ops.readiness(),
-        State::Waiting { member: Some((membership, keys)), .. } => membership.readiness().with_warning(keys.problem()),
+        State::Waiting { member: Some((membership, keys, _)), .. } => {
+            membership.readiness().with_warning(keys.problem())
+        }
         State::Waiting { why, .. } => Readiness { ready: false, reasons: vec![why.lock().clone()] },
     };
     let readiness = redacted(readiness, caller);
@@ -50,7 +52,8 @@ pub(super) async fn scrape(state: &State) -> FullResponse {
     let rendered = match state {
         State::Running(ops) => ops.scrapes.share(ops.render_metrics()).await,
         State::Waiting { metrics, member, .. } => {
-            if let Some((membership, _)) = &member {
+            if let Some((membership, _, connected)) = &member {
+                connected.clients.set_gauges(metrics);
                 membership.set_gauges(metrics);
             }
             render(metrics)

@@ -8,6 +8,7 @@
 
 pub mod backup;
 pub mod client_metrics;
+pub mod clients;
 pub mod cluster;
 mod dispatch;
 mod fault_request;
@@ -39,6 +40,7 @@ use tokio::sync::watch;
 use oncelog_auth::KeyStatus;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::cluster::Membership;
+use oncelog_runtime::events::fencing::ConnectedClients;
 
 use super::caller::Identity;
 use super::connections::{self, Listening, Remote};
@@ -59,6 +61,7 @@ pub(crate) const ROUTES: &[&[Route]] = &[
     history::ROUTES,
     ops::ROUTES,
     client_metrics::ROUTES,
+    clients::ROUTES,
     faults::ROUTES,
     backup::ROUTES,
     cluster::ROUTES,
@@ -78,7 +81,7 @@ pub enum State {
         metrics: Arc<Metrics>,
         why: Arc<Mutex<String>>,
         /// A follower is ready if it can pass its clients on.
-        member: Option<(Arc<Membership>, KeyStatus)>,
+        member: Option<(Arc<Membership>, KeyStatus, Arc<ConnectedClients>)>,
     },
 }
 

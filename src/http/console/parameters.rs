@@ -141,11 +141,11 @@ impl<'a> Parameters<'a> {
         self.query.take(name).map(Option::unwrap_or_default).map_err(ApiError::invalid)
     }
 
-    pub(super) fn take<T: FromStr>(&mut self, name: &str, expected: &str) -> Result<Option<T>, ApiError> {
+    pub(crate) fn take<T: FromStr>(&mut self, name: &str, expected: &str) -> Result<Option<T>, ApiError> {
         self.query.parsed(name, expected)
     }
 
-    pub(super) fn bounded(&mut self, name: &str, default: usize, max: usize) -> Result<usize, ApiError> {
+    pub(crate) fn bounded(&mut self, name: &str, default: usize, max: usize) -> Result<usize, ApiError> {
         Ok(self.take(name, "a whole number, 0 or more")?.unwrap_or(default).min(max))
     }
 

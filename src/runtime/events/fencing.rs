@@ -12,6 +12,8 @@ use oncelog_engine::coordinator::clients::{LastClient, TxnClient};
 use oncelog_engine::{Now, Producer, SortedMap, SortedSet, TransactionalId};
 use oncelog_metrics::{FencingReason, PreviousClient};
 
+use crate::clients::Clients;
+
 /// The limit on lines about one id in a window. An ordinary fencing needs two or three: the takeover, and the old
 /// producer's last requests.
 const MAX_LINES: u32 = 5;
@@ -47,6 +49,7 @@ impl Fencing {
 #[derive(Debug, Default)]
 pub struct ConnectedClients {
     addresses: Mutex<SortedSet<SocketAddr>>,
+    pub clients: Clients,
     pub(crate) has_had_any: AtomicBool,
     pub(crate) has_had_application: AtomicBool,
     pub(crate) expected: ExpectedProducers,

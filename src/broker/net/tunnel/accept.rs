@@ -16,6 +16,7 @@ use oncelog_auth::tls::Fingerprint;
 use oncelog_config::ListenerName;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::cluster::{KnownMembers, Leadership};
+use oncelog_runtime::events::fencing::ConnectedClients;
 
 use super::{ACCEPTED, Dialer, Hello, HttpClient, SHARED_OUTAGE, Transport};
 use crate::api::service::Peer;
@@ -40,6 +41,7 @@ pub struct TunnelPort {
     pub leadership: Arc<Leadership>,
     pub net: Arc<Network>,
     pub metrics: Arc<Metrics>,
+    pub connected: Arc<ConnectedClients>,
     pub http: HttpTunnel,
 }
 
@@ -146,6 +148,11 @@ impl TunnelPort {
         }
         match hello {
             Hello::Probe | Hello::WithoutDatabase => {}
+            Hello::Clients(report) => {
+                if let Some(follower) = presented.get() {
+                    self.connected.clients.take_report(*follower, report);
+                }
+            }
             Hello::Http(client) => (self.http)(Box::new(stream), client).await,
             Hello::Kafka { address, listener, principal, software } => {
                 // Its age stays unknown, because the client may have opened its own connection long before the tunnel.

@@ -100,13 +100,15 @@ impl Dialer {
     }
 
     /// Checks the way to the leader until this broker leads, so that a fault shows before a client meets it.
-    pub async fn probe(&self) {
+    /// Each probe carries what `report` returns.
+    pub async fn probe(&self, report: impl Fn() -> String) {
         loop {
             let is_due = |view: &KnownMembers| view.lead == Lead::Own || view.is_open && view.leader().is_some();
             let view = self.membership.view_when(is_due).await;
             let Some(leader) = view.leader() else { return };
             let silent = leader.contact.as_ref().map(|contact| unreachable(contact, &io::ErrorKind::TimedOut.into()));
-            let failure = timeout(PROBE_TIMEOUT, self.dial(&view, &Hello::Probe)).await.map_or(silent, Result::err);
+            let hello = Hello::Clients(report());
+            let failure = timeout(PROBE_TIMEOUT, self.dial(&view, &hello)).await.map_or(silent, Result::err);
             let pause = if failure.is_some() { RETRY } else { PROBE_PAUSE };
             self.membership.set_reached(view.lead, failure);
             drop(timeout(pause, self.lead_ends(view.lead)).await);

@@ -21,7 +21,7 @@ use oncelog_engine::fields::{Reader, Writer};
 const VERSION: u8 = 1;
 const ACCEPTED: u8 = 1;
 const SHARED_OUTAGE: u8 = 1;
-/// A principal comes from a certificate or a token, which are shorter.
+/// A principal comes from a certificate or a token, which are shorter, and so is a list of clients.
 const MAX_HELLO_BYTES: usize = 1 << 20;
 
 pub trait Transport: AsyncRead + AsyncWrite + Unpin + Send {}
@@ -35,6 +35,8 @@ pub enum Hello {
     /// The follower lacks the database. The leader answers with a second byte if all members do. A leader of an earlier
     /// release takes this for a probe.
     WithoutDatabase,
+    /// A probe with the follower's list of clients. A leader of an earlier release takes it for a plain probe.
+    Clients(String),
     Kafka {
         address: SocketAddr,
         listener: ListenerName,
@@ -69,6 +71,7 @@ impl Hello {
         match self {
             Self::Probe => out.u8(0),
             Self::WithoutDatabase => out.u8(0).u8(1),
+            Self::Clients(report) => out.u8(0).u8(2).text(report),
             Self::Kafka { address, listener, principal, software } => {
                 let (name, version) = software.as_ref().map(|(name, version)| (&**name, &**version)).unzip();
                 out.u8(1).text(&address.to_string()).text(listener.as_str()).text(principal.as_str());
@@ -86,7 +89,13 @@ impl Hello {
     fn decode(bytes: &[u8]) -> Option<Self> {
         let mut from = Reader::versioned(bytes, VERSION)?;
         let port = match from.u8()? {
-            0 => return Some(if from.u8() == Some(1) { Self::WithoutDatabase } else { Self::Probe }),
+            0 => {
+                return Some(match from.u8() {
+                    Some(1) => Self::WithoutDatabase,
+                    Some(2) => Self::Clients(from.text()?.to_owned()),
+                    Some(_) | None => Self::Probe,
+                });
+            }
             1 => {
                 let address = from.text()?.parse().ok()?;
                 let listener = ListenerName::read(from.text()?)?;

@@ -23,6 +23,8 @@ type Route = (&'static str, &'static str, &'static str, u16);
 const CONSOLE: &[Route] = &[
     ("GET /v1/broker", "", "", 200),
     ("GET /v1/listeners", "", "DescribeConfigs cluster", 200),
+    ("GET /v1/clients", "", "Describe cluster", 200),
+    ("GET /v1/clients?topic=mine", "", "Describe cluster, Describe topic mine", 200),
     ("GET /v1/access", "", "Describe cluster", 200),
     ("GET /v1/topics", "", "", 200),
     ("GET /v1/topics/mine", "", "Describe topic mine", 200),
@@ -74,6 +76,8 @@ const CONSOLE: &[Route] = &[
 const ADMIN: &[Route] = &[
     ("GET /metrics", "", "Describe cluster", 200),
     ("GET /v1/listeners", "", "DescribeConfigs cluster", 200),
+    ("GET /v1/clients", "", "Describe cluster", 200),
+    ("GET /v1/clients?topic=mine", "", "Describe cluster, Describe topic mine", 200),
     ("GET /v1/transaction-of-record?topic=mine&partition=0&offset=1", "", "Read topic mine, Describe txn mine", 200),
     ("GET /v1/history", "", HISTORY, 200),
     ("GET /v1/history-summary", "", HISTORY, 200),
