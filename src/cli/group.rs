@@ -216,6 +216,7 @@ fn why_stuck(status: &GroupStatus) -> Vec<String> {
         | Diagnosis::Idle
         | Diagnosis::Well
         | Diagnosis::Aborting
+        | Diagnosis::Retrying
         | Diagnosis::Away
         | Diagnosis::Waiting
         | Diagnosis::Unassigned

@@ -9,6 +9,7 @@ use crate::console::fields;
 use crate::consumer_groups::{beat, joining};
 use crate::process::child::until;
 use crate::raw::batch::Batch;
+use crate::raw::data::{Isolation, fetch_request};
 use crate::raw::groups::reads;
 use crate::raw::txn::Member;
 use crate::raw::{Client, text};
@@ -150,6 +151,25 @@ fn aborts_without_offsets_need_a_sign_that_links_them_to_the_group() {
         scene.check(diagnosis, &[words]);
         transact(&mut producer, "worker", &member, None, true);
         scene.check("unknown", &[]);
+    }
+}
+
+#[test]
+fn a_member_that_keeps_going_back_names_the_record() {
+    for (reader_name, diagnosis, words) in
+        [("billing", "retrying", "gone back 3 times to offset 4 of t-0,"), ("other", "unknown", "The cause is unknown")]
+    {
+        let mut scene = Scene::new();
+        let member = scene.join(&[0, 1]);
+        scene.commit(&member, &[(0, 4), (1, 10)]);
+        let mut reader = scene.broker.connect().named(Some(reader_name));
+        for _ in 0..4 {
+            scene.check("unknown", &[]);
+            reader.call(11, &fetch_request("t", 0, 4, Isolation::ReadCommitted, 0));
+        }
+        scene.check(diagnosis, &[words]);
+        scene.commit(&member, &[(0, 5)]);
+        scene.check("slow", &[]);
     }
 }
 

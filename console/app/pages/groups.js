@@ -16,7 +16,7 @@ import { count, countOrUnknown, GROUP_TYPES } from '../words.js';
 const VERDICTS = {
   well: ['keeps up', ''], idle: ['no members, nothing to read', ''], held: ['waits for a transaction', 'open-text'], slow: ['falls behind', 'open-text'], stopped: ['no consumer running', 'bad-text'], rebalancing: ['keeps rebalancing', 'bad-text'],
   dropping: ['drops records', 'bad-text'], not_ready: ['not ready', 'bad-text'], redrive: ['tracks a redrive', ''],
-  aborting: ['keeps aborting', 'bad-text'], away: ['a member is away', 'bad-text'], waiting: ['waits for a member', 'open-text'], unassigned: ['partitions unassigned', 'bad-text'], missed: ['unread records deleted', 'bad-text'], unknown: ['late, cause unknown', 'open-text'],
+  aborting: ['keeps aborting', 'bad-text'], retrying: ['rereads a record', 'bad-text'], away: ['a member is away', 'bad-text'], waiting: ['waits for a member', 'open-text'], unassigned: ['partitions unassigned', 'bad-text'], missed: ['unread records deleted', 'bad-text'], unknown: ['late, cause unknown', 'open-text'],
 };
 
 /** @type {T.Column<T.Group>[]} */

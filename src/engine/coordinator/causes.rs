@@ -23,7 +23,7 @@ pub(super) struct Evidence<'a> {
 
 impl Evidence<'_> {
     pub(super) fn causes(&self) -> Vec<Cause> {
-        let mut causes: Vec<Cause> = self.aborts().into_iter().collect();
+        let mut causes: Vec<Cause> = self.aborts().or_else(|| self.retries()).into_iter().collect();
         causes.extend(self.group.signs.waits.iter().take(MAX_NAMED).map(awaited_member));
         let unassigned = self.unassigned_parts(true);
         if !unassigned.is_empty() {
@@ -72,6 +72,22 @@ impl Evidence<'_> {
             self.positions(parts.into_iter())
         );
         Some(Cause::new(Diagnosis::Aborting, message))
+    }
+
+    fn retries(&self) -> Option<Cause> {
+        let rewinds = &self.group.signs.rewinds;
+        let unread =
+            || rewinds.values().filter(|it| self.lags.get(&it.part).is_some_and(|lag| lag.readable() > Some(0)));
+        let times = unread().map(|rewind| rewind.times).max()?;
+        let offset =
+            |part| rewinds.get(&part).map(|rewind| format!("offset {} of ", rewind.offset)).unwrap_or_default();
+        let message = format!(
+            "A consumer with the client id and the host of a member has gone back {times} times to {}, and the group has \
+             not committed beyond that. The application may fail each time on that record or on one soon after it, so \
+             look at its log.",
+            self.places(unread().map(|rewind| rewind.part), offset)
+        );
+        Some(Cause::new(Diagnosis::Retrying, message))
     }
 
     /// Returns the partitions that the group has read before and no longer subscribes to, and a remark if records are left there.

@@ -1,5 +1,7 @@
 //! Says why a group does not get on. The console, `oncelog group show` and the metrics all take the answer from here.
 
+use std::borrow::Cow;
+use std::fmt;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -46,6 +48,8 @@ pub enum Diagnosis {
     Missed,
     /// It is late, and nothing says why.
     Unknown,
+    /// A member keeps going back to the same offset.
+    Retrying,
 }
 
 /// A finding about a group. One whose diagnosis is [`Diagnosis::Well`] is only a remark.
@@ -65,7 +69,7 @@ impl Cause {
 
 impl Diagnosis {
     /// [`GroupStatus`] sends the position in this list, so a new one goes at the end, here and in the enum.
-    const ALL: [Self; 15] = [
+    const ALL: [Self; 16] = [
         Self::Dropping,
         Self::NotReady,
         Self::Redrive,
@@ -81,7 +85,14 @@ impl Diagnosis {
         Self::Unassigned,
         Self::Missed,
         Self::Unknown,
+        Self::Retrying,
     ];
+}
+
+impl fmt::Display for Diagnosis {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
 }
 
 /// Unknown values are `None`.
@@ -190,7 +201,9 @@ impl GroupProgress {
         } else if !held_by.is_empty() {
             // Consumers that cannot start often give up or restart, so this cause comes before those symptoms.
             Diagnosis::Held
-        } else if let Some(found) = first_of(&[Diagnosis::Aborting, Diagnosis::Away, Diagnosis::Waiting]) {
+        } else if let Some(found) =
+            first_of(&[Diagnosis::Aborting, Diagnosis::Retrying, Diagnosis::Away, Diagnosis::Waiting])
+        {
             found
         } else if !is_running && any(|lag| lag.readable() > Some(0)) {
             Diagnosis::Stopped

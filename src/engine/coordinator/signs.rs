@@ -2,8 +2,9 @@
 //! None of it is stored, so after a restart a cause is unknown until it has shown itself again.
 
 use super::clients::TxnClient;
-use super::offsets::Mover;
+use super::offsets::{GroupProgress, Mover};
 use super::{CoordinatorState, OffsetKey};
+use crate::activity::{ClientIdentity, Rewind};
 use crate::group::{AnyGroup, AwaitedMember, GroupDescription};
 use crate::quirks::DEFAULT_CLIENT_IDS;
 use crate::txn::Ongoing;
@@ -29,6 +30,8 @@ pub struct Signs {
     pub(super) aborts_of_committer: SortedMap<PartitionId, AbortRun>,
     /// The aborts of a producer that has the client id and the host of a member.
     pub(super) aborts_of_client: Option<AbortRun>,
+    /// The offsets to which consumers with the client id and the host of a member keep going back.
+    pub(super) rewinds: SortedMap<PartitionId, Rewind>,
     /// The partitions with a committed offset that have been in a transaction.
     pub(super) with_markers: SortedSet<PartitionId>,
 }
@@ -54,6 +57,28 @@ impl AbortRun {
 
     fn is_loop(&self, now: Now) -> bool {
         self.count >= MIN_ABORTS && self.goes_on(now)
+    }
+}
+
+impl GroupProgress {
+    /// Adds what the connections of its members show. A Fetch names no group.
+    pub fn note_rewinds(&mut self, clients: &[(ClientIdentity, Vec<Rewind>)]) {
+        for (client, rewinds) in clients {
+            let mut members = self.description.members.iter();
+            if !members
+                .any(|it| it.client_id == client.client_id && it.client_host.trim_start_matches('/') == client.host)
+            {
+                continue;
+            }
+            for rewind in rewinds {
+                let committed = self.offsets.get(&rewind.part).map_or(-1, |seen| seen.offset);
+                // Markers can lie between the two offsets. But a group that moves may only share its client id with another.
+                if rewind.offset == committed || rewind.offset > committed && !self.signs.moving.contains(&rewind.part)
+                {
+                    self.signs.rewinds.insert(rewind.part, rewind.clone());
+                }
+            }
+        }
     }
 }
 

@@ -228,7 +228,13 @@ impl Broker {
 
     /// Returns the members and offsets of these groups. Unknown groups are skipped.
     pub async fn group_progress(&self, ids: Vec<GroupId>) -> Result<Vec<GroupProgress>, Refusal> {
-        expect_reply!(Reply::Progress, self.query(StateQuery::Progress(ids)).await?)
+        Ok(self.with_rewinds(expect_reply!(Reply::Progress, self.query(StateQuery::Progress(ids)).await?)?))
+    }
+
+    fn with_rewinds(&self, mut groups: Vec<GroupProgress>) -> Vec<GroupProgress> {
+        let rewinds = self.connected.clients.rewinds();
+        groups.iter_mut().for_each(|group| group.note_rewinds(&rewinds));
+        groups
     }
 
     /// Atomically replaces offsets of a group without members. `CoordinatorState::reset_offsets` lists the refusals.
