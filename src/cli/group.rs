@@ -4,6 +4,7 @@ use super::dead_letters;
 use super::names::{self, GroupName};
 use clap::{Args, Subcommand};
 use serde::Serialize;
+use tokio::time::Instant;
 
 use oncelog_client::codes::{NON_EMPTY_GROUP, UNKNOWN_MEMBER_ID};
 use oncelog_client::{
@@ -19,7 +20,7 @@ use super::broker::{BrokerArgs, explain};
 use super::configure::Changes;
 use super::redrive::Redrive;
 use super::reset::Reset;
-use super::table::{cell, done, escape, json, or_dash, table, time, with_header};
+use super::table::{cell, done, escape, json, or_dash, table, time, warn, with_header};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Group {
@@ -34,7 +35,7 @@ pub(crate) struct Group {
 
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub(crate) enum GroupCommand {
-    /// List all groups (default)
+    /// List all groups with their lag, its age and their diagnosis (default)
     #[command(alias = "ls")]
     List,
     /// Show a group's type, overridden settings, members, tasks, committed offsets and lag
@@ -124,21 +125,41 @@ impl Group {
 
     async fn list(&self, cluster: &mut Cluster) -> Result<String, String> {
         let groups = cluster.groups().await.map_err(|failure| failure.to_string())?;
-        let row = |group: oncelog_client::GroupOverview| Row {
-            group: group.name,
-            state: group.state,
-            protocol_type: group.protocol_type,
-            kind: group.kind,
-        };
-        let rows: Vec<Row> = groups.into_iter().map(row).collect();
+        let deadline = Instant::now() + self.broker.timeout / 2;
+        let mut rows = Vec::new();
+        let mut unasked = 0;
+        for group in groups {
+            let has_time = Instant::now() < deadline;
+            unasked += usize::from(!has_time);
+            let status = match if has_time { cluster.group_status(&group.name).await } else { Ok(None) } {
+                // The user may list the group, but not describe it.
+                Err(failure) if failure.code().is_some() => None,
+                status => status.map_err(|failure| failure.to_string())?,
+            };
+            rows.push(Row {
+                group: group.name,
+                state: group.state,
+                protocol_type: group.protocol_type,
+                kind: group.kind,
+                lag: status.as_ref().and_then(|status| status.lag),
+                lag_age_ms: status.as_ref().and_then(|status| status.lag_age_ms),
+                diagnosis: status.map(|status| status.diagnosis),
+            });
+        }
+        if unasked > 0 {
+            warn(&format!("there was no time to ask for the lag of {unasked} groups; raise --timeout-s"));
+        }
         if self.json {
             return json(&rows);
         }
         if rows.is_empty() {
             return Ok("there are no groups\n".to_owned());
         }
-        let cells = |row: &Row| [&row.group, &row.state, &row.protocol_type, &row.kind].map(|text| cell(text)).to_vec();
-        Ok(with_header(&["GROUP", "STATE", "PROTOCOL", "TYPE"], rows.iter().map(cells)))
+        let cells = |row: &Row| {
+            let names = [&row.group, &row.state, &row.protocol_type, &row.kind].map(|text| cell(text));
+            names.into_iter().chain([or_dash(row.lag), time(row.lag_age_ms), or_dash(row.diagnosis)]).collect()
+        };
+        Ok(with_header(&["GROUP", "STATE", "PROTOCOL", "TYPE", "LAG", "LAG AGE", "DIAGNOSIS"], rows.iter().map(cells)))
     }
 
     async fn show(&self, cluster: &mut Cluster, name: &str) -> Result<String, String> {
@@ -376,6 +397,10 @@ struct Row {
     protocol_type: String,
     #[serde(rename = "type")]
     kind: String,
+    /// Only oncelog knows these three.
+    lag: Option<u64>,
+    lag_age_ms: Option<i64>,
+    diagnosis: Option<Diagnosis>,
 }
 
 #[derive(Serialize)]

@@ -36,7 +36,7 @@ pub(super) fn instant(unix_ms: i64) -> String {
     jiff::Timestamp::from_millisecond(unix_ms).map_or_else(|_| "-".to_owned(), |time| format!("{time:.3}"))
 }
 
-pub(super) fn or_dash(number: Option<i64>) -> String {
+pub(super) fn or_dash(number: Option<impl ToString>) -> String {
     number.map_or_else(|| "-".to_owned(), |number| number.to_string())
 }
 

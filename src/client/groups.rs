@@ -148,7 +148,8 @@ impl Cluster {
             .with_unknown_tagged_field(GroupStatus::TAG, bytes::Bytes::new());
         let response = self.call(&Recipient::Group(group.to_owned()), 2..=7, &request).await?;
         let field = |tag| response.unknown_tagged_fields.get(&tag).map(|bytes| &**bytes);
-        Ok(field(GroupStatus::TAG).and_then(|bytes| GroupStatus::decode(bytes, field(GroupStatus::DETAILS_TAG))))
+        let decode = |bytes| GroupStatus::decode(bytes, field(GroupStatus::DETAILS_TAG), field(GroupStatus::LAG_TAG));
+        Ok(field(GroupStatus::TAG).and_then(decode))
     }
 
     /// Returns all committed offsets of a group, without those pending in open transactions.

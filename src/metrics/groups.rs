@@ -122,7 +122,7 @@ impl Groups {
 
     /// Replaces all values. A group keeps its series while it exists, and free slots go to the groups with the most
     /// lag. The remaining groups are summed in one series.
-    fn fill(&self, mut lags: Vec<(GroupId, GroupGauges)>) -> Result<(), Error> {
+    fn fill(&self, mut lags: Vec<(GroupId, GroupGauges)>) -> Result<SortedSet<GroupId>, Error> {
         let mut labeled = self.labeled.lock();
         let rank = |gauges: &GroupGauges| gauges.lag.map(|lag| (lag.to_high_watermark, lag.to_stable));
         lags.sort_by(|(a, x), (b, y)| rank(y).cmp(&rank(x)).then_with(|| a.cmp(b)));
@@ -147,8 +147,7 @@ impl Groups {
             self.put(group.as_str(), *gauges)?;
         }
         self.dropped.inc_by(u64::try_from(folded.len()).unwrap_or(u64::MAX));
-        drop(labeled);
-        Ok(())
+        Ok(labeled.clone())
     }
 
     pub(super) fn with_lock<T>(&self, read: impl FnOnce() -> T) -> T {
@@ -205,8 +204,8 @@ impl Metrics {
         self.groups.set(states, members);
     }
 
-    /// Replaces the lag of all groups. Fails only on a wrong label count, which would be a bug in this file.
-    pub fn set_group_lag(&self, lags: Vec<(GroupId, GroupGauges)>) -> Result<(), Error> {
+    /// Replaces the lag of all groups, and returns those with their own series. Fails only on a wrong label count, which would be a bug in this file.
+    pub fn set_group_lag(&self, lags: Vec<(GroupId, GroupGauges)>) -> Result<SortedSet<GroupId>, Error> {
         self.groups.fill(lags)
     }
 }

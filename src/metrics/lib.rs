@@ -38,6 +38,7 @@ mod requests;
 mod rounds;
 mod security;
 mod series;
+mod services;
 mod software;
 mod storage;
 mod streams;
@@ -62,6 +63,7 @@ pub use labels::{
     ServiceProblem, SyncedFile, TransactionState, Verified,
 };
 pub use security::CertificateExpiry;
+pub use services::ServiceGauges;
 pub use storage::{DiskGauges, LogSizes};
 pub use topics::StableLag;
 pub use traffic::TopicTraffic;
@@ -77,6 +79,7 @@ use requests::Requests;
 use rounds::Rounds;
 use security::Security;
 use series::{Counters, Gauges, Registrar};
+use services::Services;
 use software::Software;
 use storage::Storage;
 use streams::Streams;
@@ -112,6 +115,7 @@ const WRONG_LISTENERS: &str = "Connections from other machines to a listener tha
 /// - `cluster.rs`: the database, the bucket and the cache in cluster mode
 /// - `damage.rs`: the scrub and damaged partitions
 /// - `groups.rs`: consumer groups and their lag
+/// - `services.rs`: the age of each group's lag, and its diagnosis
 /// - `topics.rs`: last stable offset lag by topic
 /// - `traffic.rs`: records and bytes by topic
 /// - `security.rs`: authentication and certificates
@@ -138,6 +142,7 @@ pub struct Metrics {
     topics: IntGauge,
     partitions: IntGauge,
     groups: Groups,
+    services: Services,
     streams: Streams,
     fetches: Fetches,
     rounds: Rounds,
@@ -191,6 +196,7 @@ impl Metrics {
             topics: registrar.int_gauge("topics", "Number of topics")?,
             partitions: registrar.int_gauge("partitions", "Number of partitions of all topics")?,
             groups: Groups::new(&registrar, dropped)?,
+            services: Services::new(&registrar)?,
             streams: Streams::new(&registrar)?,
             fetches: Fetches::new(&registrar)?,
             rounds: Rounds::new(&registrar)?,
@@ -290,6 +296,7 @@ impl Metrics {
 
     /// Encodes all metrics in the Prometheus text format ([`CONTENT_TYPE`]).
     pub fn render(&self) -> Result<Vec<u8>, Error> {
+        let _services = self.services.filling.lock();
         let _software = self.software.filling.lock();
         let gather = || self.streams.with_lock(|| self.ids.with_lock(|| self.registry.gather()));
         let mut families = self.lag.with_lock(|| self.groups.with_lock(gather));

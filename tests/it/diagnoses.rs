@@ -7,6 +7,7 @@ use crate::broker::TestBroker;
 use crate::commands::{ask, refused, told, told_json};
 use crate::console::fields;
 use crate::consumer_groups::{beat, joining};
+use crate::operators::series;
 use crate::process::child::until;
 use crate::raw::batch::Batch;
 use crate::raw::data::{Isolation, fetch_request};
@@ -65,11 +66,20 @@ impl Scene {
         assert_eq!(self.client.call(1, request).error_code, 0);
     }
 
+    fn stalled_s(&self) -> f64 {
+        series(&self.broker, "oncelog_group_stalled_seconds{group=\"g\"}")
+    }
+
     fn check(&self, diagnosis: &str, words: &[&str]) {
         let shown = fields(&self.broker.get("groups/g"), "diagnosis causes");
         assert_eq!(shown[0], diagnosis, "{shown}");
         assert_eq!(shown, fields(&told_json(&self.broker, "group show g"), "diagnosis causes"));
         assert_eq!(self.broker.get("groups")["items"][0]["diagnosis"], diagnosis);
+        assert_eq!(told_json(&self.broker, "group list")[0]["diagnosis"], diagnosis);
+        assert_eq!(
+            series(&self.broker, &format!("oncelog_group_diagnosis{{diagnosis=\"{diagnosis}\",group=\"g\"}}")),
+            1.0
+        );
         let text = told(&self.broker, "group show g");
         assert!(words.iter().all(|words| text.contains(words)), "{words:?}: {text}");
         assert_eq!(text.contains("falling behind"), diagnosis == "slow", "{text}");
@@ -282,4 +292,56 @@ fn deleted_input_is_reported_unless_it_was_only_a_marker() {
     scene.broker.stop();
     scene.broker.start_again(|parts| parts.clock = scene.clock.clone());
     scene.check("well", &["1 of t-0. The broker cannot tell whether"]);
+}
+
+#[test]
+fn a_stall_lasts_while_a_running_group_leaves_an_offset_where_records_wait() {
+    let mut scene = Scene::new();
+    let mut member = scene.join(&[0, 1]);
+    for (what, offsets, expected) in [
+        ("it may have begun at the end", &[][..], 0.0),
+        ("it stands still", &[(0, 1), (1, 1)], 10.0),
+        ("it commits the same offsets", &[(0, 1), (1, 1)], 20.0),
+        ("one partition waits for the replay of the other", &[(0, 2)], 0.0),
+        ("the other has caught up", &[(0, 10)], 30.0),
+    ] {
+        scene.commit(&member, offsets);
+        scene.stalled_s();
+        scene.pass(&member, 10);
+        assert_eq!(scene.stalled_s(), expected, "{what}");
+    }
+    scene.client.leave("g", &member);
+    assert_eq!(scene.stalled_s(), 0.0, "it is stopped");
+    scene.clock.advance(3_600_000);
+    member = scene.join(&[0, 1]);
+    assert_eq!(scene.stalled_s(), 30.0, "it goes on where it was");
+    scene.commit(&member, &[(1, 10)]);
+    scene.stalled_s();
+    scene.pass(&member, 10);
+    assert_eq!(scene.stalled_s(), 0.0, "no record waits");
+}
+
+#[test]
+fn the_age_of_the_lag_is_that_of_the_next_committed_record() {
+    let mut scene = Scene::new();
+    let ages = |scene: &Scene| {
+        let metric = series(&scene.broker, "oncelog_group_lag_seconds{group=\"g\",topic=\"t\"}");
+        (metric, told_json(&scene.broker, "group list")[0]["lag_age_ms"].as_i64().unwrap())
+    };
+    scene.commit(&Member::default(), &[(0, 10), (1, 9)]);
+    assert_eq!(ages(&scene), (120.0, 120_000));
+    scene.clock.advance(5_000);
+    assert_eq!(ages(&scene), (125.0, 125_000));
+    scene.commit(&Member::default(), &[(1, 10)]);
+    for _ in 0..40 {
+        let owner = crate::console::open(&mut scene.client, "source", 30);
+        scene.client.end_txn_surely("source", owner, false);
+    }
+    assert_eq!(ages(&scene), (0.0, 0), "aborted records are no lag");
+    let young = Batch { timestamp: scene.clock.wall_ms() - 7_000, ..Batch::plain(1) };
+    assert_eq!(scene.client.produce("t", 0, None, &young).code, 0);
+    assert_eq!(ages(&scene), (7.0, 7_000));
+    scene.broker.stop();
+    scene.broker.start_again(|parts| parts.clock = scene.clock.clone());
+    assert_eq!(ages(&scene), (7.0, 7_000));
 }

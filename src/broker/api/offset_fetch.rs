@@ -77,12 +77,15 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
             let mut status = None;
             if wants_status && found.topics.is_ok() {
                 let group = GroupId::from(found.group.as_str());
-                status = Box::pin(Arc::clone(&ctx.broker).group_status(group, rights.permissions().clone())).await;
+                status =
+                    Box::pin(Arc::clone(&ctx.broker).group_status(group, rights.permissions().clone(), &ctx.config))
+                        .await;
             }
             let mut response = response::single_group(call.version, found, &mut codes);
             if let Some(status) = status {
                 response.unknown_tagged_fields.insert(GroupStatus::TAG, status.encode().into());
                 response.unknown_tagged_fields.insert(GroupStatus::DETAILS_TAG, status.encode_details().into());
+                response.unknown_tagged_fields.insert(GroupStatus::LAG_TAG, status.encode_lag().into());
             }
             return call.encode(&response);
         }

@@ -9,12 +9,11 @@ use serde::{Deserialize, Serialize};
 use super::causes::Evidence;
 use super::groups::AssignmentMode;
 use super::offsets::GroupProgress;
-use super::{CoordinatorState, OffsetKey};
 use crate::access::{Operation, Permissions, ResourceType};
 use crate::catalog::Catalog;
 use crate::fields::{Reader, Writer};
 use crate::group::share::letters::REDRIVE_SUFFIX;
-use crate::{Now, PartitionId, SortedMap, SortedSet};
+use crate::{PartitionId, SortedMap, SortedSet, TopicName};
 
 /// Every healthy transaction holds readers back for a moment. From this age on, it is named as a cause.
 pub const LONG_HELD_MS: i64 = 1_000;
@@ -116,6 +115,11 @@ impl Lag {
     pub(super) fn readable(&self) -> Option<u64> {
         self.left_records.or(self.lag_stable)
     }
+
+    /// Returns the age of the next committed record, or 0 if there is none.
+    pub fn age_ms(&self) -> Option<i64> {
+        if self.readable() == Some(0) { Some(0) } else { self.next_age_ms.map(|age_ms| age_ms.max(0)) }
+    }
 }
 
 pub type Lags = SortedMap<PartitionId, Lag>;
@@ -152,18 +156,27 @@ impl GroupProgress {
         }
     }
 
-    /// As in the metrics, subscribers read all partitions of a topic, and other consumers those that they commit offsets
-    /// for.
-    pub fn parts_read(&self, catalog: &Catalog) -> SortedSet<PartitionId> {
-        let mut parts: SortedSet<PartitionId> = self.offsets.keys().chain(self.pending.keys()).copied().collect();
-        if self.reads.assigned == AssignmentMode::ByGroup {
-            let committed = parts.iter().filter_map(|part| Some(&catalog.part(*part)?.0.name));
-            let topics: SortedSet<_> = committed.chain(&self.reads.topics).collect();
-            parts.extend(
-                topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|topic| &topic.parts),
-            );
+    /// Returns the topics of which it reads all partitions. Only a group that assigns partitions to its members has any.
+    pub fn whole_topics(&self, catalog: &Catalog) -> SortedSet<TopicName> {
+        if self.reads.assigned != AssignmentMode::ByGroup {
+            return SortedSet::new();
         }
-        parts
+        let mut topics = self.reads.topics.clone();
+        for (topic, _) in self.offsets.keys().chain(self.pending.keys()).filter_map(|part| catalog.part(*part)) {
+            if !topics.contains(&topic.name) {
+                topics.insert(topic.name.clone());
+            }
+        }
+        topics
+    }
+
+    /// Subscribers read all partitions of a topic, and other consumers those that they commit offsets for.
+    pub fn parts_read(&self, catalog: &Catalog) -> SortedSet<PartitionId> {
+        if self.reads.assigned != AssignmentMode::ByGroup {
+            return self.offsets.keys().chain(self.pending.keys()).copied().collect();
+        }
+        let topics = self.whole_topics(catalog);
+        topics.iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|topic| &topic.parts).copied().collect()
     }
 
     /// Returns the old transactions that carry its offsets, the oldest first.
@@ -182,11 +195,11 @@ impl GroupProgress {
 
     pub fn diagnose(&self, all_lags: &Lags, catalog: &Catalog) -> GroupStatus {
         let (former, remark) = Evidence { group: self, lags: all_lags, catalog }.former_parts();
-        let mut lags = all_lags.clone();
+        let mut lags = Cow::Borrowed(all_lags);
         for part in &former {
-            lags.remove(part);
+            lags.to_mut().remove(part);
         }
-        let lags = &lags;
+        let lags = &*lags;
         let is_redrive = !self.reads.has_members && self.id.as_str().ends_with(REDRIVE_SUFFIX);
         let mut causes = if is_redrive { Vec::new() } else { Evidence { group: self, lags, catalog }.causes() };
         let held_by = self.held_by();
@@ -224,19 +237,27 @@ impl GroupProgress {
             causes.retain(|cause| cause.diagnosis != Diagnosis::Unknown);
         }
         causes.extend(remark);
-        let mut finished = Vec::new();
-        for (part, _) in all_lags.iter().filter(|(_, lag)| lag.lag_stable == Some(0)) {
-            finished.extend(catalog.part(*part).map(|(topic, index)| (topic.name.to_string(), index)));
-        }
-        GroupStatus { diagnosis, held_by, causes, finished }
+        GroupStatus { diagnosis, held_by, causes, lag: None, lag_age_ms: None, finished: Vec::new() }
     }
-}
 
-impl CoordinatorState {
-    /// Returns the offsets of all groups that old transactions carry.
-    pub fn held_offsets(&self, now: Now) -> SortedSet<OffsetKey> {
-        let old = self.open_transactions().filter(|(_, _, open)| open.age_ms(now) >= LONG_HELD_MS);
-        old.flat_map(|(_, _, open)| open.staged.keys().cloned()).collect()
+    /// Returns the partitions in which records wait, and in which the group should therefore make progress now.
+    pub fn due_parts(&self, lags: &Lags, diagnosis: Diagnosis, catalog: &Catalog) -> SortedSet<PartitionId> {
+        // A program that fails may restart again and again, and may never have committed.
+        let fails = [Diagnosis::Aborting, Diagnosis::Retrying].contains(&diagnosis);
+        // In a replay, a consumer may work through one partition for long while the others wait their turn.
+        let catches_up =
+            || self.signs.moving.iter().any(|part| lags.get(part).is_some_and(|lag| lag.next_age_ms > Some(SLOW_MS)));
+        if !fails && (!self.reads.has_members || diagnosis == Diagnosis::Away || catches_up()) {
+            return SortedSet::new();
+        }
+        let topics = &self.reads.topics;
+        let is_subscribed = |part: &PartitionId| {
+            topics.is_empty() || catalog.part(*part).is_some_and(|(topic, _)| topics.contains(&topic.name))
+        };
+        // A consumer that began at the end of an idle topic has no offset, and nothing to do.
+        let waiting =
+            lags.iter().filter(|(part, lag)| lag.readable() > Some(0) && (fails || self.offsets.contains_key(*part)));
+        waiting.map(|(part, _)| *part).filter(is_subscribed).collect()
     }
 }
 
@@ -246,6 +267,9 @@ pub struct GroupStatus {
     pub diagnosis: Diagnosis,
     pub held_by: Vec<PendingTxn>,
     pub causes: Vec<Cause>,
+    /// The lag to the last stable offset, and the age of the oldest record in it.
+    pub lag: Option<u64>,
+    pub lag_age_ms: Option<i64>,
     /// The topic and the index of each partition in which the group has no record left to read.
     #[serde(skip)]
     pub finished: Vec<(String, i32)>,
@@ -256,7 +280,24 @@ impl GroupStatus {
     pub const TAG: i32 = 0x6F6E;
     /// The field of the response with `causes` and `finished`, as a JSON array. Earlier releases neither send nor read it.
     pub const DETAILS_TAG: i32 = 0x6F6F;
+    /// The field with `lag` and `lag_age_ms`, in the same form.
+    pub const LAG_TAG: i32 = 0x6F70;
     const VERSION: u8 = 1;
+
+    /// Adds the figures that only the commands need.
+    #[must_use]
+    pub fn with_lags(mut self, lags: &Lags, catalog: &Catalog) -> Self {
+        self.lag = lags.values().map(|lag| lag.lag_stable).sum();
+        self.lag_age_ms = lags.values().try_fold(0, |oldest, lag| Some(lag.age_ms()?.max(oldest)));
+        for (part, _) in lags.iter().filter(|(_, lag)| lag.lag_stable == Some(0)) {
+            self.finished.extend(catalog.part(*part).map(|(topic, index)| (topic.name.to_string(), index)));
+        }
+        self
+    }
+
+    pub fn encode_lag(&self) -> Vec<u8> {
+        serde_json::json!([self.lag, self.lag_age_ms]).to_string().into_bytes()
+    }
 
     pub fn encode_details(&self) -> Vec<u8> {
         serde_json::json!([self.causes, self.finished]).to_string().into_bytes()
@@ -271,7 +312,7 @@ impl GroupStatus {
         out.finish()
     }
 
-    pub fn decode(bytes: &[u8], details: Option<&[u8]>) -> Option<Self> {
+    pub fn decode(bytes: &[u8], details: Option<&[u8]>, lag: Option<&[u8]>) -> Option<Self> {
         let mut from = Reader::versioned(bytes, Self::VERSION)?;
         let diagnosis = *Diagnosis::ALL.get(usize::from(from.u8()?))?;
         let mut held_by = Vec::new();
@@ -286,6 +327,7 @@ impl GroupStatus {
             Some(details) => serde_json::from_slice(details).ok()?,
             None => (Vec::new(), Vec::new()),
         };
-        Some(Self { diagnosis, held_by, causes, finished })
+        let (lag, lag_age_ms) = lag.map_or(Ok((None, None)), serde_json::from_slice).ok()?;
+        Some(Self { diagnosis, held_by, causes, lag, lag_age_ms, finished })
     }
 }

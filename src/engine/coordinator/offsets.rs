@@ -306,8 +306,37 @@ impl CoordinatorState {
 
     /// Skips groups that do not exist.
     pub fn group_progress(&self, ids: &[GroupId], broker: &GroupConfig, now: Now) -> Vec<GroupProgress> {
+        self.progress_within(ids, usize::MAX, broker, now)
+    }
+
+    /// Returns up to `max_groups` of the groups after this one. It stops early once they have `max_offsets`.
+    pub fn progress_after(
+        &self,
+        after: Option<&GroupId>,
+        (max_groups, max_offsets): (usize, usize),
+        broker: &GroupConfig,
+        now: Now,
+    ) -> Vec<GroupProgress> {
+        let ids =
+            self.groups.committed_keys(after.cloned().unwrap_or_else(|| "".into())).filter(|id| Some(*id) != after);
+        self.progress_within(&ids.take(max_groups).cloned().collect::<Vec<_>>(), max_offsets, broker, now)
+    }
+
+    fn progress_within(
+        &self,
+        ids: &[GroupId],
+        max_offsets: usize,
+        broker: &GroupConfig,
+        now: Now,
+    ) -> Vec<GroupProgress> {
+        let has_pending = |id: &GroupId| {
+            let from = OffsetKey { group: id.clone(), part: PartitionId(i64::MIN) };
+            self.pending.range(from, |key| key.group == *id).next().is_some()
+        };
+        // The search passes over every transactional id.
+        let open = ids.iter().any(has_pending).then(|| self.open_transactions());
         let mut pending: SortedMap<&GroupId, SortedMap<PartitionId, Arc<PendingTxn>>> = SortedMap::new();
-        for (id, txn, open) in self.open_transactions() {
+        for (id, txn, open) in open.into_iter().flatten() {
             let described = LazyCell::new(|| {
                 Arc::new(PendingTxn {
                     age_ms: open.age_ms(now),
@@ -326,10 +355,9 @@ impl CoordinatorState {
         let progress = |id: &GroupId| {
             let group = self.groups.get(id)?;
             let offsets = self.stored_offsets(id).filter_map(|(part, stored)| {
-                Some((
-                    part,
-                    VisibleOffset { offset: self.committed(id, part)?, at_wall_ms: stored.at_wall_ms, share: None },
-                ))
+                let mask = self.masks.get(&OffsetKey { group: id.clone(), part });
+                let offset = mask.map_or(Some(stored), |mask| mask.visible.as_ref())?.position.offset;
+                (offset >= 0).then_some((part, VisibleOffset { offset, at_wall_ms: stored.at_wall_ms, share: None }))
             });
             let description = group.describe(self.catalog(), self.policy);
             Some(GroupProgress {
@@ -349,7 +377,16 @@ impl CoordinatorState {
                 overtaking: self.last_overtaking(id, now).cloned(),
             })
         };
-        ids.iter().filter_map(progress).collect()
+        let mut found = Vec::new();
+        let mut offsets = 0_usize;
+        for group in ids.iter().filter_map(progress) {
+            offsets = offsets.saturating_add(group.offsets.len());
+            found.push(group);
+            if offsets >= max_offsets {
+                break;
+            }
+        }
+        found
     }
 
     /// Returns the partitions for which `group` has a committed or pending offset (T-822 R).

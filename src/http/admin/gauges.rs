@@ -1,5 +1,6 @@
 //! The gauges that are computed from the broker's state at each scrape.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use oncelog_engine::{Offset, PartitionId, SortedMap, TopicName};
@@ -12,6 +13,7 @@ pub(crate) use oncelog_runtime::owners::partition::published::{held_ms, holds_ba
 
 use super::Ops;
 use super::scrapes::{Rendered, render};
+use super::services::Services;
 
 /// Kafka counts a transaction as late once it exceeds the maximum timeout by this much (KIP-664).
 const LATE_GRACE_MS: i64 = 300_000;
@@ -27,12 +29,12 @@ struct PartitionTotals {
 }
 
 impl Ops {
-    pub(super) async fn render_metrics(&self) -> Rendered {
+    pub(super) async fn render_metrics(self: &Arc<Self>) -> Rendered {
         self.set_gauges().await;
         render(self.broker.metrics())
     }
 
-    async fn set_gauges(&self) {
+    async fn set_gauges(self: &Arc<Self>) {
         self.broker.metrics().set_ready(self.broker.readiness().ready);
         if let Some(traces) = &self.traces {
             self.broker.metrics().trace_spans_dropped(traces.take_dropped());
@@ -40,24 +42,28 @@ impl Ops {
         self.broker.connected().clients.set_gauges(self.broker.metrics());
         self.set_partition_gauges();
         // The coordinator answers only after a group is confirmed, and a scrape must work while the database is away.
-        match self.broker.leadership() {
-            Some(leadership) if leadership.is_cut_off() => self.broker.metrics().hide_state(),
-            Some(_) if tokio::time::timeout(STATE_TIMEOUT, self.set_state_gauges()).await.is_err() => {
-                self.broker.metrics().hide_state()
+        let timed = match self.broker.leadership() {
+            Some(leadership) if leadership.is_cut_off() => None,
+            Some(_) => tokio::time::timeout(STATE_TIMEOUT, self.set_state_gauges()).await.ok(),
+            None => Some(self.set_state_gauges().await),
+        };
+        match timed {
+            Some(Some(services)) => {
+                self.set_service_gauges(services).await;
+                self.broker.metrics().show_state();
             }
-            Some(_) => {}
-            None => self.set_state_gauges().await,
+            Some(None) => {}
+            None => self.broker.metrics().hide_state(),
         }
     }
 
-    async fn set_state_gauges(&self) {
-        let Ok(gauges) = self.broker.gauges().await else { return };
+    /// Returns `None` if the coordinator does not reply.
+    async fn set_state_gauges(&self) -> Option<Services> {
+        let gauges = self.broker.gauges().await.ok()?;
         self.set_coordinator_gauges(&gauges);
         self.set_history_reach().await;
         self.set_named_ids(gauges.oldest_open_age_ms).await;
-        if self.set_lag_gauges().await {
-            self.broker.metrics().show_state();
-        }
+        self.set_lag_gauges().await
     }
 
     async fn set_history_reach(&self) {
@@ -95,7 +101,6 @@ impl Ops {
     }
 
     fn scan_partitions(&self) -> PartitionTotals {
-        // The lock is taken before the first view, so that concurrent scrapes compare their views in order.
         let mut before = self.last_high_watermarks.lock();
         let catalog = self.broker.catalog();
         let now = self.broker.clock().now();

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use oncelog_engine::coordinator::OffsetKey;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::coordinator::groups::{AssignmentMode, GroupTopics};
-use oncelog_engine::coordinator::offsets::VisibleOffset;
+use oncelog_engine::coordinator::diagnosis::LONG_HELD_MS;
+use oncelog_engine::coordinator::groups::AssignmentMode;
+use oncelog_engine::coordinator::offsets::{GroupProgress, VisibleOffset};
 use oncelog_engine::{GroupId, PartitionId, SortedMap, SortedSet, TopicName};
 use oncelog_metrics::{GroupGauges, GroupLag};
 use oncelog_runtime::broker::group_lags::{READ_BUDGET, behind, lag_of};
@@ -19,6 +19,7 @@ use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::waiting::futures::blocking;
 
 use super::Ops;
+use super::services::Services;
 
 /// A group without members counts as active for this long after its last commit.
 const ACTIVE_MS: i64 = 600_000;
@@ -28,16 +29,33 @@ const OPENED_AT_ONCE: usize = 4;
 const OPEN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A group's subscriptions and committed offsets.
-#[derive(Debug, Default)]
-struct GroupOffsets {
+#[derive(Debug)]
+struct GroupOffsets<'a> {
     /// The topics whose partitions all count, because the group assigns them to its members.
     topics: SortedSet<TopicName>,
-    /// They are sorted by partition.
-    offsets: Vec<(PartitionId, VisibleOffset)>,
+    offsets: &'a SortedMap<PartitionId, VisibleOffset>,
     /// The partitions whose offsets an old open transaction carries.
     held: SortedSet<PartitionId>,
     is_active: bool,
     assigned: AssignmentMode,
+}
+
+impl<'a> GroupOffsets<'a> {
+    /// Returns `None` for a group that reads nothing.
+    fn of(group: &'a GroupProgress, catalog: &Catalog, wall_ms: i64) -> Option<Self> {
+        let GroupProgress { offsets, pending, reads, .. } = group;
+        let topics = group.whole_topics(catalog);
+        let held = pending.iter().filter(|(_, txn)| txn.age_ms >= LONG_HELD_MS).map(|(part, _)| *part).collect();
+        let is_active =
+            reads.has_members || offsets.values().any(|seen| wall_ms.saturating_sub(seen.at_wall_ms) < ACTIVE_MS);
+        (!topics.is_empty() || !offsets.is_empty()).then_some(Self {
+            topics,
+            offsets,
+            held,
+            is_active,
+            assigned: reads.assigned,
+        })
+    }
 }
 
 /// The cached offsets of unloaded partitions, and the queue of partitions that must be opened to find theirs.
@@ -77,48 +95,28 @@ pub async fn open_queued_partitions(ops: Arc<Ops>, mut stop: watch::Receiver<boo
 }
 
 impl Ops {
-    /// Sets the group lag gauges. Returns false if the coordinator does not reply, as during shutdown.
-    pub(super) async fn set_lag_gauges(&self) -> bool {
-        let Some(groups) = self.group_offsets().await else { return false };
+    /// Sets the group lag gauges, and returns the groups that have their own series. Returns `None` if the coordinator
+    /// does not reply, as during shutdown.
+    pub(super) async fn set_lag_gauges(&self) -> Option<Services> {
+        let mut all = self.broker.progress_of_all_groups().await.ok()?;
         let catalog = self.broker.catalog();
+        let wall_ms = self.broker.clock().wall_ms();
+        let reading =
+            all.iter().filter_map(|group| Some((group.id.clone(), GroupOffsets::of(group, &catalog, wall_ms)?)));
+        let groups: SortedMap<GroupId, GroupOffsets<'_>> = reading.collect();
         let topics: SortedSet<&TopicName> = groups.values().flat_map(|group| &group.topics).collect();
         let shared = topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|topic| &topic.parts);
-        let committed = groups.values().flat_map(|group| &group.offsets).map(|(part, _)| part);
+        let committed = groups.values().flat_map(|group| group.offsets.keys());
         let parts: SortedSet<PartitionId> = shared.chain(committed).copied().collect();
         let mut ends = self.ends_of(parts.into_iter().collect()).await;
         self.add_tails(unfinished(&catalog, &ends, &groups), &mut ends).await;
-        if let Err(error) = self.broker.metrics().set_group_lag(lags(&catalog, &ends, &groups)) {
+        let labeled = self.broker.metrics().set_group_lag(lags(&catalog, &ends, &groups)).unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot export group lag");
-        }
-        true
-    }
-
-    async fn group_offsets(&self) -> Option<SortedMap<GroupId, GroupOffsets>> {
-        let catalog = self.broker.catalog();
-        let now = self.broker.clock().now();
-        let mut groups: SortedMap<GroupId, GroupOffsets> = SortedMap::new();
-        for (id, reads) in self.broker.group_topics().await.ok()? {
-            let GroupTopics { topics, has_members: is_active, assigned } = reads;
-            let topics = if assigned == AssignmentMode::Shared { SortedSet::new() } else { topics };
-            let group = GroupOffsets { topics, is_active, assigned, ..GroupOffsets::default() };
-            groups.insert(id, group);
-        }
-        for (OffsetKey { group: id, part }, seen) in self.broker.visible_offsets().await.ok()? {
-            let Some((topic, _)) = catalog.part(part) else { continue };
-            let group = groups.entry(id).or_default();
-            group.is_active |= now.wall_ms.saturating_sub(seen.at_wall_ms) < ACTIVE_MS;
-            if seen.offset >= 0 {
-                group.offsets.push((part, seen));
-                if group.assigned == AssignmentMode::ByGroup && !group.topics.contains(&topic.name) {
-                    group.topics.insert(topic.name.clone());
-                }
-            }
-        }
-        for key in self.broker.held_offsets().await.ok()? {
-            groups.entry(key.group).or_default().held.insert(key.part);
-        }
-        groups.retain(|_, group| !group.topics.is_empty() || !group.offsets.is_empty());
-        Some(groups)
+            SortedSet::new()
+        });
+        drop(groups);
+        all.retain(|group| labeled.contains(&group.id));
+        Some(Services { groups: all, ends, catalog })
     }
 
     /// Returns the start and end offsets of partitions. Those that are not known in time are omitted, and are opened in
@@ -201,7 +199,7 @@ impl Ops {
 fn unfinished(
     catalog: &Catalog,
     ends: &SortedMap<PartitionId, LogEnds>,
-    groups: &SortedMap<GroupId, GroupOffsets>,
+    groups: &SortedMap<GroupId, GroupOffsets<'_>>,
 ) -> Vec<PartitionId> {
     let mut subscribers: SortedMap<&TopicName, usize> = SortedMap::new();
     let mut with_commit: SortedMap<PartitionId, usize> = SortedMap::new();
@@ -210,7 +208,7 @@ fn unfinished(
         for topic in &group.topics {
             *subscribers.entry(topic).or_default() += 1;
         }
-        for (part, seen) in &group.offsets {
+        for (part, seen) in group.offsets {
             *with_commit.entry(*part).or_default() += usize::from(group.assigned == AssignmentMode::ByGroup);
             if ends.get(part).is_some_and(|ends| lag_of(ends, seen).to_stable > 0) {
                 found.insert(*part);
@@ -232,7 +230,7 @@ fn unfinished(
 fn lags(
     catalog: &Catalog,
     ends: &SortedMap<PartitionId, LogEnds>,
-    groups: &SortedMap<GroupId, GroupOffsets>,
+    groups: &SortedMap<GroupId, GroupOffsets<'_>>,
 ) -> Vec<(GroupId, GroupGauges)> {
     let mut topics: SortedMap<&TopicName, Option<GroupLag>> = SortedMap::new();
     for name in groups.values().flat_map(|group| &group.topics) {
@@ -242,9 +240,9 @@ fn lags(
             parts.iter().map(|part| ends.get(part).map(|ends| behind(ends, ends.log_start))).sum()
         });
     }
-    let lag = |group: &GroupOffsets| {
+    let lag = |group: &GroupOffsets<'_>| {
         if group.assigned != AssignmentMode::ByGroup {
-            let left = |(part, seen): &(PartitionId, VisibleOffset)| Some(lag_of(ends.get(part)?, seen));
+            let left = |(part, seen): (&PartitionId, &VisibleOffset)| Some(lag_of(ends.get(part)?, seen));
             return group.offsets.iter().map(left).sum();
         }
         let whole: GroupLag = group.topics.iter().map(|name| topics.get(name).copied().flatten()).sum::<Option<_>>()?;
@@ -256,7 +254,7 @@ fn lags(
         });
         Some(whole.without(read.sum()))
     };
-    let to_metric = |group: &GroupOffsets| GroupGauges {
+    let to_metric = |group: &GroupOffsets<'_>| GroupGauges {
         lag: lag(group),
         held_records: held_records(catalog, ends, group),
         is_active: group.is_active,
@@ -265,12 +263,11 @@ fn lags(
 }
 
 /// Returns the part of the group's lag that is in its held partitions.
-fn held_records(catalog: &Catalog, ends: &SortedMap<PartitionId, LogEnds>, group: &GroupOffsets) -> u64 {
+fn held_records(catalog: &Catalog, ends: &SortedMap<PartitionId, LogEnds>, group: &GroupOffsets<'_>) -> u64 {
     let mut records = 0;
     for part in &group.held {
         let Some(ends) = ends.get(part) else { continue };
-        let at = group.offsets.binary_search_by_key(part, |(part, _)| *part);
-        if let Some((_, seen)) = at.ok().and_then(|at| group.offsets.get(at)) {
+        if let Some(seen) = group.offsets.get(part) {
             records += lag_of(ends, seen).to_stable;
         } else if catalog.part(*part).is_some_and(|(topic, _)| group.topics.contains(&topic.name)) {
             records += behind(ends, ends.log_start).to_stable;
@@ -281,8 +278,8 @@ fn held_records(catalog: &Catalog, ends: &SortedMap<PartitionId, LogEnds>, group
 
 #[cfg(test)]
 mod tests {
+    use oncelog_engine::TopicId;
     use oncelog_engine::catalog::{Topic, TopicSettings};
-    use oncelog_engine::{Offset, TopicId};
 
     use super::*;
 
@@ -300,11 +297,9 @@ mod tests {
     }
 
     /// Builds a group that subscribes to `topics`. Without topics, it assigns its partitions itself.
-    fn group(topics: &[&str], offsets: &[(i64, Offset)]) -> GroupOffsets {
+    fn group<'a>(topics: &[&str], offsets: &'a SortedMap<PartitionId, VisibleOffset>) -> GroupOffsets<'a> {
         let assigned = if topics.is_empty() { AssignmentMode::ByMember } else { AssignmentMode::ByGroup };
         let topics = topics.iter().map(|name| TopicName::from(*name)).collect();
-        let seen = |offset| VisibleOffset { offset, at_wall_ms: 0, share: None };
-        let offsets = offsets.iter().map(|(part, offset)| (PartitionId(*part), seen(*offset))).collect();
         GroupOffsets { topics, offsets, held: SortedSet::new(), is_active: true, assigned }
     }
 
@@ -332,7 +327,9 @@ mod tests {
             ("chose one partition", &[], &[(1, 50)], Some((40, 50))),
             ("chose one whose end is not known", &[], &[(1, 100), (3, 0)], None),
         ] {
-            let groups = SortedMap::from([(GroupId::from("g"), group(topics, offsets))]);
+            let seen = |offset| VisibleOffset { offset, at_wall_ms: 0, share: None };
+            let offsets = offsets.iter().map(|(part, offset)| (PartitionId(*part), seen(*offset))).collect();
+            let groups = SortedMap::from([(GroupId::from("g"), group(topics, &offsets))]);
             let lag = lags(&catalog(), &known, &groups)[0].1.lag;
             assert_eq!(lag.map(|lag| (lag.to_stable, lag.to_high_watermark)), expected, "{what}");
         }

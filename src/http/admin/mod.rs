@@ -23,6 +23,7 @@ mod lost_commits;
 mod named_ids;
 mod ops;
 mod scrapes;
+mod services;
 pub(super) mod transactions;
 pub mod verdicts;
 mod watchdog;

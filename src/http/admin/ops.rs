@@ -18,6 +18,7 @@ use oncelog_runtime::events::timelines::Timelines;
 use super::lags::EndsCache;
 use super::lost_commits::RunningReplays;
 use super::scrapes::Scrapes;
+use super::services::Watch;
 use crate::ApiError;
 use crate::console::ApiReply;
 use crate::routes::{BOTH, Route, Site, read};
@@ -36,7 +37,7 @@ pub(super) const ROUTES: &[Route] = &[BOTH.get("/v1/listeners", |site, caller, _
     })
 })];
 
-/// The methods are grouped by job. A scrape calls `gauges` and then `lags`. `transactions`, `faults` and `backup` serve
+/// The methods are grouped by job. A scrape calls `gauges`, `lags` and then `services`. `transactions`, `faults` and `backup` serve
 /// their routes, and `watchdog` runs on a timer.
 pub struct Ops {
     pub broker: Arc<Broker>,
@@ -49,6 +50,7 @@ pub struct Ops {
     pub(super) last_high_watermarks: Mutex<SortedMap<PartitionId, Offset>>,
     pub(super) ends_cache: EndsCache,
     pub(super) scrapes: Scrapes,
+    pub(super) watch: Arc<tokio::sync::Mutex<Watch>>,
     pub(super) replays: RunningReplays,
     /// The transactions that the console displays, or `None` if it is off.
     pub timelines: Option<Arc<Timelines>>,
@@ -75,6 +77,7 @@ impl Ops {
             last_high_watermarks,
             ends_cache,
             scrapes: Scrapes::default(),
+            watch: Arc::default(),
             replays,
             timelines,
             history_scans: Arc::new(Semaphore::new(super::history::MAX_SCANS)),

@@ -12,7 +12,7 @@ use oncelog_engine::coordinator::diagnosis::{Cause, Diagnosis, Lag, Lags, Pendin
 use oncelog_engine::coordinator::groups::AssignmentMode;
 use oncelog_engine::coordinator::offsets::GroupProgress;
 use oncelog_engine::group::GroupType;
-use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, SortedSet};
+use oncelog_engine::{GroupId, Offset, PartitionId, SortedMap, SortedSet};
 use oncelog_runtime::broker::group_lags::READ_BUDGET;
 use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::messages::ShareDetails;
@@ -104,13 +104,8 @@ impl Console {
             groups.iter_mut().for_each(|group| group.redact(&caller.permissions, &catalog));
             let ends = self.ends_for(&groups, &catalog).await;
             let mut dropping = SortedSet::new();
-            for group in groups.iter().filter(|group| group.group_type == GroupType::Share) {
-                let details = match self.broker.share_details(group.id.clone()).await {
-                    // The group has been deleted meanwhile, or has changed its type.
-                    Err(Refusal::GroupIdNotFound) => continue,
-                    details => details?,
-                };
-                if self.is_dropping(&details, &catalog, caller) {
+            for group in &groups {
+                if self.broker.is_dropping(group, &caller.permissions, &self.ops.config).await? {
                     dropping.insert(group.id.clone());
                 }
             }
@@ -172,7 +167,9 @@ impl Console {
         });
         let mut offsets: Vec<_> = offsets.collect();
         offsets.sort_by_key(|row| (row.topic, row.partition));
-        let is_dropping = details.as_ref().is_some_and(|details| self.is_dropping(details, &catalog, caller));
+        let is_dropping = details
+            .as_ref()
+            .is_some_and(|details| details.is_dropping(&catalog, &caller.permissions, &self.ops.config));
         let lag_of = |part| lags.get(&part).and_then(|lag| lag.lag_stable);
         let status = group.diagnose(&lags, &catalog);
         let diagnosis = if is_dropping { Diagnosis::Dropping } else { status.diagnosis };

@@ -6,13 +6,12 @@ use serde_json::{Value, json};
 use oncelog_engine::SortedMap;
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::Catalog;
-use oncelog_engine::group::share::letters::{LetterConfig, NoTopic};
+use oncelog_engine::group::share::letters::NoTopic;
 use oncelog_engine::group::share::{Fate, WindowView};
 use oncelog_runtime::messages::ShareDetails;
 
 use super::Console;
 use crate::Caller;
-use crate::admin::transactions::is_visible;
 
 /// The most ranges of records that were given up which a page lists.
 const MAX_GIVEN_UP: usize = 200;
@@ -88,32 +87,19 @@ impl Console {
             locks,
             given_up,
             delivery_limit: configs.map(|_| details.delivery_limit),
-            dead_letters: configs.map(|configs| self.describe_letters(configs.dead_letters(), catalog, caller)),
+            dead_letters: configs.map(|_| self.describe_letters(details, catalog, caller)),
         }
     }
 
     /// `problem` says why the next record that is given up would be dropped.
-    fn describe_letters(&self, config: Option<LetterConfig>, catalog: &Catalog, caller: &Caller) -> Value {
-        let Some(config) = config else { return json!({ "topic": null, "copies": false, "problem": null }) };
-        let problem = self.obstacle(Some(&config), catalog).filter(|why| match why {
+    fn describe_letters(&self, details: &ShareDetails, catalog: &Catalog, caller: &Caller) -> Value {
+        let Some(config) = details.configs.dead_letters() else {
+            return json!({ "topic": null, "copies": false, "problem": null });
+        };
+        let problem = details.obstacle(catalog, &self.ops.config).filter(|why| match why {
             NoTopic::Missing(name) | NoTopic::NotEnabled(name) => caller.sees_topic(name),
             NoTopic::NotNamed | NoTopic::WrongPrefix(..) => true,
         });
         json!({ "topic": config.topic, "copies": config.copies, "problem": problem.map(|why| why.to_string()) })
-    }
-
-    /// Returns why a record that is given up now would get no dead letter.
-    fn obstacle(&self, config: Option<&LetterConfig>, catalog: &Catalog) -> Option<NoTopic> {
-        let groups = &self.ops.config.groups;
-        let why =
-            config.map_or(Some(NoTopic::NotNamed), |config| config.topic(catalog, &groups.dead_letter_prefix).err());
-        why.filter(|why| !(matches!(why, NoTopic::Missing(_)) && groups.dead_letter_auto_create))
-    }
-
-    /// Whether the group has dropped records, and would drop the next one too.
-    pub(super) fn is_dropping(&self, details: &ShareDetails, catalog: &Catalog, caller: &Caller) -> bool {
-        let mut visible = details.windows.iter().filter(|(part, _)| is_visible(&caller.permissions, catalog, *part));
-        visible.any(|(_, window)| window.given_up.dropped > 0)
-            && self.obstacle(details.configs.dead_letters().as_ref(), catalog).is_some()
     }
 }

@@ -231,6 +231,19 @@ impl Broker {
         Ok(self.with_rewinds(expect_reply!(Reply::Progress, self.query(StateQuery::Progress(ids)).await?)?))
     }
 
+    /// Returns all groups in order. They are read in pages, so that no commit waits for the whole scan.
+    pub async fn progress_of_all_groups(&self) -> Result<Vec<GroupProgress>, Refusal> {
+        let mut all: Vec<GroupProgress> = Vec::new();
+        loop {
+            let after = all.last().map(|group| group.id.clone());
+            let page = expect_reply!(Reply::Progress, self.query(StateQuery::ProgressAfter(after)).await?)?;
+            if page.is_empty() {
+                return Ok(self.with_rewinds(all));
+            }
+            all.extend(page);
+        }
+    }
+
     fn with_rewinds(&self, mut groups: Vec<GroupProgress>) -> Vec<GroupProgress> {
         let rewinds = self.connected.clients.rewinds();
         groups.iter_mut().for_each(|group| group.note_rewinds(&rewinds));

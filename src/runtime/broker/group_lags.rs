@@ -6,33 +6,38 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use oncelog_config::Config;
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
-use oncelog_engine::coordinator::OffsetKey;
-use oncelog_engine::coordinator::diagnosis::{GroupStatus, Lag, Lags};
+use oncelog_engine::coordinator::diagnosis::{Diagnosis, GroupStatus, Lag, Lags};
 use oncelog_engine::coordinator::offsets::{GroupProgress, VisibleOffset};
 use oncelog_engine::fetch::Isolation;
 use oncelog_engine::group::GroupType;
-use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap, SortedSet};
+use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap};
 use oncelog_metrics::GroupLag;
 
+use super::Broker;
 use super::log_ends::LogEnds;
-use super::{Broker, expect_reply};
-use crate::messages::{Reply, StateQuery};
 use crate::owners::partition::readable::Readable;
-use crate::waiting::futures::blocking;
+use crate::reading::next_record::NextRecord;
+use crate::waiting::futures::{blocking, join_all};
 
 /// Within this many offsets of the last stable offset, lag is counted in records.
 const COUNTED_LAG: u16 = 1_000;
 /// How long a request reads batch headers. After that, lag is given in offsets only.
 pub const READ_BUDGET: Duration = Duration::from_millis(500);
+/// How long it searches one partition for a committed record among aborted ones.
+const SEARCH_BUDGET: Duration = Duration::from_millis(50);
+/// How many partitions a diagnosis opens to find the age of their lag.
+const MAX_OPENED: usize = 64;
 
 impl Broker {
-    pub async fn held_offsets(&self) -> Result<SortedSet<OffsetKey>, Refusal> {
-        expect_reply!(Reply::OffsetKeys, self.query(StateQuery::HeldOffsets).await?)
-    }
-
-    /// Diagnoses a group without opening a partition. Returns `None` if it does not exist, or the broker is stopping.
-    pub async fn group_status(self: Arc<Self>, id: GroupId, permissions: Permissions) -> Option<GroupStatus> {
+    /// Diagnoses a group. Returns `None` if it does not exist, or the broker is stopping.
+    pub async fn group_status(
+        self: Arc<Self>,
+        id: GroupId,
+        permissions: Permissions,
+        config: &Config,
+    ) -> Option<GroupStatus> {
         let mut group = self.group_progress(vec![id]).await.ok()?.pop()?;
         let catalog = self.catalog();
         group.redact(&permissions, &catalog);
@@ -44,12 +49,37 @@ impl Broker {
                 None => unopened.push(part),
             }
         }
-        ends.extend(self.closed_ends(unopened).await);
+        let closed = self.closed_ends(unopened).await;
+        let unread =
+            closed.iter().filter(|(part, ends)| lag_in(ends, group.offsets.get(*part), false).lag_stable > Some(0));
+        let opening = unread.take(MAX_OPENED).map(|(part, _)| self.reader().readable_within(*part, READ_BUDGET));
+        // The age of the lag stays unknown in a partition that does not open.
+        drop(join_all(opening.collect()).await);
+        ends.extend(closed);
+        let is_dropping = self.is_dropping(&group, &permissions, config).await.ok()?;
         let diagnose = move || {
             let lags = self.group_lags(&group, &ends, Instant::now() + READ_BUDGET, &permissions, &|_| {});
-            group.diagnose(&lags, &catalog)
+            let status = group.diagnose(&lags, &catalog).with_lags(&lags, &catalog);
+            GroupStatus { diagnosis: if is_dropping { Diagnosis::Dropping } else { status.diagnosis }, ..status }
         };
         blocking(diagnose).await.ok()
+    }
+
+    /// Whether it is a share group that has dropped records, and would drop the next one too.
+    pub async fn is_dropping(
+        &self,
+        group: &GroupProgress,
+        permissions: &Permissions,
+        config: &Config,
+    ) -> Result<bool, Refusal> {
+        if group.group_type != GroupType::Share {
+            return Ok(false);
+        }
+        match self.share_details(group.id.clone()).await {
+            // The group has been deleted meanwhile, or has changed its type.
+            Err(Refusal::GroupIdNotFound) => Ok(false),
+            details => Ok(details?.is_dropping(&self.catalog(), permissions, config)),
+        }
     }
 
     pub(super) fn served_ends(&self, part: PartitionId) -> Option<LogEnds> {
@@ -76,8 +106,7 @@ impl Broker {
             let Some(mut ends) = ends.get(&part).cloned() else { return Lag::default() };
             let seen = group.offsets.get(&part);
             let slot = self.router().partitions.slot(part);
-            let committed = seen.map_or(ends.log_start, |commit| commit.offset);
-            let from = committed.max(ends.log_start);
+            let from = first_unread(&ends, seen);
             if from < ends.last_stable {
                 match self.search_tail(part, deadline) {
                     Some(tail) => ends.tail = Some(tail),
@@ -85,19 +114,9 @@ impl Broker {
                     None => {}
                 }
             }
-            let offsets = seen.map_or_else(|| behind(&ends, from), |seen| lag_of(&ends, seen));
-            let deleted = committed..ends.log_start;
-            // A group that has committed beyond the last stable offset reads uncommitted, and waits for no transaction.
-            let is_beyond = seen.is_some_and(|commit| commit.offset > ends.last_stable);
-            let lag = Lag {
-                lag_stable: Some(offsets.to_stable),
-                lag_high_watermark: Some(offsets.to_high_watermark),
-                is_held: !is_beyond && slot.is_some_and(|slot| slot.shared.published().is_held_long(wall_ms)),
-                deleted_offsets: if ends.has_no_record(deleted.clone()) { 0 } else { ends.unused.used_in(deleted) },
-                ..Lag::default()
-            };
-            if offsets.to_stable == 0 {
-                return Lag { left_records: Some(0), ..lag };
+            let lag = lag_in(&ends, seen, slot.is_some_and(|slot| slot.shared.published().is_held_long(wall_ms)));
+            if lag.lag_stable == Some(0) {
+                return lag;
             }
             if Instant::now() >= deadline || !reads(part) {
                 return lag;
@@ -132,20 +151,37 @@ impl Broker {
     /// Adds the record count and age from the unread batches' headers. Returns `None` while the partition is
     /// unreadable.
     pub(super) fn with_records(&self, lag: Lag, log: &Readable, unread: Range<Offset>) -> Option<Lag> {
-        let is_near = log.unused().used_in(unread.clone()) <= COUNTED_LAG.into();
-        // For a large lag only the age of the next record is needed, and a few markers may precede that record.
-        let mut heads = self.reader().batch_heads(log, &unread, if is_near { COUNTED_LAG.into() } else { 32 }).ok()?;
-        let last = heads.last()?.header;
-        let aborted = self.reader().aborted_in(log, &(unread.start..last.next_offset())).ok()?;
-        heads.retain(|head| !head.header.is_control() && !head.is_among(&aborted));
-        let next = heads.first().map(|head| head.header).or((!is_near).then_some(last));
-        Some(Lag {
-            left_records: is_near.then(|| heads.iter().map(|head| head.records_in(&unread).unsigned_abs()).sum()),
-            next_age_ms: next
-                .filter(|next| next.max_timestamp >= 0)
-                .map(|next| self.clock().now().wall_ms - next.max_timestamp),
-            ..lag
-        })
+        let mut left_records = None;
+        if log.unused().used_in(unread.clone()) <= COUNTED_LAG.into() {
+            let heads = self.reader().batch_heads(log, &unread, COUNTED_LAG.into()).ok()?;
+            let aborted = self.reader().aborted_in(log, &unread).ok()?;
+            let committed = heads.iter().filter(|head| !head.is_among(&aborted));
+            left_records = Some(committed.map(|head| head.records_in(&unread).unsigned_abs()).sum());
+        }
+        let mut next = NextRecord::at(unread.start);
+        self.reader().search_next(log, &mut next, unread.end, Instant::now() + SEARCH_BUDGET).ok()?;
+        Some(Lag { left_records, next_age_ms: next.age_ms(self.clock().wall_ms()), ..lag })
+    }
+}
+
+pub fn first_unread(ends: &LogEnds, seen: Option<&VisibleOffset>) -> Offset {
+    seen.map_or(ends.log_start, |commit| commit.offset.max(ends.log_start))
+}
+
+/// Returns what the offsets alone say about a group's lag in one partition.
+pub fn lag_in(ends: &LogEnds, seen: Option<&VisibleOffset>, is_held_long: bool) -> Lag {
+    let offsets = seen.map_or_else(|| behind(ends, ends.log_start), |seen| lag_of(ends, seen));
+    let deleted = seen.map_or(ends.log_start, |commit| commit.offset)..ends.log_start;
+    // A group that has committed beyond the last stable offset reads uncommitted, and waits for no transaction.
+    let is_beyond = seen.is_some_and(|commit| commit.offset > ends.last_stable);
+    let has_none_deleted = deleted.is_empty() || ends.has_no_record(deleted.clone());
+    Lag {
+        lag_stable: Some(offsets.to_stable),
+        lag_high_watermark: Some(offsets.to_high_watermark),
+        left_records: (offsets.to_stable == 0).then_some(0),
+        next_age_ms: None,
+        is_held: is_held_long && !is_beyond,
+        deleted_offsets: if has_none_deleted { 0 } else { ends.unused.used_in(deleted) },
     }
 }
 

@@ -329,14 +329,14 @@ pub enum StateQuery {
     StreamsGroups(Vec<GroupId>),
     /// The members and offsets of these groups.
     Progress(Vec<GroupId>),
+    /// The same for one page of the groups after this one.
+    ProgressAfter(Option<GroupId>),
     /// ListGroups, unfiltered.
     AllGroups,
     /// These configs of a group, or all.
     GroupConfigs(GroupId, Vec<String>),
     /// The groups that have configs.
     ConfiguredGroups,
-    /// The offsets that old open transactions carry.
-    HeldOffsets,
     Gauges,
 }
 
@@ -397,7 +397,6 @@ pub enum Reply {
     HistoryBacklog(std::ops::Range<u64>),
     Configs(Vec<ConfigEntry>),
     GroupIds(Vec<GroupId>),
-    OffsetKeys(SortedSet<OffsetKey>),
     /// OffsetFetch.
     Offsets(Vec<(PartitionId, OffsetLookup)>),
     /// DescribeGroups, in request order, with `None` unless it is a classic group.

@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use oncelog_config::Config;
+use oncelog_engine::access::{Operation, Permissions, ResourceType};
+use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::dead_letters::{LetterReport, Owed};
 use oncelog_engine::coordinator::offsets::OffsetKey;
 use oncelog_engine::coordinator::share_fetches::{Begun, SessionRequest};
@@ -9,6 +12,7 @@ use oncelog_engine::coordinator::share_groups::{Placement, ShareProgress};
 use oncelog_engine::group::GroupOverrides;
 use oncelog_engine::group::consumer::HeartbeatReply;
 use oncelog_engine::group::epochs::HeartbeatError;
+use oncelog_engine::group::share::letters::NoTopic;
 use oncelog_engine::group::share::{
     Acquired, Allowance, Offer, SessionView, ShareGroup, ShareHeartbeat, Ticket, WindowView,
 };
@@ -73,4 +77,24 @@ pub struct ShareDetails {
     pub configs: Arc<GroupOverrides>,
     pub delivery_limit: i16,
     pub windows: Vec<(PartitionId, WindowView)>,
+}
+
+impl ShareDetails {
+    /// Returns why a record that is given up now would get no dead letter.
+    pub fn obstacle(&self, catalog: &Catalog, config: &Config) -> Option<NoTopic> {
+        let groups = &config.groups;
+        let named = self.configs.dead_letters();
+        let why = named.map_or(Some(NoTopic::NotNamed), |named| named.topic(catalog, &groups.dead_letter_prefix).err());
+        why.filter(|why| !(matches!(why, NoTopic::Missing(_)) && groups.dead_letter_auto_create))
+    }
+
+    /// Whether the group has dropped records of a topic that the caller may describe, and would drop the next one too.
+    pub fn is_dropping(&self, catalog: &Catalog, permissions: &Permissions, config: &Config) -> bool {
+        let is_visible = |part| {
+            let topic = catalog.part(part).map(|(topic, _)| topic.name.as_str());
+            topic.is_some_and(|name| permissions.allows(Operation::Describe, ResourceType::Topic, name))
+        };
+        self.windows.iter().any(|(part, window)| window.given_up.dropped > 0 && is_visible(*part))
+            && self.obstacle(catalog, config).is_some()
+    }
 }

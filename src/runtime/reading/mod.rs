@@ -7,6 +7,7 @@ pub mod fetch_sessions;
 mod inspect;
 pub mod line_limit;
 pub mod log_reads;
+pub mod next_record;
 mod open;
 mod tail;
 pub mod throttling;

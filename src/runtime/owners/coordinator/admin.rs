@@ -361,7 +361,10 @@ impl Coordinator {
                 Reply::StreamsGroups(ids.iter().map(|id| self.state.describe_streams_group(id)).collect())
             }
             StateQuery::Progress(ids) => Reply::Progress(self.state.group_progress(ids, &self.settings.groups, now)),
-            StateQuery::HeldOffsets => Reply::OffsetKeys(self.state.held_offsets(now)),
+            StateQuery::ProgressAfter(after) => {
+                let limits = (GROUPS_PER_QUERY, OFFSETS_PER_QUERY);
+                Reply::Progress(self.state.progress_after(after.as_ref(), limits, &self.settings.groups, now))
+            }
             StateQuery::AllGroups => self.list_groups(),
             StateQuery::GroupConfigs(id, keys) => {
                 Reply::Configs(self.state.group_configs(id).describe(keys, &self.settings.groups))
