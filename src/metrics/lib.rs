@@ -27,6 +27,7 @@
 //! and 200 groups get their own series, and the rest share `(other)`. Transactional ids and client ids are labels only in
 //! `ids.rs`, and for the consumers that read aborted records, whose number their caller bounds.
 
+mod by_group;
 mod cluster;
 mod compaction;
 mod damage;
@@ -69,6 +70,7 @@ pub use topics::StableLag;
 pub use traffic::TopicTraffic;
 pub use transactions::{HeldBack, LostCommits, OpenTransactions};
 
+use by_group::ByGroup;
 use cluster::Cluster;
 use compaction::Compaction;
 use damage::Damage;
@@ -116,6 +118,7 @@ const WRONG_LISTENERS: &str = "Connections from other machines to a listener tha
 /// - `damage.rs`: the scrub and damaged partitions
 /// - `groups.rs`: consumer groups and their lag
 /// - `services.rs`: the age of each group's lag, and its diagnosis
+/// - `by_group.rs`: transactions by group
 /// - `topics.rs`: last stable offset lag by topic
 /// - `traffic.rs`: records and bytes by topic
 /// - `security.rs`: authentication and certificates
@@ -143,6 +146,7 @@ pub struct Metrics {
     partitions: IntGauge,
     groups: Groups,
     services: Services,
+    by_group: ByGroup,
     streams: Streams,
     fetches: Fetches,
     rounds: Rounds,
@@ -197,6 +201,7 @@ impl Metrics {
             partitions: registrar.int_gauge("partitions", "Number of partitions of all topics")?,
             groups: Groups::new(&registrar, dropped)?,
             services: Services::new(&registrar)?,
+            by_group: ByGroup::new(&registrar)?,
             streams: Streams::new(&registrar)?,
             fetches: Fetches::new(&registrar)?,
             rounds: Rounds::new(&registrar)?,

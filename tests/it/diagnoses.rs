@@ -345,3 +345,28 @@ fn the_age_of_the_lag_is_that_of_the_next_committed_record() {
     scene.broker.start_again(|parts| parts.clock = scene.clock.clone());
     assert_eq!(ages(&scene), (7.0, 7_000));
 }
+
+#[test]
+fn transactions_count_for_the_group_for_which_their_id_last_sent_offsets() {
+    let mut scene = Scene::new();
+    let member = scene.join(&[0, 1]);
+    for (id, offset, commits) in [
+        ("worker", None, false),
+        ("worker", Some(1), true),
+        ("worker", None, false),
+        ("worker", Some(2), false),
+        ("other", None, true),
+    ] {
+        transact(&mut scene.client, id, &member, offset, commits);
+    }
+    let count = |outcome| {
+        series(&scene.broker, &format!("oncelog_group_transactions_total{{group=\"g\",outcome=\"{outcome}\"}}"))
+    };
+    assert_eq!(["commit", "abort"].map(count), [1.0, 2.0]);
+    assert_eq!(series(&scene.broker, "oncelog_group_transaction_duration_seconds_count{group=\"g\"}"), 3.0);
+    scene.client.leave("g", &member);
+    told(&scene.broker, "group delete g");
+    assert!(
+        !crate::process::child::page(&scene.broker.admin().to_string(), "/metrics").unwrap().contains("group=\"g\"")
+    );
+}

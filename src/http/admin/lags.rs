@@ -115,6 +115,9 @@ impl Ops {
             SortedSet::new()
         });
         drop(groups);
+        if let Err(error) = self.broker.metrics().keep_groups(|id| all.binary_search_by(|it| it.id.cmp(id)).is_ok()) {
+            tracing::warn!(%error, "cannot remove the series of deleted groups");
+        }
         all.retain(|group| labeled.contains(&group.id));
         Some(Services { groups: all, ends, catalog })
     }

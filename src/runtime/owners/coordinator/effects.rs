@@ -84,6 +84,8 @@ pub(super) enum AfterCommit {
         resolution: Resolution,
         /// The id's producer right after the decision. A later step of the turn may replace it.
         next: Producer,
+        /// The group for which the metrics count the transaction.
+        group: Option<GroupId>,
     },
     /// Counts an abort for the diagnosis of groups.
     Aborted(TransactionalId, Box<Ongoing>),
@@ -145,7 +147,8 @@ impl Coordinator {
     fn act(&mut self, action: AfterCommit, now: Now, changes: &mut Option<CatalogChange>, turn: &mut CoordinatorTurn) {
         match action {
             AfterCommit::StartEnding(attempt) => self.seal_after_commit(attempt, now, turn),
-            AfterCommit::Decided { id, decision, resolution, next } => {
+            AfterCommit::Decided { id, decision, resolution, next, group } => {
+                self.events.metrics().transaction_decided(&id, group.as_ref(), decision.outcome, decision.open_ms);
                 self.observe_stored_decision(&id, decision);
                 self.on_decided(&id, decision, resolution, next, turn)
             }

@@ -379,12 +379,13 @@ impl Coordinator {
             self.put_groups_on_record(id, now);
         }
         let Some(ending) = self.endings.get(id) else { return };
-        let before = self.before_decision(id, ending, resolution, now, effects);
+        let mut before = self.before_decision(id, ending, resolution, now, effects);
+        let group = before.group.take();
         match self.state.decide(id, ending.number, resolution, &|part| ending.log_end(part), now) {
             Ok(decision_id) => {
                 let decision = self.observe_decision(id, before, decision_id, space, effects);
                 let next = self.producer_of(id);
-                effects.after_commit.push(AfterCommit::Decided { id: id.clone(), decision, resolution, next });
+                effects.after_commit.push(AfterCommit::Decided { id: id.clone(), decision, resolution, next, group });
             }
             Err(_) => effects.after_commit.push(AfterCommit::Void(id.clone())),
         }

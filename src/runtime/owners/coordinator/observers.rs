@@ -6,7 +6,7 @@ use oncelog_engine::history::Entry;
 use oncelog_engine::txn::end::{EndCause, Resolution};
 use oncelog_engine::txn::lost::Stage;
 use oncelog_engine::txn::{Ongoing, Txn};
-use oncelog_engine::{Now, Outcome, PartitionId, Producer, TransactionalId};
+use oncelog_engine::{GroupId, Now, Outcome, PartitionId, Producer, TransactionalId};
 use oncelog_metrics::{FencingReason, PreviousClient};
 
 use super::end_txn::Ending;
@@ -24,6 +24,7 @@ pub(super) struct BeforeDecision {
     entry: Option<Entry>,
     aborted: Option<Box<Ongoing>>,
     timed_out: Option<Txn>,
+    pub(super) group: Option<GroupId>,
 }
 
 impl Coordinator {
@@ -52,6 +53,7 @@ impl Coordinator {
             entry: self.state.entry_of(id, outcome, cause.into(), &records, now),
             aborted: open.filter(|_| outcome == Outcome::Abort).cloned().map(Box::new),
             timed_out: txn.filter(|_| ending.has_timed_out()).cloned(),
+            group: open.and_then(|open| open.groups.iter().next()).cloned(),
         }
     }
 
