@@ -350,6 +350,18 @@ REFUSED = [
     ({"persistence": {"size": "ten gigabytes"}}, "size"),
     ({"terminationGracePeriodSeconds": 0}, "terminationGracePeriodSeconds"),
     ({"networkPolicy": {"enabled": "yes"}}, "enabled"),
+    ({"config": {"tracing": {"endpoint": "https://collector:4318"}}}, "config.tracing.endpoint must be"),
+    ({"config": {"tracing": {"endpoint": "collector:4318"}}}, "config.tracing.endpoint must be"),
+    ({"config": {"tracing": {"endpoint": "http://user:secret@collector"}}}, "config.tracing.endpoint must be"),
+    ({"config": {"tracing": {"endpoint": "http://collector:70000"}}}, "config.tracing.endpoint must be"),
+    ({"config": {"tracing": {"endpoint": "http://collector:4318"}}, "networkPolicy": {"enabled": True}}, "allow port 4318"),
+    (
+        {
+            "config": {"tracing": {"endpoint": "http://collector"}},
+            "networkPolicy": {"enabled": True, "egress": [{"ports": [{"port": 443}, {"port": 80, "protocol": "UDP"}]}]},
+        },
+        "allow port 80",
+    ),
     ({"config": {"console": {"bind": "0.0.0.0:9645"}}}, "console"),
     ({"console": {"readOnly": "no"}}, "readOnly"),
     ({"console": {"hosts": ["https://oncelog.example.com"]}}, "hosts"),

@@ -66,6 +66,19 @@
 {{- end }}
 {{- end }}
 
+{{/* The port of the trace collector, unless there is none or it is in the Pod. Fails for a URL that the broker refuses. */}}
+{{- define "oncelog.collectorPort" -}}
+{{- with (.Values.config.tracing | default dict).endpoint }}
+{{- $authority := regexFind "^http://[^/]*" . | trimPrefix "http://" }}
+{{- $port := regexFind ":[0-9]+$" $authority | trimPrefix ":" | default "80" | atoi }}
+{{- $isUrl := regexMatch `^http://([A-Za-z0-9._-]+|\[[A-Za-z0-9.:]+\])(:[0-9]+)?(/[!-~]*)?$` . }}
+{{- if or (not $isUrl) (lt $port 1) (gt $port 65535) }}
+  {{- fail "config.tracing.endpoint must be an OTLP/HTTP URL without TLS and credentials, such as http://collector.observability:4318" }}
+{{- end }}
+{{- if not (regexMatch `^(localhost|127\.[0-9.]+|\[::1\])(:[0-9]+)?$` $authority) }}{{ $port }}{{ end }}
+{{- end }}
+{{- end }}
+
 {{/* The bytes of a size, which may have a unit. */}}
 {{- define "oncelog.bytes" -}}
 {{- $size := include "oncelog.text" . | lower }}

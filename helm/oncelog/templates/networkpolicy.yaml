@@ -1,6 +1,21 @@
+{{- $collector := include "oncelog.collectorPort" . | atoi }}
 {{- with .Values.networkPolicy }}
 {{- if .enabled }}
 {{- $cluster := include "oncelog.cluster" $ | fromYaml }}
+{{- /* A policy applies to the port of the collector's Pod. Behind a Service with another port, that is usually 4318. */}}
+{{- $reachesCollector := not $collector }}
+{{- range concat (.egress | default list) ($cluster.egress | default list) }}
+  {{- range .ports | default (list dict) }}
+    {{- /* A port that is absent or has a name counts as 0, and may be any port. */}}
+    {{- $first := int .port }}
+    {{- $last := int (.endPort | default .port) | default 65535 }}
+    {{- $admits := or (and (le $first $collector) (le $collector $last)) (and (le $first 4318) (le 4318 $last)) }}
+    {{- $reachesCollector = or $reachesCollector (and $admits (eq (.protocol | default "TCP") "TCP")) }}
+  {{- end }}
+{{- end }}
+{{- if not $reachesCollector }}
+  {{- fail (printf "the NetworkPolicy would cut the broker off from config.tracing.endpoint: allow port %d in networkPolicy.egress" $collector) }}
+{{- end }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
