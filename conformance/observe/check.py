@@ -42,7 +42,7 @@ OWN |= {
 }
 SECTIONS = ("Meaning", "Impact", "Diagnosis", "Mitigation")
 # Labels and metrics whose label values are unbounded or too many to list.
-OPEN_LABELS = {"topic", "group", "api", "client_id", "transactional_id"}
+OPEN_LABELS = {"topic", "group", "api", "client_id", "transactional_id", "diagnosis", "software", "version"}
 OPEN_FAMILIES = {
     "oncelog_build_info",
     "oncelog_certificate_expiry_timestamp_seconds",

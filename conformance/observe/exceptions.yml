@@ -24,6 +24,9 @@ unshown:
 
 # Exported from their first event on, and not before.
 later:
+  oncelog_group_diagnosis: only a group has one
+  oncelog_group_lag_seconds: only a group has one
+  oncelog_group_stalled_seconds: only a group has one
   oncelog_old_transaction_age_seconds: a healthy broker names no id
   oncelog_old_transaction_blocks_topic: a healthy broker names no id
   oncelog_old_transaction_held_records: a healthy broker names no id

@@ -12,7 +12,7 @@ import yaml
 
 CASES = pathlib.Path(__file__).resolve().parent / "panels.yml"
 # The gauges that describe a broker's process. All others describe the state, which a take-over moves.
-OF_THE_PROCESS = re.compile(r"process_.*|.*_info|oncelog_(ready|connections|cluster_(warm|node_id))")
+OF_THE_PROCESS = re.compile(r"process_.*|.*_info|oncelog_(ready|(client_)?connections|cluster_(warm|node_id))")
 Test = dict[str, Any]
 
 

@@ -1,6 +1,6 @@
 """Alerts about consumer groups."""
 
-from confluent_kafka import AcknowledgeType, Producer, ShareConsumer
+from confluent_kafka import AcknowledgeType, Producer, ShareConsumer, TopicPartition
 
 import load
 from stage import Stage
@@ -30,6 +30,37 @@ def falling_behind(stage: Stage) -> None:
     reading = stage.work(application, 1)
     stage.fires(survives=True)
     stage.follow({"start more of them": more})
+    stage.clears()
+    reading.stop()
+    reader.close()
+
+
+def stuck(stage: Stage) -> None:
+    """A consumer fails on a record before it has sent anything, and goes back to it."""
+    service = stage.broker()
+    load.make_topic(service.address, TOPIC, 1)
+    load.write(Producer({"bootstrap.servers": service.address, **load.QUIET}), TOPIC, 40)
+    reader = load.consumer(service.address, GROUP)
+    reader.subscribe([TOPIC])
+    poison = b"record 5"
+
+    def application() -> None:
+        for message in reader.consume(1, 1):
+            if message.value() == poison:
+                reader.seek(TopicPartition(TOPIC, 0, 5))
+            elif not message.error():
+                reader.commit(message=message, asynchronous=False)
+
+    def mend() -> None:
+        nonlocal poison
+        poison = b""
+
+    reading = stage.work(application, 0.2)
+    stage.fires()
+    texts = [alert["annotations"]["description"] for alert in stage.run.alerts() if stage.is_own(alert["labels"], service)]
+    if not any('"retrying"' in text for text in texts):
+        raise AssertionError(f"no alert has the diagnosis: {texts}")
+    stage.follow({"If the application fails on a record": mend})
     stage.clears()
     reading.stop()
     reader.close()
@@ -91,6 +122,7 @@ def transaction_overtaken(stage: Stage) -> None:
 
 SCENES = {
     "OncelogGroupFallingBehind": falling_behind,
+    "OncelogGroupStuck": stuck,
     "OncelogShareRecordsDropped": records_dropped,
     "OncelogTransactionOvertaken": transaction_overtaken,
 }

@@ -38,6 +38,7 @@ SHORT = (
     "OncelogTimeoutAborts",
     "OncelogLongTransactionExpiring",
     "OncelogCommitLost",
+    "OncelogGroupStuck",
     "OncelogNotReady",
     "OncelogDown",
     "OncelogPartitionOffline",

@@ -914,6 +914,40 @@ tests:
         eval_time: 1h11m
         exp_alerts: []
 
+  - name: "OncelogGroupStuck: one group stands still for 20 minutes, and one commits every eight minutes"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_group_stalled_seconds{job="oncelog",instance="a",group="stuck"}'
+        values: '0+60x20 0x20'
+      - series: 'oncelog_group_diagnosis{job="oncelog",instance="a",group="stuck",diagnosis="retrying"}'
+        values: '1x20'
+      - series: 'oncelog_group_stalled_seconds{job="oncelog",instance="a",group="seldom"}'
+        values: '0+60x8 0+60x8 0+60x8'
+      - series: 'oncelog_group_diagnosis{job="oncelog",instance="a",group="seldom",diagnosis="unknown"}'
+        values: '1x26'
+    alert_rule_test:
+      - alertname: OncelogGroupStuck
+        eval_time: 11m
+        exp_alerts: []
+      - alertname: OncelogGroupStuck
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: oncelog
+              instance: a
+              group: stuck
+            exp_annotations:
+              summary: Consumer group makes no progress
+              description: >-
+                a: group stuck has not moved an offset for 15m 0s, although it runs and records wait there. Its
+                diagnosis is "retrying". "oncelog group show" names the partition and the offset.
+              dashboard: /d/oncelog-transactions
+              runbook_url: docs/runbooks/OncelogGroupStuck.md
+      - alertname: OncelogGroupStuck
+        eval_time: 24m
+        exp_alerts: []
+
   - name: "OncelogDown: a does not answer, b does"
     interval: 1m
     input_series:

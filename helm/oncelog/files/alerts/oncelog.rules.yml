@@ -450,6 +450,35 @@ groups:
             min_over_time(oncelog_group_held_records[3m])
             and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
           )
+      - record: deployment:oncelog_group_stalled_seconds:max3m
+        expr: |-
+          max_over_time(oncelog_group_stalled_seconds[3m])
+          unless on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          or max without (instance, pod) (
+            max_over_time(oncelog_group_stalled_seconds[3m])
+            and on (job, instance) last_over_time(oncelog_cluster_leader[15m])
+          )
+
+      # The broker counts only the time in which the group runs, so a job that is stopped raises no alert. The diagnosis
+      # is no label, because the alert would then restart whenever it changes.
+      - alert: OncelogGroupStuck
+        expr: deployment:oncelog_group_stalled_seconds:max3m > 600
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: Consumer group makes no progress
+          description: >-
+            {{ or $labels.instance "The cluster" }}: group {{ $labels.group }} has not moved an offset for
+            {{ $value | humanizeDuration }}, although it runs and records wait there.
+            {{- $own := "" }}
+            {{- range $name, $text := $labels }}{{ if match `^[a-zA-Z]\w*$` $name }}
+            {{- $own = printf "%s%s=%q," $own $name $text }}{{ end }}{{ end }}
+            {{- range printf "topk(1, oncelog_group_diagnosis{%s})" $own | query }}
+            Its diagnosis is {{ printf "%q" .Labels.diagnosis }}.{{ end }}
+            "oncelog group show" names the partition and the offset.
+          dashboard: /d/oncelog-transactions
+          runbook_url: docs/runbooks/OncelogGroupStuck.md
 
       # The lowest lag of ten minutes is compared with that of the ten before, so bursts do not count. A group without
       # members that commits nothing is abandoned. Short transactions in a row can carry its offsets all the time.

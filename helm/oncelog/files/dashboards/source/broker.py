@@ -150,17 +150,24 @@ TRAFFIC = [
         width=8,
     ),
     series(
+        "Connections by software",
+        "Open client connections, by the software and version that they name. `oncelog clients` lists their client ids "
+        "and hosts. The top six versions.",
+        [("topk(6, sum by (software, version) (oncelog_client_connections{@}))", "{{software}} {{version}}")],
+        width=8,
+    ),
+    series(
         "Authentications",
         "Authentications per second with SASL or a client certificate, by result. The log says why one failed.",
         [("sum by (result) (rate(oncelog_authentications_total{@}[~]))", "{{result}}")],
-        width=12,
+        width=8,
     ),
     series(
         "Connections refused",
         "Connections per second that were closed because they did not authenticate, or because their address has too "
         "many. The log names the address.",
         [("sum by (reason) (rate(oncelog_connections_refused_total{@}[~]))", "{{reason}}")],
-        width=12,
+        width=8,
         colored=("address_limit", "credentials", "displaced", "expired", "protocol", "timeout", "tls", "token_keys"),
     ),
     series(

@@ -1,6 +1,6 @@
 """Consumers: the lag of groups, and whether they or open transactions cause it."""
 
-from grafana import GROUP, TOPIC, YELLOW, ZERO, bars, dashboard, quantile, series, stat, steps
+from grafana import GROUP, TOPIC, YELLOW, ZERO, dashboard, quantile, series, stat, steps
 
 LAG = "oncelog_group_lag_records"
 STABLE, WATERMARK = 'to="last_stable_offset"', 'to="watermark"'
@@ -81,10 +81,12 @@ BEHIND = [
         [(f"topk(6, {held_back(' by (group)')})", "{{group}}")],
         width=8,
     ),
-    bars(
-        "Groups with the largest lag",
-        "Records that each group could read now and has not read yet. The top ten groups.",
-        (f"topk(10, {OWN})", "{{group}}"),
+    series(
+        "Lag in seconds by group",
+        "Age of the oldest committed record that a group has not processed. A replay makes it large too. The top six "
+        "pairs of a group and a topic.",
+        [(f"topk(6, max by (group, topic) (oncelog_group_lag_seconds{{{SELECTED}}}))", "{{group}} in {{topic}}")],
+        unit="s",
     ),
     series(
         "Offset commits",

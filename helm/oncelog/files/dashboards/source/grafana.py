@@ -296,31 +296,45 @@ def table(title, description, queries, hidden=(), named=None, unit="none", width
     )
 
 
-def id_table(
-    title: str, description: str, labels: dict[str, str], figures: list[tuple[str, str, str]], width: int
+def linked_table(
+    title: str, description: str, page: str, columns: list[tuple[str, str, str]], queries: list[str], width: int
 ) -> dict[str, object]:
-    """A row for each transactional id, which links to the console. It is empty while all is well.
+    """Merges the queries into one row for each value of the first column, which links to that page of the console.
 
-    `labels` has the heads of further labels. Each figure is a head, a gauge and a unit, and the first one sorts the rows.
+    Each column is a field, a head and a unit. The field is a label or the letter of a query. The first letter sorts the rows.
     """
-    labels = {"transactional_id": "Transactional id", **labels}
-    queries = [f"max by ({', '.join(labels)}) ({gauge}{{@}})" for _, gauge, _ in figures]
-    heads = dict(labels)
-    # Without this unit, Grafana shows the id 007 as 7.
-    overrides = [override(head, {"unit": "string", "noValue": "-"}) for head in labels.values()]
-    for target, (head, _, unit) in zip(targets(queries), figures):
-        heads[f"Value #{target['refId']}" if len(figures) > 1 else "Value"] = head
-        overrides.append(override(head, {"unit": unit, "noValue": "-", "custom.width": 120}))
-    url = "${console:raw}/#/transactions/${__value.raw:percentencode}"
-    overrides.append(override("Transactional id", {"links": [{"targetBlank": True, "title": "Open in the console", "url": url}]}))
-    description += " A secured broker needs admin.ids_in_metrics."
-    made = table(title, description, queries, named=heads, width=width, height=7)
+    values = {target["refId"]: f"Value #{target['refId']}" if len(queries) > 1 else "Value" for target in targets(queries)}
+    heads = {values.get(field, field): head for field, head, _ in columns}
+    overrides = [
+        override(head, {"unit": unit, "noValue": "-", **({"custom.width": 120} if field in values else {})})
+        for field, head, unit in columns
+    ]
+    url = f"${{console:raw}}/#/{page}/${{__value.raw:percentencode}}"
+    overrides.append(override(columns[0][1], {"links": [{"targetBlank": True, "title": "Open in the console", "url": url}]}))
+    hidden = [name for name in values.values() if name not in heads]
+    made = table(title, description, queries, hidden=hidden, named=heads, width=width, height=7)
     made["fieldConfig"]["defaults"]["noValue"] = "None reported"
     made["fieldConfig"]["overrides"] = overrides
-    made["options"]["sortBy"] = [{"desc": True, "displayName": figures[0][0]}]
+    made["options"]["sortBy"] = [{"desc": True, "displayName": next(head for field, head, _ in columns if field in values)}]
     made["transformations"][0]["options"]["indexByName"] = {name: index for index, name in enumerate(heads)}
     made["transformations"].insert(0, {"id": "merge", "options": {}})
     return made
+
+
+def id_table(
+    title: str, description: str, labels: dict[str, str], figures: list[tuple[str, str, str]], width: int
+) -> dict[str, object]:
+    """A row for each transactional id. It is empty while all is well.
+
+    `labels` has the heads of further labels. Each figure is a head, a gauge and a unit.
+    """
+    labels = {"transactional_id": "Transactional id", **labels}
+    queries = [f"max by ({', '.join(labels)}) ({gauge}{{@}})" for _, gauge, _ in figures]
+    # Without this unit, Grafana shows the id 007 as 7.
+    columns = [(label, head, "string") for label, head in labels.items()]
+    columns += [(target["refId"], head, unit) for target, (head, _, unit) in zip(targets(queries), figures)]
+    description += " A secured broker needs admin.ids_in_metrics."
+    return linked_table(title, description, "transactions", columns, queries, width)
 
 
 def laid_out(rows, folded):

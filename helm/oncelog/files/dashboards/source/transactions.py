@@ -2,14 +2,13 @@
 
 from grafana import (
     CONSOLE,
-    GREEN,
     RED,
     TOPIC,
     YELLOW,
     ZERO,
     dashboard,
     id_table,
-    nan_says,
+    linked_table,
     quantile,
     readiness,
     series,
@@ -25,6 +24,38 @@ VERIFYING = "oncelog_transaction_verification_seconds"
 NEWEST_LOST = "max(oncelog_lost_commit_newest_timestamp_seconds{@})"
 TRANSACTION_APIS = "InitProducerId|AddPartitionsToTxn|AddOffsetsToTxn|TxnOffsetCommit|EndTxn"
 PER_MINUTE = "suffix:/min"
+NAMED = '@,group!="(other)"'
+
+
+def of_groups(matchers: str = "") -> str:
+    return f"sum by (group) (rate(oncelog_group_transactions_total{{{NAMED}{matchers}}}[~]))"
+
+
+SERVICES = linked_table(
+    "Services",
+    "One row for each consumer group. Lag: the age of the oldest committed record that it has not processed. Stalled "
+    "for: how long it has run without progress in a partition in which records wait. The last three columns cover the "
+    "transactions that carry its offsets, and the others of the same transactional ids.",
+    "groups",
+    [
+        ("group", "Group", "string"),
+        ("diagnosis", "Diagnosis", "string"),
+        ("A", "Lag", "s"),
+        ("C", "Stalled for", "s"),
+        ("D", "Commits", "ops"),
+        ("E", "Aborted", "percentunit"),
+        ("F", "Duration, p99", "s"),
+    ],
+    [
+        "max by (group) (oncelog_group_lag_seconds{@})",
+        "max by (group, diagnosis) (oncelog_group_diagnosis{@})",
+        "max by (group) (oncelog_group_stalled_seconds{@})",
+        of_groups(',outcome="commit"'),
+        of_groups(',outcome="abort"') + f" / ({of_groups()} > 0)",
+        quantile(0.99, "oncelog_group_transaction_duration_seconds", by="group, le", matchers=NAMED) + " >= 0",
+    ],
+    width=24,
+)
 
 SIGNALS = [
     stat(
@@ -65,6 +96,7 @@ SIGNALS = [
         decimals=0,
         width=6,
     ),
+    SERVICES,
     series(
         "Records held by topic",
         "Records that are written but cannot be read with read_committed yet. Worst partition of each topic; the "
@@ -127,6 +159,7 @@ HEALTHY = [
         "Transactions that have started and are neither committed nor aborted yet. A steady number is normal, but a "
         "number that keeps growing is not.",
         'sum(once(oncelog_transactions{@,state="ongoing"}))',
+        width=8,
     ),
     stat(
         "Share of the maximum timeout used",
@@ -150,15 +183,6 @@ HEALTHY = [
         "Markers of committed or aborted transactions that are not written yet. A few for a moment are normal.",
         "sum(once(oncelog_transaction_markers_pending{@}))",
         at=steps((100, YELLOW), (1000, RED)),
-    ),
-    stat(
-        "Commit ratio",
-        "Share of the finished transactions that were committed.",
-        f'sum(rate({ENDED}{{@,outcome="commit"}}[~])) / sum(rate({ENDED}{{@}}[~]))',
-        unit="percentunit",
-        at=steps((0.8, YELLOW), (0.95, GREEN), base=RED),
-        mappings=nan_says("none ended"),
-        decimals=1,
     ),
 ]
 
@@ -432,27 +456,20 @@ CONSUMERS = [
         "transaction is open before them.",
         [("sum(rate(oncelog_read_committed_fetches_held_total{@}[~]))", "fetches")],
         unit="ops",
-        width=6,
+        width=8,
     ),
     series(
         "Aborted transactions skipped",
         "Aborted transactions per second that read_committed consumers were told to skip.",
         [("sum(rate(oncelog_aborted_ranges_sent_total{@}[~]))", "transactions")],
         unit="ops",
-        width=6,
-    ),
-    series(
-        "Lag of consumer groups",
-        "Records that groups have not read yet. last_stable_offset counts only the records that read_committed "
-        "consumers can read, and watermark counts all records. The difference is blocked by open transactions.",
-        [('sum by (to) (once(oncelog_group_lag_records{@}))', "to {{to}}")],
-        width=6,
+        width=8,
     ),
     series(
         "Offsets in open transactions",
         "Offsets committed in a transaction that is still open. They take effect when it commits.",
         [("sum(once(oncelog_pending_transactional_offset_commits{@}))", "offsets")],
-        width=6,
+        width=8,
     ),
 ]
 
