@@ -61,6 +61,7 @@ fn read(words: &[&str]) -> Result<String, String> {
         Command::Quota(args) => format!("quota {:?}", args.subcommand),
         Command::DevCerts(args) => format!("dev-certs {:?}", args.hosts),
         Command::Cluster(args) => format!("cluster {:?}", args.subcommand),
+        Command::Clients(_) => "clients".to_owned(),
         Command::Import(_) => "import".to_owned(),
         Command::Healthcheck { .. } => "healthcheck".to_owned(),
         Command::Version => "version".to_owned(),
@@ -163,6 +164,9 @@ const VALID: &[(&[&str], &str)] = &[
     (&["healthcheck"], "healthcheck"),
     (&["--set", "a=b", "healthcheck"], "healthcheck | a=b by --set a"),
     (&["healthcheck", "--set", "admin.bind=:1"], "healthcheck | admin.bind=:1 by --set admin.bind"),
+    (&["healthcheck", "--admin", "a:1"], "healthcheck"),
+    (&["clients", "--topic", "t", "-J"], "clients"),
+    (&["consume", "t", "--since", "1700000000000", "--limit", "1"], "consume t localhost:9092"),
     // Version, help and completions.
     (&["version"], "version"),
     (&["--version"], "version"),

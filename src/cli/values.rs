@@ -117,3 +117,19 @@ pub(super) fn unix_ms(text: &str) -> Result<i64, String> {
     let time = time.map_err(|_| "write a time such as 2026-12-24T18:00:00Z or 2026-12-24T18:00:00+01:00")?;
     Ok(time.as_millisecond())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_may_be_in_unix_milliseconds_but_not_in_seconds() {
+        for (text, expected) in [
+            ("1700000000000", Some(1_700_000_000_000)),
+            ("2023-11-14T22:13:20Z", Some(1_700_000_000_000)),
+            ("1700000000", None),
+        ] {
+            assert_eq!(time_or_age(text).ok(), expected, "{text}");
+        }
+    }
+}

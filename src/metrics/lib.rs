@@ -25,7 +25,8 @@
 //!
 //! Producer ids, principals and hosts are never labels. They appear in the log and at `/v1/transactions`. Up to 200 topics
 //! and 200 groups get their own series, and the rest share `(other)`. Transactional ids and client ids are labels only in
-//! `ids.rs`, and for the consumers that read aborted records, whose number their caller bounds.
+//! `ids.rs`, and for the consumers that read aborted records, whose number their caller bounds. `software.rs` bounds the
+//! names of client libraries.
 
 mod by_group;
 mod cluster;

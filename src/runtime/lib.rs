@@ -4,7 +4,7 @@
 //!
 //! | Folder | Job |
 //! |---|---|
-//! | [`waiting`], [`audit`], [`policy`] | Small tools, the audit log, and the policy of ACLs |
+//! | [`waiting`], [`audit`], [`policy`], [`clients`] | Small tools, the audit log, the policy of ACLs, and the list of clients |
 //! | [`messages`] | What owners receive and send |
 //! | [`events`] | What the log, metrics, traces and the console are told |
 //! | [`owners`] | The coordinator and the partitions. `coordinator/end_txn.rs` follows a commit from request to reply. |

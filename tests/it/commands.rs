@@ -162,7 +162,10 @@ fn groups_and_how_far_they_are_behind() {
     behind(&mut client);
     let member = client.join("g", "consumer", &reads("t"));
     assert_eq!(client.sync("g", &member, &first_of("t")), 0);
-    assert_eq!(told(&broker, "group list"), "GROUP  STATE   PROTOCOL  TYPE\ng      Stable  consumer  classic\n");
+    let listed = told(&broker, "group list");
+    let start = "GROUP  STATE   PROTOCOL  TYPE     LAG  LAG AGE";
+    assert!(listed.starts_with(start) && listed.contains("\ng      Stable  consumer  classic  6  "), "{listed}");
+    assert!(listed.ends_with("  unassigned\n"), "{listed}");
     let shown = told(&broker, "group show g");
     for line in [
         "state     Stable\nassignor  range\n",

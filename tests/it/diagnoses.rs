@@ -175,7 +175,7 @@ fn a_member_that_keeps_going_back_names_the_record() {
         let mut reader = scene.broker.connect().named(Some(reader_name));
         for _ in 0..4 {
             scene.check("unknown", &[]);
-            reader.call(11, &fetch_request("t", 0, 4, Isolation::ReadCommitted, 0));
+            reader.call(11, &fetch_request("t", 0, 4, Isolation::ReadCommitted));
         }
         scene.check(diagnosis, &[words]);
         scene.commit(&member, &[(0, 5)]);

@@ -16,6 +16,7 @@ mod bad_batches;
 mod cases;
 mod chores;
 mod client_metrics;
+mod clients;
 mod closing_members;
 mod cluster;
 mod cluster_ages;

@@ -194,6 +194,24 @@ fn every_broker_gives_the_leaders_metadata_with_all_members() {
 }
 
 #[test]
+fn the_clients_of_a_follower_are_listed_once() {
+    let leader = leader(|_| {});
+    let follower = follower(&leader, 2);
+    let mut client = crate::clients::with_software(Client::connect(follower.kafka).named(Some("far")), "kgo", "1.2");
+    assert_eq!(client.create_topic("t", 1), 0);
+    let listed = eventually("the follower's report", || {
+        let all: serde_json::Value = serde_json::from_str(&page(&follower.admin.to_string(), "/v1/clients")?).unwrap();
+        all["items"].as_array()?.iter().find(|it| it["client_id"] == "far" && it["software_name"] == "kgo").cloned()
+    });
+    assert_eq!(listed["connections"], 1);
+    let counted = |admin: SocketAddr| {
+        let all = series(&page(&admin.to_string(), "/metrics").unwrap());
+        all.get("oncelog_client_connections{software=\"kgo\",version=\"1.2\"}").copied()
+    };
+    assert_eq!([leader.admin(), follower.admin].map(counted), [None, Some(1.0)]);
+}
+
+#[test]
 fn a_follower_sends_clients_to_the_leader() {
     let leader = leader(|_| {});
     let follower = follower(&leader, 2);

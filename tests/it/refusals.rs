@@ -74,6 +74,7 @@ fn a_refusal_names_the_client_its_subject_and_the_cause() {
         assert_eq!(fields(&line, "error client_id"), serde_json::json!([error, "shop"]));
         assert!(["topic", "group", "transactional_id"].iter().any(|field| line[field] == name), "{line}");
         assert!(line["cause"].as_str().unwrap().contains(cause), "{line}");
+        assert_eq!(line["instance_id"] == "pod", error == "FENCED_INSTANCE_ID", "{line}");
     }
 }
 

@@ -25,6 +25,7 @@ fn context(n: usize) -> ((String, String), String) {
 /// Runs a transaction over three partitions, one with a compressed batch, and then one that a takeover aborts.
 fn two_transactions(client: &mut Client) {
     assert_eq!(client.create_topic("out", 3), 0);
+    assert_eq!(client.offset_commit("billing", &crate::raw::txn::Member::default(), "out", 0, 0), 0);
     let producer = client.owner("paying");
     assert_eq!(client.add_partitions("paying", producer, &[("out", 0), ("out", 1), ("out", 2)]), [0; 3]);
     for part in 0..3 {
@@ -147,6 +148,7 @@ fn check_requests(spans: &[Span], port: u16) {
     let added = named(spans, "AddPartitionsToTxn");
     let paying = added.iter().find(|span| span.says("kafka.transactional_id") == "paying").unwrap();
     assert_eq!((paying.says("kafka.partitions"), paying.says("messaging.destination.name")), ("3", "out"));
+    assert_eq!(named(spans, "OffsetCommit")[0].says("messaging.consumer.group.name"), "billing");
     let start = named(spans, "start")[0];
     for part in ["open data directory", "recover"] {
         let span = named(spans, part)[0];

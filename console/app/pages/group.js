@@ -49,7 +49,7 @@ const pendingIn = (txn) => html`<p>Its offsets are pending in ${transactionOf(tx
 
 /** @type {Partial<Record<T.Diagnosis, [heading: string, kind: 'open' | 'bad']>>} */
 const CAUSES = {
-  aborting: ['Its transactions keep aborting.', 'bad'], away: ['A member is away.', 'bad'], waiting: ['A rebalance waits for a member.', 'open'],
+  aborting: ['Its transactions keep aborting.', 'bad'], retrying: ['A consumer keeps rereading a record.', 'bad'], away: ['A member is away.', 'bad'], waiting: ['A rebalance waits for a member.', 'open'],
   unassigned: ['Nobody reads some partitions.', 'bad'], missed: ['The group has missed records.', 'bad'], unknown: ['The group is late.', 'open'],
 };
 

@@ -35,8 +35,8 @@ use oncelog_engine::txn::late::Origin;
 use oncelog_engine::txn::lost::TxnRecords;
 use oncelog_engine::txn::{Addition, ConsumerOffset};
 use oncelog_engine::{
-    GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedSet, TopicId,
-    TopicName, TransactionalId,
+    GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName,
+    TransactionalId,
 };
 
 use crate::audit::{AuditLines, Author};

@@ -185,7 +185,7 @@ fn no_answer_names_or_counts_what_the_user_may_not_describe() {
             assert!(!answer.contains("secret"), "{line}: {answer}");
         }
     }
-    assert_eq!(telling, 11, "so many routes name it to an operator");
+    assert_eq!(telling, 12, "so many routes name it to an operator");
     let get = |path: &str| ok(console(&broker, &[&cookie], &format!("GET /v1/{path}"), ""));
     for path in
         ["topics?limit=1", "groups?limit=1", "transactions?limit=1", "partitions/blocked", "topics/mine/readers"]
@@ -204,6 +204,11 @@ fn no_answer_names_or_counts_what_the_user_may_not_describe() {
         moments.contains("\"of\":1") && moments.contains("\"partitions\":1") && !moments.contains("secret"),
         "{moments}"
     );
+
+    set_rules(&broker, "Describe cluster, Describe topic mine");
+    let clients = get("clients");
+    let writers = clients["items"].as_array().unwrap().iter().filter(|it| it["wrote"] != json!([]));
+    assert_eq!(json!(writers.map(|it| &it["wrote"]).collect::<Vec<_>>()), json!([["mine"], ["mine"]]));
 
     set_rules(&broker, "Describe topic mine");
     let own = get("topics/mine");
