@@ -106,7 +106,7 @@ impl Ops {
         let groups: SortedMap<GroupId, GroupOffsets<'_>> = reading.collect();
         let topics: SortedSet<&TopicName> = groups.values().flat_map(|group| &group.topics).collect();
         let shared = topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|topic| &topic.parts);
-        let committed = groups.values().flat_map(|group| group.offsets.keys());
+        let committed = groups.values().filter(|group| group.topics.is_empty()).flat_map(|group| group.offsets.keys());
         let parts: SortedSet<PartitionId> = shared.chain(committed).copied().collect();
         let mut ends = self.ends_of(parts.into_iter().collect()).await;
         self.add_tails(unfinished(&catalog, &ends, &groups), &mut ends).await;
@@ -212,8 +212,10 @@ fn unfinished(
             *subscribers.entry(topic).or_default() += 1;
         }
         for (part, seen) in group.offsets {
-            *with_commit.entry(*part).or_default() += usize::from(group.assigned == AssignmentMode::ByGroup);
-            if ends.get(part).is_some_and(|ends| lag_of(ends, seen).to_stable > 0) {
+            if group.assigned == AssignmentMode::ByGroup {
+                *with_commit.entry(*part).or_default() += 1;
+            }
+            if !found.contains(part) && ends.get(part).is_some_and(|ends| lag_of(ends, seen).to_stable > 0) {
                 found.insert(*part);
             }
         }

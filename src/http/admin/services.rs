@@ -155,12 +155,15 @@ impl Ops {
     ) -> (Lags, Vec<(TopicName, i64)>) {
         let mut lags = Lags::new();
         let mut ages: SortedMap<TopicName, Option<i64>> = SortedMap::new();
+        let mut offsets = group.offsets.iter().peekable();
         for part in group.parts_read(catalog) {
+            // Both are sorted, which saves a lookup for each offset.
+            while offsets.next_if(|(other, _)| **other < part).is_some() {}
+            let seen = offsets.next_if(|(other, _)| **other == part).map(|(_, seen)| seen);
             let Some(place) = places.get_mut(&part) else {
                 lags.insert(part, Lag::default());
                 continue;
             };
-            let seen = group.offsets.get(&part);
             let mut lag = lag_in(&place.ends, seen, place.is_held_long);
             if lag.lag_stable > Some(0) {
                 let is_share = group.group_type == GroupType::Share;
