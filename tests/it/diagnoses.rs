@@ -8,7 +8,7 @@ use crate::commands::{ask, refused, told, told_json};
 use crate::console::fields;
 use crate::consumer_groups::{beat, joining};
 use crate::operators::series;
-use crate::process::child::until;
+use crate::process::child::{page, until};
 use crate::raw::batch::Batch;
 use crate::raw::data::{Isolation, fetch_request};
 use crate::raw::groups::reads;
@@ -76,10 +76,10 @@ impl Scene {
         assert_eq!(shown, fields(&told_json(&self.broker, "group show g"), "diagnosis causes"));
         assert_eq!(self.broker.get("groups")["items"][0]["diagnosis"], diagnosis);
         assert_eq!(told_json(&self.broker, "group list")[0]["diagnosis"], diagnosis);
-        assert_eq!(
-            series(&self.broker, &format!("oncelog_group_diagnosis{{diagnosis=\"{diagnosis}\",group=\"g\"}}")),
-            1.0
-        );
+        let metrics = page(&self.broker.admin().to_string(), "/metrics").unwrap();
+        let exported = format!("oncelog_group_diagnosis{{diagnosis=\"{diagnosis}\",group=\"g\"}} 1");
+        // A group that reads no topic has no series.
+        assert_eq!(metrics.contains(&exported), self.broker.get("groups/g")["topics"] != serde_json::json!([]));
         let text = told(&self.broker, "group show g");
         assert!(words.iter().all(|words| text.contains(words)), "{words:?}: {text}");
         assert_eq!(text.contains("falling behind"), diagnosis == "slow", "{text}");
@@ -329,9 +329,9 @@ fn the_age_of_the_lag_is_that_of_the_next_committed_record() {
         (metric, told_json(&scene.broker, "group list")[0]["lag_age_ms"].as_i64().unwrap())
     };
     scene.commit(&Member::default(), &[(0, 10), (1, 9)]);
-    assert_eq!(ages(&scene), (120.0, 120_000));
+    assert_eq!(ages(&scene), (119.991, 119_991), "the last record of its batch is 9 ms younger than the first");
     scene.clock.advance(5_000);
-    assert_eq!(ages(&scene), (125.0, 125_000));
+    assert_eq!(ages(&scene), (124.991, 124_991));
     scene.commit(&Member::default(), &[(1, 10)]);
     for _ in 0..40 {
         let owner = crate::console::open(&mut scene.client, "source", 30);
@@ -366,7 +366,5 @@ fn transactions_count_for_the_group_for_which_their_id_last_sent_offsets() {
     assert_eq!(series(&scene.broker, "oncelog_group_transaction_duration_seconds_count{group=\"g\"}"), 3.0);
     scene.client.leave("g", &member);
     told(&scene.broker, "group delete g");
-    assert!(
-        !crate::process::child::page(&scene.broker.admin().to_string(), "/metrics").unwrap().contains("group=\"g\"")
-    );
+    assert!(!page(&scene.broker.admin().to_string(), "/metrics").unwrap().contains("group=\"g\""));
 }

@@ -185,7 +185,7 @@ fn no_answer_names_or_counts_what_the_user_may_not_describe() {
             assert!(!answer.contains("secret"), "{line}: {answer}");
         }
     }
-    assert_eq!(telling, 12, "so many routes name it to an operator");
+    assert_eq!(telling, 13, "so many routes name it to an operator");
     let get = |path: &str| ok(console(&broker, &[&cookie], &format!("GET /v1/{path}"), ""));
     for path in
         ["topics?limit=1", "groups?limit=1", "transactions?limit=1", "partitions/blocked", "topics/mine/readers"]
