@@ -44,6 +44,9 @@ impl Evidence<'_> {
 
     fn aborts(&self) -> Option<Cause> {
         let signs = &self.group.signs;
+        if signs.aborts.is_empty() && signs.aborts_of_committer.is_empty() && signs.aborts_of_client.is_none() {
+            return None;
+        }
         let unread: Vec<PartitionId> = self.parts_where(|lag| lag.readable() > Some(0)).collect();
         let longest = |runs: &SortedMap<PartitionId, AbortRun>| {
             let run = unread.iter().filter_map(|part| runs.get(part)).max_by_key(|run| run.count)?;
@@ -131,6 +134,9 @@ impl Evidence<'_> {
     /// Admits that nothing explains why old records are unread.
     fn standstill(&self) -> Option<Cause> {
         let group = self.group;
+        if !group.reads.has_members && !group.commits_without_members() {
+            return None;
+        }
         let old: Vec<PartitionId> = self.parts_where(|lag| lag.next_age_ms > Some(SLOW_MS)).collect();
         let still: Vec<PartitionId> = old.iter().copied().filter(|part| !group.signs.moving.contains(part)).collect();
         let message = if group.reads.has_members && !still.is_empty() {
