@@ -57,7 +57,8 @@ def stuck(stage: Stage) -> None:
 
     reading = stage.work(application, 0.2)
     stage.fires()
-    texts = [alert["annotations"]["description"] for alert in stage.run.alerts() if stage.is_own(alert["labels"], service)]
+    own = [alert for alert in stage.run.alerts() if stage.is_own(alert["labels"], service)]
+    texts = [alert["annotations"]["description"] for alert in own]
     if not any('"retrying"' in text for text in texts):
         raise AssertionError(f"no alert has the diagnosis: {texts}")
     stage.follow({"If the application fails on a record": mend})
