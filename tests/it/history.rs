@@ -19,7 +19,7 @@ use crate::produce_consume::json_lines;
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Codec, Pid};
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
-use crate::raw::txn::Member;
+use crate::raw::txn::{Member, txn_offset_commit_request};
 
 pub(crate) const HISTORY: &str = "__transactions";
 
@@ -433,4 +433,126 @@ fn ids_and_client_names_cannot_steer_a_terminal() {
         let shown = txn(&broker, line).stdout;
         assert!(shown.contains("u{1b}") && !shown.contains(['\u{1b}', '\u{7}']), "{line}: {shown}");
     }
+}
+
+#[test]
+fn an_answer_about_an_input_says_what_is_not_known() {
+    let (broker, mut client) = with_topics(|_| {});
+    assert_eq!(client.produce("in", 0, None, &Batch::plain(2)).code, 0);
+    let owner = client.patient_owner("upstream");
+    assert_eq!(client.add_partitions("upstream", owner, &[("in", 0)]), [0]);
+    assert_eq!(client.produce("in", 0, Some("upstream"), &Batch::transactional(owner, 0, 1)).code, 0);
+    client.end_txn_surely("upstream", owner, false);
+    process(&mut client, "first", 1, true);
+    process(&mut client, "second", 4, true);
+    let doubt = |offset: i64| broker.get(&format!("history?input=in:0:{offset}"))["items"][0]["doubt"].clone();
+    assert_eq!(Value::from([0, 1, 2].map(doubt)), json!(["unknown_start", null, "hidden"]));
+    assert!(txn(&broker, "show --input in:0:0").stderr.contains("may not have read this record"));
+    assert_eq!(txn(&broker, "show --input in:0:1").stderr, "");
+    assert_eq!(client.delete_records(2, HISTORY, 0, 1).0, 0);
+    for line in ["show --input in:0:1", "history", "history --summary"] {
+        let said = txn(&broker, line);
+        assert!(said.stderr.contains("earlier transactions have left it"), "{line}: {said:?}");
+    }
+}
+
+#[test]
+fn a_clock_that_is_set_back_hides_no_records_transaction() {
+    let (mut broker, mut client, clock) = with_clock(|_| {});
+    assert_eq!(client.create_topic("out", 1), 0);
+    commit(&mut client, "before");
+    assert_eq!(story(&broker), ["before"]);
+    let owner = begin(&mut client, "across");
+    clock.set_wall(clock.wall_ms() - 3_600_000);
+    client.end_txn_surely("across", owner, true);
+    commit(&mut client, "after");
+    broker.crash();
+    broker.start_again(|parts| parts.clock = clock.clone());
+    for (offset, id) in [(0, "before"), (2, "across"), (4, "after")] {
+        let found = broker.get(&format!("transaction-of-record?topic=out&partition=0&offset={offset}"));
+        assert_eq!(found["entry"]["id"], id);
+    }
+}
+
+#[test]
+fn a_failed_read_is_named_in_the_answer_about_a_transaction() {
+    let faults = DiskFaults::default();
+    let own = faults.clone();
+    let broker =
+        TestBroker::on(|_| {}, |parts| parts.wrap_disk = Box::new(|disk| Arc::new(FaultyDisk::new(disk, own))));
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("out", 2), 0);
+    commit(&mut client, "one");
+    assert_eq!(client.produce("out", 1, None, &Batch::plain(1)).code, 0);
+    assert_eq!(story(&broker), ["one"]);
+    let newest = || broker.get("topics/out")["newest_unix_ms"].clone();
+    assert!(broker.get("history/0")["problems"] == json!([]) && newest().is_i64());
+    faults.add(Rule::always(Operation::Read, "out-0/", DiskFault::Io));
+    assert!(txn(&broker, "show --number 0").stdout.contains("out-0 cannot be read"));
+    assert_eq!(newest(), Value::Null);
+}
+
+#[test]
+fn a_group_that_reads_the_history_has_a_lag_and_can_be_reset() {
+    let (broker, mut client) = with_topics(|_| {});
+    commit(&mut client, "one");
+    commit(&mut client, "two");
+    assert_eq!(story(&broker), ["one", "two"]);
+    let run = |line: &str| {
+        let said = ask(broker.address(), line);
+        assert_eq!(said.code, Some(0), "{line}: {said:?}");
+        said.stdout
+    };
+    run(&format!("consume {HISTORY} --group audit --max-records 1"));
+    let lag = || serde_json::from_str::<Value>(&run("group show audit --json")).unwrap()["offsets"][0]["lag"].clone();
+    assert_eq!(lag(), 1);
+    run("group reset audit --to-earliest --execute");
+    assert_eq!(lag(), 2);
+}
+
+#[test]
+fn a_page_stays_small_when_its_entries_name_a_deleted_topic() {
+    let (broker, mut client) = with_topics(|_| {});
+    let topic = "x".repeat(240);
+    assert_eq!(client.create_topic(&topic, 200), 0);
+    let owner = client.patient_owner("wide");
+    for offset in 1..=40 {
+        assert_eq!(client.add_offsets("wide", owner, "g"), 0);
+        let mut request = txn_offset_commit_request("wide", owner, "g", &Member::default(), (&topic, 0, offset));
+        let first = request.topics[0].partitions[0].clone();
+        request.topics[0].partitions = (0..200).map(|index| first.clone().with_partition_index(index)).collect();
+        assert_eq!(client.call(3, &request).topics[0].partitions[0].error_code, 0);
+        client.end_txn_surely("wide", owner, true);
+    }
+    assert_eq!(client.delete_topic(&topic), 0);
+    let page = broker.get("history");
+    assert!(page.to_string().len() < 2 << 20 && page["scanned"]["next"].is_string(), "{}", page["scanned"]);
+}
+
+#[test]
+fn the_commands_name_who_fenced_whom_and_who_moved_an_offset_after_a_restart() {
+    let (mut broker, mut client) = with_topics(|_| {});
+    assert_eq!(client.produce("in", 0, None, &Batch::plain(3)).code, 0);
+    process(&mut client, "worker", 1, true);
+    let mut first = broker.connect().named(Some("pod-a"));
+    begin(&mut first, "shared");
+    broker.connect().named(Some("pod-b")).patient_owner("shared");
+    assert_eq!(ask(broker.address(), "group reset g --shift-by 1 --execute").code, Some(0));
+    broker.crash();
+    broker.start_again(|_| {});
+    for line in ["history", "history shared", "show shared"] {
+        let shown = txn(&broker, line).stdout;
+        let takeover = shown.lines().find_map(|line| line.split_once(" took over from "));
+        assert!(takeover.is_some_and(|(by, old)| by.contains("pod-b") && old.contains("pod-a")), "{line}: {shown}");
+    }
+    let shown = txn(&broker, "show shared").stdout;
+    assert!(shown.contains("last abort") && shown.contains("a producer initialized the id again"), "{shown}");
+    for (line, is_named) in [("history", true), ("show --input in:0:1", true), ("show --input in:0:2", false)] {
+        let shown = txn(&broker, line).stdout;
+        assert_eq!(shown.contains("group g moved in-0 from 1 to 2 (reset by 127.0.0.1:"), is_named, "{line}: {shown}");
+    }
+    assert_eq!(listed(&broker, "history"), ["shared", "worker"], "JSON has only transactions");
+    process(&mut broker.connect().named(Some("rewinder")), "back", 0, true);
+    let shown = txn(&broker, "show --input in:0:1").stdout;
+    assert!(shown.contains("from 2 to 0 (transaction by rewinder"), "{shown}");
 }

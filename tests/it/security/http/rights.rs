@@ -238,12 +238,62 @@ fn the_history_shows_only_the_ids_groups_and_topics_that_the_user_may_see() {
     assert_eq!((get("history").status, &ok(get(of_record))["entry"]), (403, &Value::Null));
 
     set_rules(&broker, &format!("{HISTORY}, Read topic mine, Describe group mine, Describe txn mine"));
-    for path in ["history", "history-summary", "history/2", "history?input=mine:0:0", of_record] {
+    let newest_of = |id: &str| {
+        format!("history/{}", ok(admin(&broker, &[], &format!("GET /v1/history?id={id}")))["items"][0]["number"])
+    };
+    for path in ["history", "history-summary", &newest_of("mine"), "history?input=mine:0:0", of_record] {
         let answer = ok(get(path)).to_string();
         assert!(answer.contains("mine") && !answer.contains("secret"), "{path}: {answer}");
     }
     assert_eq!(ok(get("history"))["items"][0]["is_complete"], false);
-    assert_eq!([get("history/0").status, get("history?input=secret:0:0").status], [404, 403]);
+    assert_eq!([get(&newest_of("secret")).status, get("history?input=secret:0:0").status], [404, 403]);
+}
+
+#[test]
+fn the_history_hides_the_fencings_and_moves_that_the_user_may_not_see() {
+    let broker = entangled();
+    let names = ["secret", "mine"];
+    for id in names {
+        ok(admin(&broker, &[], &format!("POST /v1/transactions/{id}/abort")));
+    }
+    let mut client = broker.connect();
+    let mut commit = |offset: i64| {
+        let owner = client.patient_owner("mine");
+        for group in names {
+            assert_eq!(client.add_offsets("mine", owner, group), 0);
+            for topic in names {
+                assert_eq!(client.txn_offset_commit("mine", owner, group, &Member::default(), (topic, 0, offset)), 0);
+            }
+        }
+        client.end_txn_surely("mine", owner, true);
+    };
+    // These move the offsets back, and then over deleted records.
+    commit(1);
+    commit(0);
+    for topic in names {
+        assert_eq!(broker.connect().produce(topic, 0, None, &Batch::plain(1)).code, 0);
+        assert_eq!(broker.connect().delete_records(2, topic, 0, 1).0, 0);
+    }
+    commit(2);
+    for group in names {
+        let items = names.map(|topic| json!({"topic": topic, "partition": 0, "offset": 1}));
+        ok(console(
+            &broker,
+            &[],
+            &format!("POST /v1/groups/{group}/reset"),
+            &json!({"dry_run": false, "items": items}).to_string(),
+        ));
+    }
+    set_rules(&broker, &format!("{HISTORY}, Read topic mine, Describe group mine, Describe txn mine"));
+    let pages = [&[][..], &[&*basic("alice:p:w")]].map(|headers| ok(admin(&broker, headers, "GET /v1/history")));
+    for (page, has_secrets) in pages.iter().zip([true, false]) {
+        let field = |name: &str| page["items"].as_array().unwrap().iter().map(|it| it[name].clone()).collect::<Value>();
+        for list in [page["fencings"].clone(), page["moves"].clone(), field("moved"), field("expired")] {
+            let list = list.to_string();
+            assert!(list.contains("mine") && list.contains("secret") == has_secrets, "{list}");
+        }
+        assert_eq!(page.to_string().contains("secret"), has_secrets, "{page}");
+    }
 }
 
 #[test]
