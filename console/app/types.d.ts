@@ -87,6 +87,7 @@ export type Reader = { group_id: string, partition: number, committed_offset: nu
 export type Producer = {
   transactional_id: string, state: string, producer_id: number, producer_epoch: number, client: Client | null, started_unix_ms: number | null, age_ms: number | null, timeout_ms: number, time_left_ms: number | null,
   partitions: Place[], groups: string[],
+  taken_over: { from_client_id: string | null, from_address: string, at_unix_ms: number } | null, last_abort: { cause: AbortCause, ago_ms: number } | null,
 };
 export type Moment = Place & {
   kind: 'begun' | 'partition' | 'group' | 'records' | 'asked' | 'sealed' | 'decided' | 'marker' | 'marker_retry' | 'over', at_ms: number,
@@ -96,9 +97,9 @@ export type Cause = 'Client' | 'Timeout' | 'Admin' | 'NewOwner';
 export type Phases = { work: number, seal: number, decide: number, markers: number };
 export type Earlier = { began_unix_ms: number, record: (Place & { offset: number }) | null, outcome: string, cause: Cause, open_ms: number, records: number | null, partitions: number, phases_ms: Phases };
 export type Fencing = {
-  at_unix_ms: number, transactional_id: string, reason: string, old_producer: { id: number, epoch: number }, new_producer: { id: number, epoch: number }, operator: string | null, client: Client | null,
+  at_unix_ms: number, transactional_id: string, reason: string, old_producer: { id: number, epoch: number }, new_producer: { id: number, epoch: number }, operator: string | null, client: Client | null, old_client: Client | null,
 };
-export type ProducerDetail = Producer & { actions: string[], moments: Moment[], holds: (Place & { held_records: number, held_ms: number })[], history: Earlier[], history_since_unix_ms: number, fencings: Fencing[] };
+export type ProducerDetail = Producer & { actions: string[], moments: Moment[], began_before_startup: boolean, holds: (Place & { held_records: number, held_ms: number })[], history: Earlier[], history_since_unix_ms: number, fencings: Fencing[] };
 export type Blocked = Place & {
   last_stable_offset: number, held_records: number, held_ms: number,
   holder: { hidden?: boolean, transactional_id: string | null, producer_id: number, client: Client | null, started_unix_ms: number, age_ms: number, timeout_ms: number | null, time_left_ms: number | null } | null,
@@ -110,7 +111,7 @@ export type LostCommit = { number: number, transactional_id: string, commit_unix
 export type Written = Run & { records: number | null, ranges: [first: number, last: number][] | null };
 export type Whole = {
   transactional_id: string, producer_id: number, producer_epoch: number, state: Txn['state'], began_unix_ms: number, is_complete: boolean, partitions: Written[], offsets: (Place & { group_id: string, offset: number })[],
-  entry: Past | null,
+  entry: Past | null, decided: 'committed' | 'aborted' | null, problems: string[],
 };
 export type AbortCause = 'client' | 'timeout' | 'fenced' | 'admin' | 'restore';
 /** By topic. */
@@ -118,11 +119,18 @@ export type Spans = Record<string, [partition: number, first: number | null, end
 /** An entry of the topic __transactions. */
 export type Past = {
   number: number, id: string, cause?: AbortCause, began_unix_ms: number, ended_unix_ms: number, user?: string, client?: string, address?: string,
-  read: Record<string, Spans>, wrote: Spans, cut?: boolean, gone: (Place & { below_offset: number | null })[],
+  read: Record<string, Spans>, expired?: Record<string, Spans>, wrote: Spans, cut?: boolean, gone: (Place & { below_offset: number | null })[], doubt?: Doubt,
 };
+export type Doubt = 'hidden' | 'expired' | 'unknown_start' | 'cut';
+export type Requester = { user?: string, client?: string | null, address?: string, operator?: string | null };
+export type PastFencing = {
+  number: number, fenced: 'takeover' | 'admin', id: string, at_unix_ms: number, producer: [id: number, epoch: number], new_producer: [id: number, epoch: number], old?: Requester, by?: Requester, connected: boolean, unlisted_until_unix_ms?: number,
+};
+export type Move = { number: number, cause: 'start' | 'commit' | 'reset' | 'deletion' | 'expiry' | 'transaction', group: string, at_unix_ms: number, by: Requester | null, offsets: Spans };
+export type HistoryPage = { items: Past[], fencings: PastFencing[], moves: Move[], scanned: HistoryScan };
 export type Gap = { number: number, at_unix_ms: number | null, gap: 'not_recorded' | 'no_space' | 'power_cut' | 'restore' | 'repair' };
-export type HistoryScan = { state: 'current' | 'behind' | 'off', entries: number, left: number, next: string | null, reached_unix_ms: number | null, oldest_unix_ms: number | null, gaps: Gap[] };
-export type ClientSummary = { client: string | null, commits: number, aborts: Partial<Record<AbortCause, number>>, median_ms: number, p99_ms: number };
+export type HistoryScan = { state: 'current' | 'behind' | 'off', entries: number, left: number, next: string | null, reached_unix_ms: number | null, oldest_unix_ms: number | null, oldest_number: number, end_number: number, gaps: Gap[] };
+export type ClientSummary = { client: string | null, commits: number, aborts: Partial<Record<AbortCause, number>>, durations_ms: Record<string, number> };
 
 /** A name of null stands for the default. */
 export type Quota = { entity: { user?: string | null, 'client-id'?: string | null }, rates: { producer_byte_rate?: number, consumer_byte_rate?: number } };
@@ -147,7 +155,7 @@ export type Answer<Path extends string> =
   : Path extends `/v1/groups/${string}` ? GroupDetail
   : Path extends '/v1/quotas' ? Page<Quota>
   : Path extends '/v1/transaction-of-record' | `/v1/history/${string}` ? Whole
-  : Path extends '/v1/history' ? { items: Past[], scanned: HistoryScan }
+  : Path extends '/v1/history' ? HistoryPage
   : Path extends '/v1/history-summary' ? { clients: ClientSummary[], scanned: HistoryScan }
   : Path extends '/v1/transactions' ? Page<Producer>
   : Path extends `/v1/transactions/${string}` ? ProducerDetail

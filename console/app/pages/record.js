@@ -88,7 +88,7 @@ function Contents({ topic, item, onEdit }) {
     <${Bytes} what="Key" value=${item.key} download=${raw('key')} />
     <section><header><h3>Headers</h3><span class="dim">${item.headers_cut ? `the first ${item.headers.length}` : item.headers.length || 'none'}</span></header>
       ${item.headers.length > 0 && html`<table class="headers"><caption class="aside">Headers</caption><tbody>${item.headers.map((each) => html`<tr><th scope="row"><${Raw} text=${each.name} /></th><td>${each.value === null ? html`<span class="tag">null</span>` : each.value.size === 0 ? html`<span class="tag">empty</span>` : each.value.text === undefined ? html`<span class="tag">${each.value.size} B binary</span>` : html`<${Raw} text=${each.value.text} />`}</td></tr>`)}</tbody></table>`}</section>
-    <${Readers} ...${{ topic, item }} /><${ReadIn} topic=${topic.name} partition=${item.partition} offset=${item.offset} />
+    <${Readers} ...${{ topic, item }} /><${ReadIn} topic=${topic.name} partition=${item.partition} offset=${item.offset} isAborted=${txn?.state === 'aborted'} />
     <section><header><h3>Details</h3></header><${Facts} items=${[
       ['Time', html`<span class="figure">${moment(item.timestamp_unix_ms)}</span>`, `${dated(item.timestamp_unix_ms) ? `${iso(item.timestamp_unix_ms)}, ${ago(now() - item.timestamp_unix_ms)}` : 'no time'}, set by the ${item.timestamp_type === 'create' ? 'producer' : 'broker'}`],
       ['Size', size(item.size_bytes), item.compression === 'none' ? 'not compressed' : `in a batch compressed with ${item.compression}`],

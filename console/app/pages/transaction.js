@@ -8,9 +8,10 @@ import { Confirm } from '../ui/dialog.js';
 import { GroupLink, WholeLink } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
-import { clock, count, counted, countOrUnknown, isLong, iso, lasting, place } from '../words.js';
+import { ago, clock, count, counted, countOrUnknown, isLong, iso, lasting, place } from '../words.js';
 import { LostCommits } from './lost.js';
 import { Missing } from './missing.js';
+import { ABORTED_BY, Reach, useSearch, Who, zoned } from './past.js';
 import { Fencings } from './transactions.js';
 
 /** @import * as T from '../types.js' */
@@ -60,6 +61,34 @@ const historyColumns = (longest) => [
   { head: 'Open for', number: true, cell: (each) => lasting(each.open_ms) }, { head: 'Where the time went', wide: true, rank: 2, cell: (each) => html`<${Phases} phases=${each.phases_ms} all=${longest} />` },
 ];
 
+/** A search of the history that begins when the page opens takes one request, so that it costs a busy broker little. */
+const BRIEFLY = { first: 20, requests: 1 };
+
+/** The history has takeovers and operators' fencings through restarts. Memory also has timeouts and stale requests. @param {{ txn: T.ProducerDetail }} props */
+function FencedHere({ txn }) {
+  const search = useSearch({ id: txn.transactional_id, kind: 'fencing' }, { ...BRIEFLY, follow: true });
+  const client = (/** @type {T.Requester | undefined} */ who) => (who?.address ? { client_id: who.client ?? null, address: who.address } : null);
+  const stored = search.fencings.map((each) => ({
+    at_unix_ms: each.at_unix_ms, transactional_id: each.id, reason: each.fenced === 'admin' ? 'Admin' : 'InitProducerId', operator: each.by?.operator ?? null,
+    old_producer: { id: each.producer[0], epoch: each.producer[1] }, new_producer: { id: each.new_producer[0], epoch: each.new_producer[1] },
+    old_client: client(each.old), client: each.fenced === 'admin' ? null : client(each.by),
+  }));
+  const once = new Map([...stored, ...txn.fencings].map((each) => [`${each.reason} ${each.old_producer.id} ${each.old_producer.epoch}`, each]));
+  const items = [...once.values()].sort((a, b) => b.at_unix_ms - a.at_unix_ms);
+  const unlisted = Math.max(0, ...search.fencings.map((each) => each.unlisted_until_unix_ms ?? 0));
+  return html`<h2 class="section">Fenced producers of this id</h2><${Fencings} own items=${items} since_unix_ms=${txn.history_since_unix_ms} />
+    ${unlisted > 0 && html`<p class="scan">There were too many takeovers to list them all, until ${zoned(unlisted)}.</p>`}${search.problem?.status !== 403 && html`<${Reach} search=${search} />`}`;
+}
+
+/** @param {{ txn: T.ProducerDetail }} props */
+function LastAbort({ txn: { transactional_id: id, last_abort: known } }) {
+  const { items: [past], scanned } = useSearch({ id, outcome: 'aborted' }, { ...BRIEFLY, first: 1 });
+  if (known) return `by ${ABORTED_BY[known.cause]}, ${ago(known.ago_ms)}`;
+  if (past?.cause) return `by ${ABORTED_BY[past.cause]}, ${ago(now() - past.ended_unix_ms)}`;
+  const since = scanned?.state === 'current' && (scanned.next ? scanned.reached_unix_ms : scanned.oldest_unix_ms);
+  return html`<span class="dim">${since ? `none since ${zoned(since)}` : 'none is known'}</span>`;
+}
+
 /** @param {{ id: string }} props */
 export function Transaction({ id }) {
   const path = /** @type {const} */ (`/v1/transactions/${encodeURIComponent(id)}`);
@@ -78,14 +107,16 @@ export function Transaction({ id }) {
     <${Failed} ...${{ problem, since_ms, again }} />${!txn && !problem && html`<${Waiting} />`}
     ${txn && html`${holds.length > 0 && html`<${Notice} kind="open"><p><strong>This transaction holds readers back</strong> in ${holds.map((each, at) => html`${at ? ' and ' : ''}<${Link} to=${['topics', each.topic]} query=${{ partition: each.partition }}>${place(each)}</${Link}> (${counted(each.held_records, 'offset waits', 'offsets wait')})`)}.</p></${Notice}>`}
       <${LostCommits} id=${id} />
-      <div class="columns"><section><h2 class="section">${open ? 'This transaction' : 'The last transaction'}</h2>${txn.moments.length ? html`<${Timeline} txn=${txn} />${wrote && html`<p class="scan"><${WholeLink} ...${wrote} offset=${wrote.last_offset}>Everything that this transaction read and wrote</${WholeLink}></p>`}` : html`<p class="dim">${txn.state === 'Empty' ? 'The producer has not begun a transaction since it started.' : `${txn.state.startsWith('Complete') ? 'The transaction is complete, and readers see the outcome. ' : ''}There is no timeline, because the broker keeps only the newest 10,000 transactions since it started.`}</p>`}</section>
+      <div class="columns"><section><h2 class="section">${open ? 'This transaction' : 'The last transaction'}</h2>${txn.moments.length ? html`<${Timeline} txn=${txn} />${txn.began_before_startup && html`<p class="scan">The timeline lacks the records from before the broker started.</p>`}${wrote && html`<p class="scan"><${WholeLink} ...${wrote} offset=${wrote.last_offset}>Everything that this transaction read and wrote</${WholeLink}></p>`}` : html`<p class="dim">${txn.state === 'Empty' ? 'The producer has not begun a transaction since it started.' : `${txn.state.startsWith('Complete') ? 'The transaction is complete, and readers see the outcome. ' : ''}There is no timeline, because the broker keeps only the newest 10,000 transactions since it started.`}</p>`}</section>
         <section><h2 class="section">Owner</h2><${Facts} items=${[
           ['Open for', html`<${Age} ...${txn} />`], ['Producer', html`<span class="figure">${txn.producer_id}</span>`, `epoch ${txn.producer_epoch}`],
           txn.client && ['Client', html`<${Raw} text=${txn.client.client_id ?? 'no name'} cut=${60} />`, html`<span class="figure">${txn.client.address}</span>`],
+          txn.taken_over && ['Taken from', html`<${Who} of=${{ client: txn.taken_over.from_client_id, address: txn.taken_over.from_address }} />`, ago(now() - txn.taken_over.at_unix_ms)],
+          ['Last abort', html`<${LastAbort} txn=${txn} />`],
           ['Timeout', lasting(txn.timeout_ms), 'transaction.timeout.ms'], txn.groups.length > 0 && ['Commits offsets for', txn.groups.map((each, at) => html`${at > 0 && ', '}<${GroupLink} id=${each} />`)],
         ]} /></section></div>
-      <h2 class="section">Fenced producers of this id</h2><${Fencings} own items=${txn.fencings} since_unix_ms=${txn.history_since_unix_ms} />
-      <div class="section-head"><h2 class="section">Earlier transactions</h2><${Link} to=${['transactions']} query=${{ view: 'past', id }}>All in the history</${Link}></div>${txn.history.length ? html`<${Table} caption="Earlier transactions" columns=${historyColumns(Math.max(1, ...txn.history.map((each) => total(each.phases_ms))))} items=${txn.history} keyOf=${(/** @type {T.Earlier} */ _, /** @type {number} */ at) => at} />
+      <${FencedHere} txn=${txn} />
+      <div class="section-head"><h2 class="section">Earlier transactions</h2><${Link} to=${['transactions']} query=${{ view: 'past', id, exact: 1 }}>All in the history</${Link}></div>${txn.history.length ? html`<${Table} caption="Earlier transactions" columns=${historyColumns(Math.max(1, ...txn.history.map((each) => total(each.phases_ms))))} items=${txn.history} keyOf=${(/** @type {T.Earlier} */ _, /** @type {number} */ at) => at} />
         <p class="scan legend">${PHASES.map(([name, words]) => html`<span><i class=${name}></i>${words}</span>`)}</p>` : html`<p class="dim">There were no earlier transactions in the last ${lasting(now() - txn.history_since_unix_ms)}, which is as far back as the broker remembers.</p>`}`}
     ${asked && html`<${Act} ...${asked} path=${path} onClose=${() => setAsked(null)} />`}`;
 }

@@ -6,16 +6,18 @@ import { may, needs, thatYouMaySee, unless } from '../rights.js';
 import { adjust, Link } from '../router.js';
 import { Age, Choice, Empty, Failed, Filter, Shortened, State, Waiting } from '../ui/bits.js';
 import { Confirm } from '../ui/dialog.js';
-import { Command } from '../ui/names.js';
+import { Command, GroupLink } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
-import { ago, count, counted, FENCINGS, isLong, iso, lasting, place } from '../words.js';
+import { ago, count, counted, FENCINGS, isLong, lasting, place } from '../words.js';
 import { LostCommits } from './lost.js';
-import { Past } from './past.js';
+import { Past, Who, zoned } from './past.js';
 
 /** @import * as T from '../types.js' */
 
 export const UNFINISHED = { state: ['Ongoing', 'PrepareCommit', 'PrepareAbort'] };
+/** No consumer of a group can start while a transaction has its offsets. */
+const LONG_OPEN = { state: 'Ongoing', open_longer_than_ms: 1000 };
 export const NEWEST_FENCINGS = { limit: 50 };
 
 /** @param {{ id: string }} props */
@@ -47,22 +49,32 @@ function Blocked({ items }) {
 const IDS = [
   { head: 'Transactional id', wide: true, by: (each) => each.transactional_id, cell: (each) => html`<${To} id=${each.transactional_id} />` },
   { head: 'State', by: (each) => each.state, cell: (each) => html`<${State} state=${each.state} />` },
-  { head: 'Open for', by: (each) => each.age_ms ?? -1, cell: (each) => (each.age_ms === null ? html`<span class="dim">${each.started_unix_ms ? `${each.state.startsWith('Prepare') ? 'began' : 'last began'} ${ago(now() - each.started_unix_ms)}` : 'no transaction yet'}</span>` : html`<${Age} ...${each} />`) },
+  { head: 'Open for', by: (each) => each.age_ms ?? -1, cell: (each) => (each.age_ms === null ? html`<span class="dim">${each.started_unix_ms ? `${each.state.startsWith('Prepare') ? 'began' : 'last began'} ${ago(now() - each.started_unix_ms)}` : each.taken_over ? `taken over ${ago(now() - each.taken_over.at_unix_ms)}` : 'none since its producer started'}</span>` : html`<${Age} ...${each} />`) },
   { head: 'Partitions', number: true, rank: 2, cell: (each) => each.partitions.length || '' },
   { head: 'Producer', rank: 3, number: true, cell: (each) => html`<span title="producer id / epoch">${each.producer_id}/${each.producer_epoch}</span>` },
   { head: 'Client', rank: 2, cell: (each) => each.client && html`<span class="figure">${each.client.address}</span>` },
 ];
 
 /** @param {{ items: T.Producer[] }} props */
-export const Ids = ({ items }) => html`<${Table} caption="Transactional ids" columns=${IDS} items=${items} keyOf="transactional_id" />`;
+export const Ids = ({ items }) => html`<${Table} caption="Transactional ids" columns=${IDS} items=${items} keyOf="transactional_id" sorted=${{ head: 'Transactional id', down: false }} />`;
+
+/** @type {T.Column<T.Producer>[]} */
+const WAITING_GROUPS = [
+  { head: 'Group', wide: true, cell: (each) => html`<span>${each.groups.map((group, at) => html`${at > 0 && ', '}<${GroupLink} id=${group} />`)}</span>` },
+  { head: 'Offsets held by', wide: true, cell: (each) => html`<${To} id=${each.transactional_id} />` }, { head: 'Open for', cell: (each) => html`<${Age} ...${each} />` },
+];
+
+/** @param {{ of: T.Client | null }} props */
+const ClientOf = ({ of }) => of && html`<${Who} of=${{ client: of.client_id, address: of.address }} />`;
 
 /** @type {T.Column<T.Fencing>[]} */
 const FENCED = [
-  { head: 'When', cell: (each) => html`<span title=${iso(each.at_unix_ms)}>${ago(now() - each.at_unix_ms)}</span>` },
+  { head: 'When', cell: (each) => html`<span title=${zoned(each.at_unix_ms)}>${ago(now() - each.at_unix_ms)}</span>` },
   { head: 'Transactional id', wide: true, cell: (each) => html`<${Link} class="name" to=${['transactions', each.transactional_id]}><${Raw} text=${each.transactional_id} /></${Link}>` },
   { head: 'Reason', wide: true, cell: (each) => html`<span>${FENCINGS[each.reason]?.[0] ?? each.reason}${each.operator ? ` (by ${visible(each.operator)})` : ''}</span><br /><small class="meaning">${FENCINGS[each.reason]?.[1]}</small>` },
-  { head: 'Epoch', number: true, rank: 2, cell: (each) => `${each.old_producer.epoch} → ${each.new_producer.epoch}` },
-  { head: 'New owner', rank: 3, cell: (each) => each.client && html`<span class="figure">${each.client.address}</span>` },
+  { head: 'Epoch', number: true, rank: 3, cell: (each) => `${each.old_producer.epoch} → ${each.new_producer.epoch}` },
+  { head: 'Fenced client', rank: 2, cell: (each) => html`<${ClientOf} of=${each.old_client} />` },
+  { head: 'New owner', rank: 2, cell: (each) => html`<${ClientOf} of=${each.client} />` },
 ];
 
 /** The page of one id omits the id. */
@@ -83,6 +95,7 @@ function Present({ query }) {
   const { filter = '', only = 'all' } = query;
   const ids = useList('/v1/transactions', (/** @type {T.Producer} */ each) => each.transactional_id, { filter, query: only === 'open' ? UNFINISHED : {}, every_ms: 1000 });
   const blocked = useAsk('/v1/partitions/blocked', {}, { every_ms: 1000 });
+  const pending = useAsk('/v1/transactions', LONG_OPEN, { every_ms: 1000 }).answer?.items.filter((/** @type {T.Producer} */ each) => each.groups.length > 0);
   const fencings = useAsk('/v1/fencings', NEWEST_FENCINGS, { every_ms: 5000 });
   const lost = useAsk('/v1/lost-commits', {}, { every_ms: 5000 });
   const broker = useAsk('/v1/broker').answer;
@@ -94,13 +107,14 @@ function Present({ query }) {
   const worst = blocked.answer?.items.filter((each) => isLong(each.held_ms));
   // The list begins with the longest, so what it leaves out counts only if all that it has do.
   const page = worst && { items: worst, total: worst.length === blocked.answer?.items.length ? blocked.answer.total : worst.length };
-  return html`<header class="head"><h1>Transactions</h1>${worst && html`<p class=${worst.length ? 'open-text' : 'dim'}>${worst.length ? `${counted(page?.total ?? 0, 'partition holds', 'partitions hold')} readers back, the longest for ${lasting(worst[0].held_ms)}` : 'No reader is held back.'}</p>`}</header>
+  return html`<header class="head"><h1>Transactions</h1>${worst && pending && html`<p class=${worst.length || pending.length ? 'open-text' : 'dim'}>${worst.length ? `${counted(page?.total ?? 0, 'partition holds', 'partitions hold')} readers back, the longest for ${lasting(worst[0].held_ms)}` : pending.length ? 'Consumers cannot start, because an open transaction has the offsets of their group.' : 'No reader is held back.'}</p>`}</header>
     <${Views} /><${Failed} ...${ids} />
     ${worst && worst.length > 0 && html`<${Blocked} items=${worst} /><${Shortened} page=${page} />`}
+    ${pending && pending.length > 0 && html`<${Table} stack caption="Groups whose consumers cannot start" columns=${WAITING_GROUPS} items=${pending} keyOf="transactional_id" />`}
     <${LostCommits} />
     <div class="section-head"><h2 class="section">Transactional ids</h2><${Choice} label="Show" name="only" value=${only} options=${[['all', 'All'], ['open', 'Open now']]} onChange=${(/** @type {string} */ next) => adjust({ only: next === 'all' ? undefined : next })} />
         <span class="push"></span><${Filter} what="ids" value=${filter} /></div>
     ${ids.items.length > 0 ? html`<${Ids} items=${ids.items} />` : ids.answer ? html`<p class="dim">${filter ? 'No transactional id matches the filter.' : 'No transaction is open.'}</p>` : !ids.problem && html`<${Waiting} />`}
     <${Shortened} page=${ids.answer} filtered />
-    ${fencings.answer && html`<h2 class="section">Fenced producers</h2><${Fencings} ...${fencings.answer} />`}`;
+    ${fencings.answer && html`<div class="section-head"><h2 class="section">Fenced producers</h2><${Link} to=${['transactions']} query=${{ view: 'past' }}>Earlier ones</${Link}></div><${Fencings} ...${fencings.answer} />`}`;
 }

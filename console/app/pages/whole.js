@@ -37,7 +37,7 @@ export function Whole({ topic, record = '', number = '' }) {
   const { answer: txn, problem, since_ms, again } = useAsk(path, topic ? { topic, partition, offset } : {}, { every_ms: 5000 });
   const back = topic ? html`<${Link} to=${['topics', topic]} query=${{ partition, from: `offset:${offset}`, record }}>offset ${offset} in partition ${partition} of topic ${topic}</${Link}>` : html`<${Link} to=${['transactions']} query=${{ view: 'past' }}>the history</${Link}>`;
   if (!txn && problem?.status === 404) return html`<${Empty} alone title="This transaction cannot be shown"><p class="wrap">${problem.message}</p><p class="wrap">Back to ${back}.</p></${Empty}>`;
-  const [kind, first, rest] = VERDICTS[txn?.state ?? 'open'];
+  const [kind, first, rest] = txn?.decided ? ['open', `The transaction is ${txn.decided}, and that is final.`, 'Consumers wait until the broker has written its markers.'] : VERDICTS[txn?.state ?? 'open'];
   const past = txn?.entry;
   const records = txn?.partitions.every((each) => each.records !== null) ? counted(txn.partitions.reduce((sum, each) => sum + (each.records ?? 0), 0), 'record') : 'records';
   return html`<header class="head"><nav class="crumbs" aria-label="Where you are"><${Link} to=${['transactions']} query=${{ view: topic ? undefined : 'past' }}>Transactions</${Link}></nav><h1>${past ? `Transaction ${past.number}` : 'One transaction'}</h1>
@@ -45,11 +45,12 @@ export function Whole({ topic, record = '', number = '' }) {
     ${problem?.status !== 404 && html`<${Failed} ...${{ problem, since_ms, again }} />`}${!txn && !problem && html`<${Waiting} />`}
     ${txn && html`<${Notice} kind=${kind}><p><strong>${first}</strong> ${rest}${past && html` <${Ending} past=${past} />`}</p></${Notice}>
       ${!txn.is_complete && html`<${Notice}><p><strong>This list may be incomplete.</strong> The transaction began before the broker started, is larger than the history keeps, or has parts that are deleted or that you may not read.</p></${Notice}>`}
+      ${txn.problems.map((each) => html`<${Notice} kind="bad"><p>${each}</p></${Notice}>`)}
       ${past && html`<${Input} past=${past} />`}
       ${txn.partitions.map((each, at) => html`<${Partition} key=${place(each)} head="Wrote to" run=${each} producer=${txn.producer_id} first=${at < OPEN_AT_FIRST}>
         ${each.records === null ? 'Records' : counted(each.records, 'record')}, ${each.records === 1 ? 'at offset' : 'within offsets'} ${span(each)}${deleted(past, each)}</${Partition}>`)}
       ${past?.gone.filter((each) => each.below_offset === null && each.topic in past.wrote).map((each) => html`<p class="scan" key=${place(each)}>Its records in ${place(each)} were deleted with their topic.</p>`)}
-      <h2 class="section">${txn.state === 'committed' ? 'Committed consumer offsets' : 'Uncommitted consumer offsets'}</h2>
+      <h2 class="section">${(txn.decided ?? txn.state) === 'committed' ? 'Committed consumer offsets' : 'Uncommitted consumer offsets'}</h2>
       ${txn.offsets.length > 0 ? html`<${Table} stack caption="Offsets in the transaction" columns=${OFFSETS} items=${txn.offsets} keyOf=${(/** @type {T.Whole['offsets'][number]} */ each) => `${each.group_id} ${place(each)}`} />` : html`<p class="dim">${past ? 'None that moved.' : 'None.'}</p>`}`}`;
 }
 
@@ -70,8 +71,9 @@ function Input({ past }) {
   const all = Object.entries(past.read).flatMap(([group, topics]) => Object.entries(topics).flatMap(([topic, spans]) => spans.map(([partition, first, end]) => ({ group, topic, partition, first, end: end ?? 0 }))));
   return html`${all.map(({ group, first, end, ...where }, at) => {
     const run = { ...where, first_offset: first ?? Math.max(0, end - LAST_OFFSETS), last_offset: end - 1, records: null };
-    return html`<${Partition} key=${`${group} ${place(where)}`} head="Read from" run=${run} first=${at < OPEN_AT_FIRST} gone=${goneIn(past, where)?.below_offset === null || end <= 0}>
-      ${first === null ? `up to offset ${end - 1}, from a start that is not known` : `${end - first === 1 ? 'offset' : 'offsets'} ${span(run)}`}, as the group <${GroupLink} id=${group} />${deleted(past, where)}</${Partition}>`;
+    const expired = past.expired?.[group]?.[where.topic]?.find(([partition]) => partition === where.partition)?.[2];
+    return html`<${Partition} key=${`${group} ${place(where)}`} head=${first === null ? 'Input in' : 'Read from'} run=${run} first=${at < OPEN_AT_FIRST} gone=${goneIn(past, where)?.below_offset === null || end <= 0}>
+      ${first === null ? `up to offset ${end - 1}, from a start that is not known` : `${end - first === 1 ? 'offset' : 'offsets'} ${span(run)}`}, as the group <${GroupLink} id=${group} />${deleted(past, where)}${expired && `. The records below ${expired} were deleted before it ended, and it may not have read them`}${first === null && `. These are the records of the last ${counted(end - run.first_offset, 'offset')}. It may have read more records, or fewer.`}</${Partition}>`;
   })}${all.length > 0 && html`<p class="scan">The input is the range that the transaction’s offsets cover. The broker does not know which record caused which.</p>`}`;
 }
 

@@ -9,8 +9,10 @@ const ROWS = 1000;
 
 /** @typedef {{ head: string, down: boolean }} Order */
 
+// Made once: localeCompare() makes a new one for each of thousands of comparisons.
+const names = new Intl.Collator('en', { numeric: true });
 /** @param {string | number | null} a @param {string | number | null} b */
-const compare = (a, b) => (a === null ? -1 : b === null ? 1 : typeof a === 'number' && typeof b === 'number' ? a - b : String(a).localeCompare(String(b), 'en', { numeric: true }));
+const compare = (a, b) => (a === null ? -1 : b === null ? 1 : typeof a === 'number' && typeof b === 'number' ? a - b : names.compare(String(a), String(b)));
 
 /**
  * @template Item

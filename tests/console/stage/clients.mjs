@@ -59,8 +59,12 @@ export class Clients {
     };
     /** A member reads one record, and commits its offset both in the open transaction and outside it. @param {string} group @param {string} topic */
     const overtake = (group, topic) => this.call('overtake', number, group, topic);
-    /** For partition 0, in the open transaction. @param {string} group @param {string} topic @param {number} offset */
-    const sendOffset = (group, topic, offset) => this.call('send_offset', number, group, topic, offset);
+    /** For partition 0. @param {string} group @param {string} topic @param {number} offset */
+    const sendOffset = async (group, topic, offset) => {
+      if (!open) await this.call('begin', number);
+      open = true;
+      await this.call('send_offset', number, group, topic, offset);
+    };
     return { send, sendOffset, overtake, commit: () => end('commit'), abort: () => end('abort') };
   }
 
