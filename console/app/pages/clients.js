@@ -40,7 +40,7 @@ export function Clients({ query: { filter = '', topic } }) {
       ${topic && html`<button type="button" onClick=${() => adjust({ topic: undefined })}>Show all clients</button>`}<${Filter} what="clients" value=${filter} /></header>
     <${Failed} ...${{ problem, since_ms, again }} />${!answer && !problem && html`<${Waiting} />`}
     ${answer && (items.length === 0 ? html`<${Empty} title=${answer.total > 0 ? 'No client matches the filter' : 'No clients'}><p>A client appears with its first request.</p></${Empty}>`
-      : html`<${Table} stack caption="Clients" columns=${COLUMNS} items=${items} keyOf=${(/** @type {T.Connected} */ client) => JSON.stringify([client.client_id, client.user, client.host, softwareOf(client)])} />
+      : html`<div class="clients"><${Table} stack caption="Clients" columns=${COLUMNS} items=${items} keyOf=${(/** @type {T.Connected} */ client) => JSON.stringify([client.client_id, client.user, client.host, softwareOf(client)])} /></div>
         <p class="scan">“Wrote” and “Read” cover the last ten minutes.${!answer.is_complete && ' There are more clients than the broker lists.'}</p>`)}
     <${Shortened} page=${answer} />`;
 }
