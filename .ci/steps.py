@@ -91,6 +91,7 @@ RELEASE = "target/release/oncelog"
 # A suite that is given the broker takes the test programs beside it too, and does not wait for Cargo's lock.
 SUITE = "ONCELOG_BINARY=target/debug/oncelog conformance/run"
 ON_DIST = f"ONCELOG_BINARY={DIST} conformance/run"
+KUBE = "conformance/run kube --image oncelog:check"
 ON_RELEASE = f"ONCELOG_BINARY={RELEASE} conformance/run"
 PACKAGE = (
     "rm -rf target/packages && .ci/tool cargo-auditable packaging/build --pgo --trial --out target/packages "
@@ -269,7 +270,8 @@ STEPS = [
     Step("docker", CONTAINERS, ALONE, "conformance/run docker", TOOLS, always=True),
     Step("environments", CONTAINERS, ALONE, "conformance/run docker environments", TOOLS, always=True),
     Step("testcontainers", CONTAINERS, ALONE, "conformance/run testcontainers", TOOLS, always=True),
-    Step("kube", CONTAINERS, ALONE, "conformance/run kube --image oncelog:check", ("docker",), always=True),
+    Step("kube", CONTAINERS, ALONE, KUBE, ("docker",), always=True),
+    Step("secured-kube", CONTAINERS, ALONE, f"{KUBE} --secured", ("docker",), always=True),
     simulation("soak-simulator", SOAK, "cargo sim-test --skip known_bug"),
     simulation("soak-cluster-turns", SOAK, f"{SIMULATOR} --cluster --turns 10000000"),
     simulation("soak-turns", SOAK, f"{SIMULATOR} --turns 10000000"),

@@ -22,7 +22,7 @@ jobs:
           cache: full
       - run: .github/as-root .ci/run full
 
-  # The step `kube` needs a Kubernetes cluster, which a runner lacks.
+  # The steps `kube` and `secured-kube` need a Kubernetes cluster, which a runner lacks.
   containers:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
