@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use oncelog_cluster::FORMAT;
 use oncelog_engine::batch::contents::Contents;
 use oncelog_engine::batch::samples::assemble;
 use oncelog_engine::history::{self, WaitingRow};
@@ -176,6 +177,8 @@ impl Run {
         if let Some(Recorder { dice, mover: Some(mover), .. }) = &mut self.recorder
             && self.harness.broken.is_none()
             && dice.once_in(MOVER_PACE)
+            // A cluster in an earlier format records no reset.
+            && self.cluster.as_ref().is_none_or(|it| it.borrow_mut().leader().writer.replicated_state().format() == FORMAT)
         {
             mover.act(&mut self.harness, [self.inputs[0], self.inputs[1]], dice);
         }
