@@ -240,3 +240,14 @@ fn a_metric_has_the_age_of_the_oldest_entry() {
     assert_eq!(client.delete_records(2, HISTORY, 0, 1).0, 0);
     assert!((99.0..101.0).contains(&(before - age())), "{before} {}", age());
 }
+
+#[test]
+fn a_program_that_leaves_between_transactions_and_comes_back_fences_nobody_t_637() {
+    let (broker, client) = with_input(|_| {});
+    drop(client);
+    for end in [1, 2] {
+        until("no client is connected", || series(&broker, r#"oncelog_connections{listener="external"}"#) == 0.0);
+        process(&mut broker.connect(), "id", end);
+    }
+    assert_eq!(moves(&broker), json!([["id", [[0, null, 1]], null], ["id", [[0, 1, 2]], null]]));
+}

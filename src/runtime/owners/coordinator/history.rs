@@ -78,12 +78,14 @@ impl Coordinator {
         self.state.record_moves(before, cause, by.as_ref(), now);
     }
 
-    /// Records who took the id. A timeout needs no record beside its entry, and a producer that aborts its own
-    /// transaction by InitProducerId fences nobody.
+    /// Records who took the id. A timeout needs no record beside its entry. A producer that aborts its own transaction by
+    /// InitProducerId fences nobody, and neither does a program that has left between transactions and comes back.
     pub(super) fn record_fencing(&mut self, fencing: &Fencing, author: Option<&Author>) {
         let Fencing { id, old, new, reason, old_client, new_client, aborts, now } = fencing;
         let old_client = old_client.as_ref().map(|last| &*last.client);
+        let previous = self.events.previous_client(fencing);
         let (fenced, by) = match new_client.as_deref() {
+            Some(_) if previous == Some(PreviousClient::Same) && !aborts => return,
             Some(client) if Some(client) == old_client => return,
             Some(client) => (FenceCause::Takeover, Some(Client::from(client))),
             None if *reason == FencingReason::TimeoutBump => return,
@@ -101,7 +103,7 @@ impl Coordinator {
             new_producer: pair(new),
             old: old_client.map(Client::from),
             by,
-            connected: self.events.previous_client(fencing) == Some(PreviousClient::Connected),
+            connected: previous == Some(PreviousClient::Connected),
             aborted: *aborts,
             unlisted_until_unix_ms: None,
         };
