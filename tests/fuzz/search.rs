@@ -29,8 +29,8 @@ pub(crate) fn check(input: &[u8]) {
     let by_field = Filter { conditions: vec![condition], ..Filter::default() };
     let verdict = judge(&by_field, value);
     // Blanks do not decide. Only JSON that its parser leaves as it is can be laid out anew without another change.
-    let json = serde_json::from_slice::<serde_json::Value>(value).ok();
-    if let Some(json) = json.filter(|json| json.to_string().as_bytes() == value) {
+    let json = serde_json::from_slice::<serde_json::Value>(value);
+    if let Some(json) = json.ok().filter(|json| json.to_string().as_bytes() == value) {
         assert_eq!(judge(&by_field, format!("{json:#}").as_bytes()), verdict);
     }
 }
