@@ -14,7 +14,7 @@ const FILES: [&str; 1] = ["std::fs"];
 /// What a crate or a folder may not take from the language and its standard library. Manifests limit everything else.
 const FORBIDDEN: &[(&[&str], &[&str])] = &[
     (&["engine"], &["std::net", "std::thread"]),
-    (&["engine", "wire", "store", "cluster", "cli/cluster", "cli/verify", "cli/repair"], &ASYNC),
+    (&["engine", "wire", "store", "cluster", "lineage/verdicts", "cli/cluster", "cli/verify", "cli/repair"], &ASYNC),
     (
         &[
             "engine",
@@ -24,6 +24,7 @@ const FORBIDDEN: &[(&[&str], &[&str])] = &[
             "runtime",
             "client",
             "payload",
+            "lineage",
             "broker",
             "http/admin",
             "cli/import",

@@ -269,7 +269,9 @@ impl<'a> WholeReader<'a> {
             match self.spans.read(&mut self.cluster, wanted, upcoming, &mut take).await? {
                 Reached::End => {}
                 Reached::Stopped => return Err(too_large_for_a_line(number)),
-                reached @ (Reached::Gone | Reached::Hidden | Reached::Open) => return Ok(Err((reached, part))),
+                reached @ (Reached::Gone | Reached::Compacted | Reached::Hidden | Reached::Open) => {
+                    return Ok(Err((reached, part)));
+                }
             }
         }
         Ok(Ok(Line { number, id: entry.id.clone(), ended_unix_ms: entry.ended_unix_ms, batches }))

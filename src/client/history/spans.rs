@@ -42,8 +42,10 @@ pub enum Reached {
     End,
     /// The caller has taken no more.
     Stopped,
-    /// Records are deleted, or their topic is. Compaction is noticed only for a writer.
+    /// Records are deleted, or their topic is. For a writer, they may also be compacted away.
     Gone,
+    /// All that is left was passed on, but some offsets hold nothing. Only a read without a writer ends so.
+    Compacted,
     /// A writer's records are missing in a topic that hides aborted records.
     Hidden,
     /// An earlier transaction is open, and the rest can be read when it has ended.
@@ -115,6 +117,7 @@ impl SpanReader {
         let source = self.source(wanted);
         let mut left = wanted.offsets.clone();
         let mut picker = wanted.writer.map(|writer| BatchPicker::new(writer, left.start, left.end - 1));
+        let mut has_holes = false;
         while !left.is_empty() {
             let Some(read) = self.kept_at(source, left.start) else {
                 let from = self.plan(wanted, source, left.start, &mut upcoming);
@@ -131,9 +134,12 @@ impl SpanReader {
                     return Ok(Reached::Stopped);
                 }
             }
+            has_holes |= picker.is_none() && is_compacted(read, left.start..left.end.min(read.next));
             left.start = read.next;
         }
-        if picker.is_none_or(|picker| picker.has_all()) {
+        if has_holes {
+            return Ok(Reached::Compacted);
+        } else if picker.is_none_or(|picker| picker.has_all()) {
             return Ok(Reached::End);
         }
         let part = PartitionName::new(wanted.topic, wanted.partition);
@@ -251,6 +257,19 @@ impl SpanReader {
             self.kept_bytes += bytes;
         }
     }
+}
+
+/// Whether any of these offsets holds neither a record nor a marker. They must lie within the read.
+fn is_compacted(read: &PartitionRead, offsets: Range<i64>) -> bool {
+    let is_early = |header: &Header| header.next_offset() <= offsets.start;
+    let is_within = |header: &Header| header.base_offset < offsets.end;
+    let shared = |header: Header| header.next_offset().min(offsets.end) - header.base_offset.max(offsets.start);
+    let early = read.batches.partition_point(|batch| Header::read(batch).as_ref().is_some_and(is_early));
+    let visible = read.batches.iter().skip(early).filter_map(|batch| Header::read(batch)).take_while(is_within);
+    let whole = visible.filter(|header| i64::from(header.count) == header.next_offset() - header.base_offset);
+    let early = read.hidden.partition_point(|head| is_early(&head.header));
+    let hidden = read.hidden.iter().skip(early).map(|head| head.header).take_while(is_within);
+    whole.chain(hidden).map(shared).sum::<i64>() < offsets.end - offsets.start
 }
 
 fn is_gone(failure: &ClientError) -> bool {

@@ -1,0 +1,147 @@
+//! Reads the records of a range, and says why some are missing.
+
+use std::ops::{ControlFlow, Range};
+
+use bytes::Bytes;
+
+use oncelog_client::codes::{KAFKA_STORAGE_ERROR, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION};
+use oncelog_client::history::{Reached, SpanReader, Wanted};
+use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName};
+use oncelog_engine::batch::contents::{Contents, StoredRecord};
+use oncelog_engine::batch::{Header, RecordsError};
+use oncelog_engine::history::Entry;
+use oncelog_engine::{Offset, SortedMap};
+
+use crate::marks::{Lack, Mark};
+
+/// The memory of a record that an audit keeps, with its share of the indexes.
+const RECORD_BYTES: usize = 160;
+
+pub(crate) type Missing = Option<(Range<Offset>, Lack)>;
+pub(crate) type Visit<'a> = dyn FnMut(&Header, &StoredRecord<'_>) -> ControlFlow<()> + 'a;
+
+pub struct Reader {
+    pub(crate) cluster: Cluster,
+    spans: SpanReader,
+    max_batch_bytes: usize,
+    /// The most records that are held for one purpose.
+    pub(crate) max_records: usize,
+    /// For each topic id and partition, the offset below which nothing can be read, so that it is not asked for again.
+    unreadable: SortedMap<(Mark, i32), (Offset, Lack)>,
+}
+
+impl Reader {
+    /// An audit or a trace takes about `memory_bytes`. Connect with the client id of the history's readers.
+    pub fn new(cluster: Cluster, memory_bytes: usize) -> Self {
+        Self {
+            cluster,
+            spans: SpanReader::new(memory_bytes / 8),
+            max_batch_bytes: memory_bytes / 2,
+            max_records: memory_bytes / 4 / RECORD_BYTES,
+            unreadable: SortedMap::new(),
+        }
+    }
+
+    /// Visits the records in their order. Those after a break count as too many.
+    pub(crate) async fn read<'a>(
+        &mut self,
+        wanted: &Wanted<'_>,
+        mut upcoming: impl Iterator<Item = Wanted<'a>>,
+        visit: &mut Visit<'_>,
+    ) -> Result<Missing, ClientError> {
+        let key = (Mark::of(wanted.topic_id), wanted.partition);
+        let Range { start, end } = wanted.offsets;
+        let mut left = wanted.clone();
+        loop {
+            let cut = self.unreadable.get(&key).filter(|(below, _)| *below > start);
+            let cut = cut.map(|&(below, lack)| (start..below.min(end), lack));
+            left.offsets.start = left.offsets.start.max(cut.as_ref().map_or(start, |(offsets, _)| offsets.end));
+            if left.offsets.is_empty() {
+                return Ok(cut);
+            }
+            let first = left.offsets.start;
+            let unreadable = match self.read_on(&mut left, &mut upcoming, visit).await {
+                Ok(Reached::End) => return Ok(cut),
+                Ok(Reached::Stopped) => {
+                    return Ok(Some((cut.map_or(left.offsets.start, |_| start)..end, Lack::TooMany)));
+                }
+                Ok(Reached::Hidden | Reached::Open) => return Ok(Some((start..end, Lack::Hidden))),
+                Ok(Reached::Compacted) => return Ok(Some((start..end, Lack::Compacted))),
+                Ok(Reached::Gone) => match self.log(wanted.topic, wanted.topic_id, wanted.partition).await? {
+                    Some(log) if log.start <= first => {
+                        return Ok(Some((start..end, cut.map_or(Lack::Compacted, |(_, lack)| lack))));
+                    }
+                    log => (log.map_or(Offset::MAX, |log| log.start), Lack::Deleted),
+                },
+                Err(failure) if failure.code() == Some(TOPIC_AUTHORIZATION_FAILED) => (Offset::MAX, Lack::Denied),
+                Err(failure) if failure.code() == Some(KAFKA_STORAGE_ERROR) => (Offset::MAX, Lack::Damaged),
+                Err(failure) => return Err(failure),
+            };
+            self.unreadable.insert(key, unreadable);
+        }
+    }
+
+    /// Takes the visited records off `left`.
+    async fn read_on<'a>(
+        &mut self,
+        left: &mut Wanted<'_>,
+        upcoming: impl Iterator<Item = Wanted<'a>>,
+        visit: &mut Visit<'_>,
+    ) -> Result<Reached, ClientError> {
+        let wanted = left.clone();
+        let max_bytes = self.max_batch_bytes;
+        let mut failure = None;
+        let mut visit_batch = |batch: &Bytes| {
+            let header = Header::read(batch).ok_or(RecordsError::Record)?;
+            for record in Contents::of(batch, max_bytes)?.records() {
+                let record = record?;
+                if left.offsets.contains(&record.offset) {
+                    if visit(&header, &record).is_break() {
+                        return Ok(ControlFlow::Break(()));
+                    }
+                    left.offsets.start = record.offset + 1;
+                }
+            }
+            Ok(ControlFlow::Continue(()))
+        };
+        let mut take = |batch: &Bytes| {
+            visit_batch(batch).unwrap_or_else(|error: RecordsError| {
+                failure = Some(error).filter(|error| !matches!(error, RecordsError::OverBudget));
+                ControlFlow::Break(())
+            })
+        };
+        let reached = self.spans.read(&mut self.cluster, &wanted, upcoming, &mut take).await?;
+        failure.map_or(Ok(reached), |error| Err(error.into()))
+    }
+
+    /// Returns `None` if the topic does not exist, or the user may not see it.
+    pub(crate) async fn topic_id(&mut self, topic: &str) -> Result<Option<String>, ClientError> {
+        match self.cluster.topic_id(topic).await {
+            Err(failure) if matches!(failure.code(), Some(UNKNOWN_TOPIC_OR_PARTITION | TOPIC_AUTHORIZATION_FAILED)) => {
+                Ok(None)
+            }
+            id => id.map(Some),
+        }
+    }
+
+    /// Returns the offsets of the partition, unless its topic is deleted.
+    pub(crate) async fn log(
+        &mut self,
+        topic: &str,
+        topic_id: &str,
+        partition: i32,
+    ) -> Result<Option<Range<Offset>>, ClientError> {
+        if self.topic_id(topic).await?.is_none_or(|id| id != topic_id) {
+            return Ok(None);
+        }
+        let part = PartitionName::new(topic, partition);
+        let start = self.cluster.offset(&part, Isolation::ReadUncommitted, OffsetSpec::Start).await?;
+        Ok(Some(start..self.cluster.offset(&part, Isolation::ReadUncommitted, OffsetSpec::End).await?))
+    }
+}
+
+/// Returns why the entry does not name all that its transaction wrote.
+pub(crate) fn unnamed_results(entry: &Entry) -> Option<Lack> {
+    let is_unknown = entry.wrote.values().flatten().any(|span| span.first.is_none() || span.end.is_none());
+    entry.cut.then_some(Lack::TooMany).or(is_unknown.then_some(Lack::Damaged))
+}
