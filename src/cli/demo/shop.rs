@@ -1,5 +1,6 @@
-//! The demo's well-behaved clients. They produce orders and payments, and run a pipeline of two steps whose transactions
-//! include their groups' offsets: orders are settled with an invoice each, and invoices are booked in a ledger.
+//! The demo's shop. Its clients produce orders and payments, and run a pipeline of two steps whose transactions
+//! include their groups' offsets: orders are settled with an invoice each, and invoices are booked in a ledger. The
+//! bookkeeper loses one order, which the guide then finds.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -8,7 +9,7 @@ use std::time::Duration;
 use serde_json::{Map, Value};
 use tokio::task::JoinSet;
 
-use oncelog_client::{ClientError, Isolation, PartitionName, PartitionRead, Producer, must_rejoin};
+use oncelog_client::{ClientError, Isolation, PartitionName, PartitionRead, Producer, Record, must_rejoin};
 
 use super::consumer::GroupConsumer;
 use super::forever;
@@ -17,6 +18,7 @@ use super::workload::{Workload, every, pick};
 const TIMEOUT_MS: i32 = 30_000;
 /// A step that has fallen behind reads more at once than fits into a batch.
 const RECORDS_PER_BATCH: usize = 1_000;
+const LOST_ORDER: &[u8] = b"web-13-0";
 
 /// A step of the pipeline.
 #[derive(Clone, Copy)]
@@ -37,13 +39,46 @@ pub(super) fn spawn_all(workload: &Arc<Workload>, tasks: &mut JoinSet<()>) {
     tasks.spawn(forever(workload, |workload| transform(workload, "demo-bookkeeper", Step::Booking)));
 }
 
+/// Its trace id is not sampled, so it starts no span.
+fn order(name: String, cents: usize) -> Record {
+    let traceparent = format!("00-{}-0000000000000001-00", uuid::Uuid::new_v4().simple());
+    Record {
+        value: Some(format!("{{\"order\":\"{name}\",\"cents\":{cents}}}").into_bytes()),
+        key: Some(name.into_bytes()),
+        headers: vec![(b"traceparent".to_vec(), Some(traceparent.into_bytes()))],
+        timestamp_ms: None,
+    }
+}
+
+/// Returns each record with its key and its headers, and with its place in this field of its value.
+fn results_of(reads: &[PartitionRead], field: &str) -> Result<Vec<Record>, ClientError> {
+    let mut results = Vec::new();
+    for read in reads {
+        for batch in read.batches() {
+            for record in read.records(&batch?) {
+                let record = record?;
+                let mut value: Map<String, Value> =
+                    serde_json::from_slice(record.value.unwrap_or_default()).unwrap_or_default();
+                value.insert(field.to_owned(), format!("{}-{}", read.part.index, record.offset).into());
+                results.push(Record {
+                    key: record.key.map(<[u8]>::to_vec),
+                    value: Some(Value::from(value).to_string().into_bytes()),
+                    headers: record.headers().map(|(name, value)| (name.to_vec(), value.map(<[u8]>::to_vec))).collect(),
+                    timestamp_ms: None,
+                });
+            }
+        }
+    }
+    Ok(results)
+}
+
 /// Sends 40 orders a second without idempotence.
 async fn web_shop(workload: Arc<Workload>) -> Result<Infallible, ClientError> {
     let mut producer = Producer::plain(workload.connect("demo-web-shop").await?);
     let mut ticks = every(Duration::from_millis(100));
     for n in 0_usize.. {
         ticks.tick().await;
-        let orders = (0..4).map(|item| format!("{{\"order\":\"web-{n}-{item}\",\"cents\":{}}}", 100 + n % 900));
+        let orders = (0..4).map(|item| order(format!("web-{n}-{item}"), 100 + n % 900));
         producer.send(&pick(&workload.orders, n), orders.collect()).await?;
     }
     Err(counter_overflow())
@@ -55,8 +90,7 @@ async fn branch(workload: Arc<Workload>) -> Result<Infallible, ClientError> {
     let mut ticks = every(Duration::from_millis(250));
     for n in 0_usize.. {
         ticks.tick().await;
-        let order = format!("{{\"order\":\"branch-{n}\",\"cents\":{}}}", 500 + n % 100);
-        producer.send(&pick(&workload.orders, n), vec![order]).await?;
+        producer.send(&pick(&workload.orders, n), vec![order(format!("branch-{n}"), 500 + n % 100)]).await?;
     }
     Err(counter_overflow())
 }
@@ -87,13 +121,13 @@ async fn transform(workload: Arc<Workload>, id: &'static str, step: Step) -> Res
     let mut consumer = GroupConsumer::new(&workload, group, input, Isolation::ReadCommitted).await?;
     for n in 0_usize.. {
         let reads: Vec<PartitionRead> = consumer.poll(Duration::from_millis(300)).await?;
-        let mut results = Vec::new();
-        for read in &reads {
-            for (offset, value) in read.values()? {
-                let mut result: Map<String, Value> = serde_json::from_str(&value).unwrap_or_default();
-                result.insert(field.to_owned(), format!("{}-{offset}", read.part.index).into());
-                results.push(Value::from(result).to_string());
-            }
+        let mut results = results_of(&reads, field)?;
+        let lost = results.iter().position(|result| result.key.as_deref() == Some(LOST_ORDER));
+        if let (Step::Booking, Some(lost)) = (step, lost) {
+            // The mistake of many services: it aborts, and goes on without reading the input again.
+            producer.send(&pick(output, n), vec![results.remove(lost)]).await?;
+            producer.end_unless_timed_out(false).await?;
+            workload.counters.ended(false);
         }
         let count = results.len();
         if count == 0 {
