@@ -17,6 +17,7 @@ use oncelog_http::probe;
 use oncelog_server::Dependencies;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
+use crate::cli::group::{Group, GroupCommand};
 use crate::cli::run::{Run, cleanup, end_like};
 use crate::cli::{Command, Credentials, backup, demo, dev_certs, doctor, fault, repair, txn, verify};
 
@@ -40,6 +41,9 @@ enum Failure {
     Demo(#[from] demo::DemoError),
     #[error("{0}")]
     Verify(#[from] verify::VerifyError),
+    /// The exit code 1 is that of a finding, so this has another.
+    #[error("{0}")]
+    Audit(String),
     #[error("{0}")]
     System(String),
     #[error("{0}")]
@@ -70,7 +74,10 @@ fn main() -> ExitCode {
         Err(failure) => {
             // If standard error is closed, only the exit code can report it.
             let output = writeln!(io::stderr(), "oncelog: {}", hide_url_secrets(&failure.to_string()));
-            let is_usage = matches!(failure, Failure::Config(_) | Failure::Verify(verify::VerifyError::Denied(_)));
+            let is_usage = matches!(
+                failure,
+                Failure::Config(_) | Failure::Audit(_) | Failure::Verify(verify::VerifyError::Denied(_))
+            );
             if is_usage && output.is_ok() { ExitCode::from(2) } else { ExitCode::FAILURE }
         }
     }
@@ -106,6 +113,11 @@ fn run() -> Result<ExitCode, Failure> {
             Ok(io::stdout().write_all(output.as_bytes())?)
         }
         Command::Txn(args) => {
+            if let Some(txn::TxnCommand::History(history)) = &args.subcommand
+                && let Some(printed) = history.print_records(&args)
+            {
+                return printed.map(|()| ExitCode::SUCCESS).map_err(Failure::System);
+            }
             let (admin, operator) = admin(args.admin.as_ref(), &args.credentials, &flags)?;
             let is_change = args.subcommand.as_ref().is_some_and(txn::TxnCommand::is_change);
             // The variable may name another broker than the one that answers here.
@@ -139,7 +151,12 @@ fn run() -> Result<ExitCode, Failure> {
         Command::Produce(args) => print(args.run(args.registry(flags)?)),
         Command::Consume(args) => args.run(args.registry(flags)?).map_err(Failure::System),
         Command::Topic(args) => print(args.run()),
+        Command::Group(Group { subcommand: Some(GroupCommand::Audit(audit)), broker, json }) => {
+            let (output, code) = audit.run(&broker, json).map_err(Failure::Audit)?;
+            return print_verdict(output, code.into());
+        }
         Command::Group(args) => print(args.run()),
+        Command::Trace(args) => print(args.run()),
         Command::User(args) => print(args.run()),
         Command::Acl(args) => print(args.run()),
         Command::Quota(args) => print(args.run()),
@@ -184,10 +201,7 @@ fn run_fault(args: &fault::Fault, flags: &Flags) -> Result<ExitCode, Failure> {
     let (admin, operator) = admin(args.admin.as_ref(), &args.credentials, flags)?;
     if let Some(fault::FaultCommand::Verdicts { allow_untested }) = args.subcommand {
         let (output, code) = fault::verdicts(args, allow_untested, &admin).map_err(Failure::System)?;
-        return match print(Ok(output)) {
-            Err(failure) if !failure.is_reader_gone() => Err(failure),
-            Ok(()) | Err(_) => Ok(code),
-        };
+        return print_verdict(output, code);
     }
     if !matches!(args.subcommand, None | Some(fault::FaultCommand::List)) {
         announce(args.admin.as_ref(), &admin);
@@ -241,6 +255,14 @@ fn announce(named: Option<&HostPort>, port: &AdminPort) {
 
 fn print(output: Result<String, String>) -> Result<(), Failure> {
     Ok(io::stdout().write_all(output.map_err(Failure::System)?.as_bytes())?)
+}
+
+/// The exit code is the result, so it holds even if nobody reads the output.
+fn print_verdict(output: String, code: ExitCode) -> Result<ExitCode, Failure> {
+    match print(Ok(output)) {
+        Err(failure) if !failure.is_reader_gone() => Err(failure),
+        Ok(()) | Err(_) => Ok(code),
+    }
 }
 
 /// Raises the limit of open files to its maximum. Each connection and each segment being read needs one.

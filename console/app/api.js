@@ -164,6 +164,44 @@ export function listen(path, query, events, onBroken) {
   return () => { document.removeEventListener('visibilitychange', connect); close(); };
 }
 
+/** @param {string} address @param {AbortSignal} signal @param {(name: string, data: any) => void} hear */
+async function readEvents(address, signal, hear) {
+  const response = await fetch(address, { signal, cache: 'no-store' });
+  if (!response.ok) return hear('failed', await response.json());
+  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+  let text = '';
+  for (let piece = await reader?.read(); piece && !piece.done; piece = await reader?.read()) {
+    const events = (text + piece.value).split('\n\n');
+    text = events.pop() ?? '';
+    for (const [name, , data] of events.map((event) => event.split('\n'))) hear(name.slice('event: '.length), JSON.parse(data.slice('data: '.length)));
+  }
+  return undefined;
+}
+
+/**
+ * Asks once for an answer that takes long. The broker reports its progress, and stops when the page is left.
+ * @template {string} Path @param {Path} path @param {T.Query} query
+ * @returns {Omit<T.Asked<T.Answer<Path>>, 'since_ms'> & { progress: T.Progress | null }}
+ */
+export function useLongAsk(path, query) {
+  const key = relative(path, query);
+  const [round, setRound] = useState(0);
+  const state = useMemo(() => /** @type {{ answer: any, problem: T.Problem | null, progress: T.Progress | null }} */ ({ answer: null, problem: null, progress: null }), [key, round]);
+  const [, redraw] = useState(0);
+  useEffect(() => {
+    const leaving = new AbortController();
+    readEvents(key, leaving.signal, (name, data) => {
+      if (name === 'failed') state.problem = new Problem(409, sentence(data.error)); else state[name === 'answer' ? 'answer' : 'progress'] = data;
+      redraw((n) => n + 1);
+    }).catch(() => null).then(() => {
+      if (!state.answer) state.problem ??= new Problem(503, 'The broker did not finish its answer.');
+      if (!leaving.signal.aborted) redraw((n) => n + 1);
+    });
+    return () => leaving.abort();
+  }, [state]);
+  return { ...state, again: () => setRound(round + 1) };
+}
+
 /**
  * Previews a change. It is repeated only when `needs` change, so its figures stay while the log grows.
  * @param {string} path @param {object | null} body null: nothing is asked @param {unknown[]} needs

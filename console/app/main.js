@@ -12,6 +12,7 @@ import { Search } from './pages/search.js';
 import { SignIn, SignOut } from './pages/sign-in.js';
 import { Topic } from './pages/topic.js';
 import { Topics } from './pages/topics.js';
+import { Trace } from './pages/trace.js';
 import { Transaction } from './pages/transaction.js';
 import { Transactions } from './pages/transactions.js';
 import { Whole } from './pages/whole.js';
@@ -30,9 +31,10 @@ const NAV = [['topics', 'Topics'], ['groups', 'Groups'], ['transactions', 'Trans
 /** @param {Route} route */
 function page({ steps: [first = 'topics', second, third], query }) {
   if (first === 'topics') return second ? html`<${Topic} key=${second} name=${second} tab=${third} query=${query} />` : html`<${Topics} query=${query} />`;
-  if (first === 'groups') return second ? html`<${Group} key=${second} id=${second} tab=${third} />` : html`<${Groups} query=${query} />`;
+  if (first === 'groups') return second ? html`<${Group} key=${second} id=${second} tab=${third} query=${query} />` : html`<${Groups} query=${query} />`;
   if (first === 'transactions' && (query.of || query.number)) return html`<${Whole} key=${`${query.of} ${query.record} ${query.number}`} topic=${query.of} record=${query.record} number=${query.number} />`;
   if (first === 'transactions') return second ? html`<${Transaction} key=${second} id=${second} />` : html`<${Transactions} query=${query} />`;
+  if (first === 'trace' && second) return html`<${Trace} key=${second} record=${second} />`;
   if (first === 'search') return html`<${Search} query=${query} />`;
   if (first === 'clients') return html`<${Clients} query=${query} />`;
   if (first === 'cluster') return html`<${Cluster} />`;

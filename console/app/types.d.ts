@@ -151,6 +151,8 @@ export type Answer<Path extends string> =
   : Path extends `/v1/topics/${string}/readers` ? Page<Reader>
   : Path extends `/v1/topics/${string}` ? Topic
   : Path extends '/v1/groups' ? Page<Group>
+  : Path extends '/v1/trace' ? { back: Way, forward: Way }
+  : Path extends `/v1/groups/${string}/audit` ? Audit
   : Path extends `/v1/groups/${string}/settings` ? { settings: Setting[] }
   : Path extends `/v1/groups/${string}` ? GroupDetail
   : Path extends '/v1/quotas' ? Page<Quota>
@@ -168,6 +170,17 @@ export type Answer<Path extends string> =
 /** A query's state: the last successful response, and the error since then. */
 export type Asked<Value> = { answer: Value | null, problem: Problem | null, since_ms: number | null, again: () => void };
 export type Problem = Error & { status?: number };
+
+export type Progress = { done: number, total: number };
+export type Verdict = 'once' | 'waiting' | 'before_its_start' | 'not_on_record' | 'unverified' | 'again' | 'skipped' | 'no_result';
+export type AuditRow = { topic: string | null, partition: number, first_offset: number, last_offset: number, verdict: Verdict, why: string | null, transaction: number | null };
+export type Audit = { exit_code: 0 | 1 | 3, transactions: number, ranges: AuditRow[], gaps: string[], summary: string[] };
+export type Hop = {
+  group: string | null, transaction: number | null, transactional_id: string | null, at_unix_ms: number | null, why: string, records: Stop[], more: number,
+  outcome: 'committed' | 'aborted' | 'no_result' | 'waiting' | 'skipped' | 'moved_back' | 'unverified',
+};
+export type Stop = Place & { offset: number, key: string | null, timestamp_unix_ms: number | null, hops: Hop[], end: string | null };
+export type Way = { record: Stop, notes: string[] };
 
 export type Column<Each> = {
   head: string, cell: (item: Each) => Content,

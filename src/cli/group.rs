@@ -16,6 +16,7 @@ use oncelog_engine::group::share::letters::TOPIC_CONFIG;
 use oncelog_engine::group::streams::Role;
 use oncelog_engine::{SortedMap, SortedSet};
 
+use super::audit::Audit;
 use super::broker::{BrokerArgs, explain};
 use super::configure::Changes;
 use super::redrive::Redrive;
@@ -44,6 +45,8 @@ pub(crate) enum GroupCommand {
         #[command(flatten)]
         name: GroupName,
     },
+    /// Check that each input of a group was processed exactly once, and list the exceptions
+    Audit(Audit),
     /// Reset the offsets of a group that has no members
     #[command(alias = "reset-offsets")]
     Reset(Reset),
@@ -88,6 +91,7 @@ impl Group {
         match self.subcommand.as_ref().unwrap_or(&GroupCommand::List) {
             GroupCommand::List => broker.with_cluster(async |cluster| self.list(cluster).await),
             GroupCommand::Show { name } => broker.with_cluster(async |cluster| self.show(cluster, name).await),
+            GroupCommand::Audit(audit) => audit.run(broker, as_json).map(|(output, _)| output),
             GroupCommand::Reset(reset) => reset.run(broker, as_json),
             GroupCommand::Settings { name } => broker.with_cluster(async |cluster| self.settings(cluster, name).await),
             GroupCommand::Set { name, changes } => broker.change(async |cluster| {

@@ -4,6 +4,7 @@
 //! texts. [`settings`] has the flags that override the broker's settings.
 
 mod acl;
+mod audit;
 pub(crate) mod backup;
 mod broker;
 pub(crate) mod client_metrics;
@@ -19,7 +20,7 @@ pub(crate) mod dev_certs;
 pub(crate) mod doctor;
 mod errors;
 pub(crate) mod fault;
-mod group;
+pub(crate) mod group;
 pub(crate) mod import;
 pub(crate) mod log_level;
 mod names;
@@ -37,6 +38,7 @@ mod skipped;
 mod streaming;
 mod table;
 mod topic;
+mod trace;
 pub(crate) mod txn;
 mod user;
 mod values;
@@ -91,9 +93,11 @@ pub(crate) enum Command {
     /// List, show, create, configure and delete topics, and add partitions
     #[command(alias = "topics")]
     Topic(topic::Topic),
-    /// List, show, configure and delete groups, reset their offsets, and redrive dead-letter records
+    /// List, show, audit, configure and delete groups, reset their offsets, and redrive dead-letter records
     #[command(aliases = ["groups", "consumer-groups"])]
     Group(group::Group),
+    /// Follow a record through all services, forward or back
+    Trace(trace::Trace),
     /// List users, set their passwords, delete them
     #[command(alias = "users")]
     User(user::User),
@@ -145,7 +149,7 @@ pub(crate) enum Command {
 }
 
 /// The commands that act as ordinary Kafka clients and read no settings.
-const CLIENT_COMMANDS: &[&str] = &["doctor", "demo", "produce", "topic", "group", "user", "acl", "quota"];
+const CLIENT_COMMANDS: &[&str] = &["doctor", "demo", "produce", "topic", "group", "trace", "user", "acl", "quota"];
 
 /// Parses the arguments that follow the program name.
 pub(crate) fn parse(words: impl IntoIterator<Item = OsString>) -> Result<(Command, Flags), ConfigError> {

@@ -2,6 +2,7 @@
 
 mod history;
 mod lost;
+mod touched;
 mod whole;
 
 use std::time::Duration;

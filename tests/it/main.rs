@@ -50,6 +50,7 @@ mod lags;
 mod large_fetches;
 mod late_requests;
 mod limits;
+mod lineage;
 mod listeners;
 mod log;
 mod lost_commits;

@@ -9,6 +9,7 @@ import { GroupLink, Owner, WaitedFor } from '../ui/names.js';
 import { Table } from '../ui/table.js';
 import { Raw, visible } from '../ui/text.js';
 import { ago, counted, countOrUnknown, GROUP_STATES, GROUP_TYPES, isLong, lasting, left, place, shortClient } from '../words.js';
+import { Audit } from './audit.js';
 import { Missing } from './missing.js';
 import { Queue, QUEUED } from './queue.js';
 import { Reset } from './reset.js';
@@ -16,7 +17,7 @@ import { Change } from './settings.js';
 
 /** @import * as T from '../types.js' */
 
-const TABS = [['', 'Progress'], ['settings', 'Settings']];
+const TABS = [['', 'Progress'], ['audit', 'Audit'], ['settings', 'Settings']];
 
 /** Offsets that a transaction has kept from the group for a while. A group that reads uncommitted records waits for none. @param {T.Committed} each */
 function heldBack({ committed_offset: next, last_stable_offset: stable, lag_stable: readable, lag_high_watermark: all, holder }) {
@@ -140,8 +141,8 @@ const MEMBERS = [
   { head: 'Partitions', wide: true, cell: (each) => visible(readBy(each)) || html`<span class="dim">none</span>` },
 ];
 
-/** @param {{ id: string, tab?: string }} props */
-export function Group({ id, tab = '' }) {
+/** @param {{ id: string, tab?: string, query: T.Given }} props */
+export function Group({ id, tab = '', query }) {
   const path = /** @type {const} */ (`/v1/groups/${encodeURIComponent(id)}`);
   const { answer, problem, since_ms, again } = useAsk(path, {}, { every_ms: 2000 });
   const [asked, setAsked] = useState(/** @type {'reset' | 'delete' | null} */ (null));
@@ -160,6 +161,7 @@ export function Group({ id, tab = '' }) {
     ${!absent && html`<${Failed} ...${{ problem, since_ms, again }} />`}
     <nav class="tabs" aria-label="Parts of the group">${TABS.map(([key, text]) => html`<${Link} to=${['groups', id, key].filter(Boolean)} aria-current=${tab === key ? 'page' : undefined}>${text}</${Link}>`)}</nav>
     ${!group && !problem && html`<${Waiting} />`}
+    ${tab === 'audit' && html`<${Audit} id=${id} query=${query} />`}
     ${tab === 'settings' && (group || absent) && html`<${Settings} path=${path} group=${group} />`}
     ${tab === '' && group && html`${group.overtaken && html`<${Overtaken} last=${group.overtaken} />`}<${Causes} group=${group} onRemove=${setAway} /><${Why} group=${group} />
       ${group.streams && html`<${Tasks} id=${id} tasks=${group.streams.tasks} />`}

@@ -3,7 +3,7 @@ import { now, useAsk } from '../api.js';
 import { html, useEffect, useRef } from '../html.js';
 import { useKeys } from '../keys.js';
 import { unless } from '../rights.js';
-import { adjust } from '../router.js';
+import { adjust, Link } from '../router.js';
 import { standing } from '../rows.js';
 import { Facts, Failed, Waiting } from '../ui/bits.js';
 import { Bytes } from '../ui/bytes.js';
@@ -84,6 +84,7 @@ function Contents({ topic, item, onEdit }) {
   const txn = item.transaction;
   const raw = (/** @type {string} */ part) => `v1/topics/${encodeURIComponent(topic.name)}/partitions/${item.partition}/records/${item.offset}/${part}`;
   return html`<${Verdict} ...${{ topic, item }} />
+    ${txn?.state !== 'aborted' && html`<p class="follow"><${Link} to=${['trace', `${topic.name}:${item.partition}:${item.offset}`]}>Trace its way through all services</${Link}></p>`}
     <${Bytes} what="Value" value=${item.value} download=${raw('value')} />
     <${Bytes} what="Key" value=${item.key} download=${raw('key')} />
     <section><header><h3>Headers</h3><span class="dim">${item.headers_cut ? `the first ${item.headers.length}` : item.headers.length || 'none'}</span></header>

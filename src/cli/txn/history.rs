@@ -9,16 +9,20 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 
 use oncelog_clock::Clock;
-use oncelog_engine::history::{Cause, Client, Entry, FenceCause, Fenced, Span, Spans};
+use oncelog_config::HostPort;
+use oncelog_engine::history::{Cause, Client, Ended, Entry, FenceCause, Fenced, Span, Spans};
 use oncelog_http::admin::history::summary::Summary;
 use oncelog_http::admin_client::{AdminPort, AdminRequest, parse_body};
 use oncelog_http::v1::{
     ClientSummary, Doubt, HistoryPage, HistoryScan, HistoryState, HistorySummary, PastMove, PastTransaction,
 };
+use oncelog_lineage::touched::{Selection, Touched};
 
 use super::whole::RecordArg;
 use super::{Txn, response_body};
+use crate::cli::broker::BrokerArgs;
 use crate::cli::progress::Display;
+use crate::cli::servers::Servers;
 use crate::cli::table::{escape, instant, json, table, time, warn, with_header};
 use crate::cli::values;
 
@@ -38,6 +42,21 @@ pub(crate) struct History {
     /// Show only aborted transactions
     #[arg(long)]
     aborted: bool,
+    /// Show only committed transactions
+    #[arg(long, conflicts_with = "aborted")]
+    committed: bool,
+    /// Show only transactions that sent offsets of this group
+    #[arg(long, short, value_parser = NonEmptyStringValueParser::new())]
+    group: Option<String>,
+    /// Show only transactions that read or wrote this topic, and with --inputs or --results only its records
+    #[arg(long, short, value_parser = NonEmptyStringValueParser::new())]
+    topic: Option<String>,
+    /// Show only transactions of this client id
+    #[arg(long, value_name = "CLIENT_ID", value_parser = NonEmptyStringValueParser::new())]
+    client: Option<String>,
+    /// Show only these numbers of the history, such as 1200-1350, 1200- or 1200
+    #[arg(long, value_name = "FIRST-LAST", value_parser = numbers)]
+    numbers: Option<(i64, Option<i64>)>,
     /// Show only transactions that ended since a time such as 2026-12-24T18:00:00Z, or since an age such as 12h
     #[arg(long, alias = "from", value_name = "TIME", value_parser = values::time_or_age)]
     since: Option<i64>,
@@ -57,6 +76,25 @@ pub(crate) struct History {
     /// For each client id, count the commits and the aborts by cause, and show the median and p99 of the duration
     #[arg(long)]
     summary: bool,
+    /// Print the records that the committed transactions read, oldest first, as JSON for `oncelog produce --json`; with
+    /// --aborted, those of the aborted ones
+    #[arg(long, group = "records", conflicts_with_all = ["summary", "limit"])]
+    inputs: bool,
+    /// The same for the records that they wrote
+    #[arg(long, group = "records", conflicts_with_all = ["summary", "limit"])]
+    results: bool,
+    /// With --inputs or --results: the bootstrap servers (default: ONCELOG_CLIENT_BOOTSTRAP, or else localhost:9092)
+    #[arg(long, short, value_name = "HOST:PORT,…", requires = "records")]
+    #[arg(value_delimiter = ',', value_parser = values::bootstrap)]
+    bootstrap: Vec<HostPort>,
+}
+
+fn numbers(text: &str) -> Result<(i64, Option<i64>), &'static str> {
+    let (first, last) = text.split_once('-').unwrap_or((text, text));
+    match (first.parse(), Some(last).filter(|last| !last.is_empty()).map(str::parse).transpose()) {
+        (Ok(first), Ok(last)) if last.is_none_or(|last: i64| first <= last) => Ok((first, last)),
+        _ => Err("write numbers such as 1200-1350, 1200- or 1200"),
+    }
 }
 
 /// The pages of one search.
@@ -71,13 +109,52 @@ struct Search<'a> {
 }
 
 impl History {
+    fn selection(&self, txn: &Txn) -> Selection {
+        let is_committed = self.committed || self.touched().is_some();
+        Selection {
+            id: self.id.clone(),
+            prefix: txn.prefix.clone().unwrap_or_default(),
+            client: self.client.clone(),
+            outcome: if self.aborted { Some(Ended::Aborted) } else { is_committed.then_some(Ended::Committed) },
+            group: self.group.clone(),
+            topic: self.topic.clone(),
+            since_ms: self.since,
+            until_ms: self.until,
+            first_number: self.numbers.map(|(first, _)| first),
+            last_number: self.numbers.and_then(|(_, last)| last),
+        }
+    }
+
+    fn touched(&self) -> Option<Touched> {
+        self.inputs.then_some(Touched::Inputs).or(self.results.then_some(Touched::Results))
+    }
+
+    /// Returns `None` unless records are wanted. They come through the Kafka port alone.
+    pub(crate) fn print_records(&self, txn: &Txn) -> Option<Result<(), String>> {
+        let touched = self.touched()?;
+        if txn.admin.is_some() && self.bootstrap.is_empty() {
+            return Some(Err("records come through the Kafka port, so name the broker with --bootstrap".to_owned()));
+        }
+        let servers = Servers { given: self.bootstrap.clone() };
+        let broker = BrokerArgs { servers, timeout: SCAN_TIMEOUT, credentials: txn.credentials.clone() };
+        Some(super::touched::print(&broker, &self.selection(txn), touched))
+    }
+
     pub(super) fn run(&self, txn: &Txn, admin: &AdminPort) -> Result<String, String> {
+        let selection = self.selection(txn);
+        let text = |text: &Option<String>| text.as_deref().map(encoded);
+        let number = |number: Option<i64>| number.map(|number| number.to_string());
         let filters = [
-            ("id", self.id.as_deref().map(encoded)),
-            ("prefix", txn.prefix.as_deref().map(encoded)),
-            ("outcome", self.aborted.then(|| "aborted".to_owned())),
-            ("since_unix_ms", self.since.map(|ms| ms.to_string())),
-            ("until_unix_ms", self.until.map(|ms| ms.to_string())),
+            ("id", text(&selection.id)),
+            ("prefix", text(&txn.prefix)),
+            ("client", text(&selection.client)),
+            ("outcome", selection.outcome.map(|outcome| outcome.name().to_owned())),
+            ("group", text(&selection.group)),
+            ("topic", text(&selection.topic)),
+            ("since_unix_ms", number(selection.since_ms)),
+            ("until_unix_ms", number(selection.until_ms)),
+            ("first_number", number(selection.first_number)),
+            ("last_number", number(selection.last_number)),
         ];
         let query: String =
             filters.into_iter().filter_map(|(name, value)| Some(format!("{name}={}&", value?))).collect();

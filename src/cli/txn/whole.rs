@@ -10,6 +10,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName};
 use oncelog_config::Flags;
 use oncelog_http::v1::{PastTransaction, SentOffset, WholeTransaction, WrittenPartition};
+use oncelog_lineage::trace::Place;
 use oncelog_payload::json_line::{State, Transaction};
 
 use super::{Show, Txn, history, partition_name, producer};
@@ -29,13 +30,8 @@ pub(crate) struct RecordArg {
 }
 
 pub(super) fn record(text: &str) -> Result<RecordArg, String> {
-    let parsed = || {
-        let (place, offset) = text.rsplit_once(':')?;
-        // Tables print a partition as `orders-0`.
-        let (topic, partition) = place.split_once(':').or_else(|| place.rsplit_once('-'))?;
-        Some(RecordArg { topic: topic.to_owned(), partition: partition.parse().ok()?, offset: offset.parse().ok()? })
-    };
-    parsed().ok_or_else(|| "write TOPIC:PARTITION:OFFSET, such as orders:0:17".to_owned())
+    let Place { topic, partition, offset } = text.parse::<Place>()?;
+    Ok(RecordArg { topic, partition: partition.unsigned_abs(), offset: offset.unsigned_abs() })
 }
 
 impl fmt::Display for RecordArg {

@@ -16,6 +16,7 @@ mod group_changes;
 mod groups;
 pub(super) mod guard;
 mod items;
+mod lineage;
 mod live;
 mod outcomes;
 pub(crate) mod parameters;
@@ -64,6 +65,7 @@ pub(crate) const ROUTES: &[&[Route]] = &[
     export::ROUTES,
     group_changes::ROUTES,
     groups::ROUTES,
+    lineage::ROUTES,
     live::ROUTES,
     quotas::ROUTES,
     records::ROUTES,
@@ -86,7 +88,7 @@ pub(crate) enum ApiReply {
 ///
 /// A request passes `port`, and reaches the module of its resource: `broker`, `topics` (with `counts`),
 /// `topic_changes`, `groups` (with `share_groups`), `group_changes`, `transactions`, `access`, `quotas`, `send`, `export`,
-/// `records` or `live`. The last two read rows with `scan`, and then find each row's transaction with `outcomes`.
+/// `lineage`, `records` or `live`. The last two read rows with `scan`, and then find each row's transaction with `outcomes`.
 pub struct Console {
     pub(crate) ops: Arc<Ops>,
     broker: Arc<Broker>,
@@ -104,6 +106,8 @@ pub struct Console {
     sent: Mutex<send::Responses>,
     /// Locked during a redrive, so that only one holds records in memory.
     redriving: Mutex<()>,
+    /// Locked during an audit or a trace, for the same reason.
+    relating: Mutex<()>,
 }
 
 /// Returns empty timelines whose limit fits the broker's memory.
@@ -143,6 +147,7 @@ impl Console {
             sending: Mutex::default(),
             sent: Mutex::default(),
             redriving: Mutex::default(),
+            relating: Mutex::default(),
             ops,
             network,
         }

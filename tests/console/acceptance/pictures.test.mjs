@@ -32,4 +32,8 @@ scene('pictures of the main pages', async (tab) => {
   await tab.open('transactions?of=invoices&record=0.8');
   await tab.says('main', /o-1044.*i-1044/);
   await tab.page.screenshot({ path: join(given('CONSOLE_PICTURES'), 'console-whole.png') });
+  await tab.page.setViewportSize({ width: 1100, height: 640 });
+  await tab.open('trace/orders:0:3');
+  await tab.says('main', 'ledger-0');
+  await tab.page.screenshot({ path: join(given('CONSOLE_PICTURES'), 'console-trace.png') });
 });

@@ -46,7 +46,7 @@ pub(super) const ROUTES: &[Route] = &[
 
 impl Caller {
     /// The rights with which a Kafka client reads the topic (T-634).
-    pub(super) fn needs_history(&self) -> Result<(), ApiError> {
+    pub(crate) fn needs_history(&self) -> Result<(), ApiError> {
         self.needs_on_cluster(Operation::Describe)?;
         self.needs_on_topic(Operation::Read, TOPIC)
     }

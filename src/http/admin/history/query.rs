@@ -6,6 +6,7 @@ use std::str::FromStr;
 
 use oncelog_engine::history::{Ended, Entry, Fenced, Span, Spans};
 use oncelog_engine::{Offset, Producer, SortedMap};
+use oncelog_lineage::touched::Selection;
 use oncelog_runtime::reading::walk::Direction;
 
 use crate::ApiError;
@@ -17,13 +18,8 @@ const MAX_LIMIT: usize = 1_000;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct HistoryQuery {
-    id: Option<String>,
-    prefix: String,
-    client: Option<String>,
-    outcome: Option<Ended>,
+    pub(super) selection: Selection,
     pub(super) kinds: Kinds,
-    pub(super) since_ms: Option<i64>,
-    pub(super) until_ms: Option<i64>,
     pub(super) subject: Subject,
     pub(super) cursor: Option<Cursor>,
     pub(super) limit: usize,
@@ -82,14 +78,21 @@ impl HistoryQuery {
             Some(other) => return Err(ApiError::invalid(format!("kind is {other:?}: write transaction or fencing."))),
         };
         let time = "a time in milliseconds since 1970";
-        Ok(Self {
+        let selection = Selection {
             id: query.parsed("id", "")?,
             prefix: query.parsed("prefix", "")?.unwrap_or_default(),
             client: query.parsed("client", "")?,
             outcome,
-            kinds,
+            group: query.parsed("group", "")?,
+            topic: query.parsed("topic", "")?,
             since_ms: query.parsed("since_unix_ms", time)?,
             until_ms: query.parsed("until_unix_ms", time)?,
+            first_number: query.parsed("first_number", "a whole number")?,
+            last_number: query.parsed("last_number", "a whole number")?,
+        };
+        Ok(Self {
+            selection,
+            kinds,
             subject: query.parsed("input", "TOPIC:PARTITION:OFFSET")?.map_or(Subject::Any, Subject::Input),
             cursor: query.parsed("from", "the next field of a response")?,
             limit: query.parsed("limit", "a whole number")?.unwrap_or(DEFAULT_LIMIT).clamp(1, MAX_LIMIT),
@@ -112,21 +115,18 @@ impl HistoryQuery {
 
     /// `topic_id` is that of the subject's topic.
     pub(super) fn matches(&self, entry: &Entry, topic_id: &str) -> bool {
-        self.kinds != Kinds::Fencings
-            && self.matches_id(&entry.id)
-            && (self.client.is_none() || self.client == entry.client)
-            && self.outcome.is_none_or(|outcome| outcome == entry.outcome)
-            && self.matches_time(entry.ended_unix_ms)
-            && self.subject.matches(entry, topic_id)
+        self.kinds != Kinds::Fencings && self.selection.matches(entry) && self.subject.matches(entry, topic_id)
     }
 
     pub(super) fn matches_fencing(&self, fencing: &Fenced) -> bool {
         let mut clients = fencing.old.iter().chain(&fencing.by);
         self.kinds != Kinds::Transactions
             && self.subject.place().is_none()
-            && self.matches_id(&fencing.id)
-            && (self.client.is_none() || clients.any(|it| it.client == self.client))
-            && self.matches_time(fencing.at_unix_ms)
+            && self.selection.group.is_none()
+            && self.selection.topic.is_none()
+            && self.selection.matches_id(&fencing.id)
+            && (self.selection.client.is_none() || clients.any(|it| it.client == self.selection.client))
+            && self.selection.matches_time(fencing.at_unix_ms)
     }
 
     /// A move belongs to no transactional id. With an input, it must have passed that record in either direction.
@@ -138,17 +138,11 @@ impl HistoryQuery {
                 && moved.offsets.get(topic).is_some_and(|spans| spans.iter().any(crosses))
         };
         self.kinds == Kinds::All
-            && (self.client.is_none() || moved.by.as_ref().is_some_and(|by| by.client == self.client))
-            && self.matches_time(moved.at_unix_ms)
-            && self.subject.place().map_or(self.id.is_none() && self.prefix.is_empty(), passes)
-    }
-
-    fn matches_id(&self, id: &str) -> bool {
-        self.id.as_ref().is_none_or(|wanted| wanted == id) && id.starts_with(&self.prefix)
-    }
-
-    fn matches_time(&self, unix_ms: i64) -> bool {
-        self.since_ms.is_none_or(|since| since <= unix_ms) && self.until_ms.is_none_or(|until| unix_ms <= until)
+            && (self.selection.client.is_none()
+                || moved.by.as_ref().is_some_and(|by| by.client == self.selection.client))
+            && self.selection.matches_offsets(&moved.group, &moved.offsets)
+            && self.selection.matches_time(moved.at_unix_ms)
+            && self.subject.place().map_or(self.selection.id.is_none() && self.selection.prefix.is_empty(), passes)
     }
 }
 

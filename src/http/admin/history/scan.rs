@@ -136,12 +136,13 @@ impl Ops {
         let all = offsets_of(log)?;
         // A gap stands before or after the time that it lacks, so the range has one more record at each end.
         let mut range = all.clone();
-        if let Some(since_ms) = query.since_ms {
+        if let Some(since_ms) = query.selection.since_ms {
             range.start = log.unused().back_from(self.first_since(log, since_ms).await?, 1).max(all.start);
         }
-        if let Some(until_ms) = query.until_ms {
+        if let Some(until_ms) = query.selection.until_ms {
             range.end = all.end.min(self.first_since(log, until_ms.saturating_add(1)).await? + 1);
         }
+        let range = query.selection.numbers(range);
         let within = |offset: Offset| offset.min(range.end).max(range.start);
         Ok(Cursor(match &query.subject {
             Subject::Any => vec![range],

@@ -2,6 +2,7 @@
 
 mod admin;
 mod defaults;
+mod lineage;
 mod rights;
 mod sessions;
 

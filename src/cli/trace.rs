@@ -1,0 +1,87 @@
+//! `oncelog trace`: prints a record's way through all services.
+
+use clap::Args;
+
+use oncelog_lineage::trace::{self, Hop, Place, Stop, Way};
+
+use super::audit::ask;
+use super::broker::BrokerArgs;
+use super::table::{escape, instant, json, warn};
+
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub(crate) struct Trace {
+    /// The record, such as orders:0:41, or with --key only its topic
+    #[arg(value_name = "TOPIC[:PARTITION:OFFSET]")]
+    record: String,
+    /// Follow the topic's committed records with this key, at most the latest ten
+    #[arg(long, allow_hyphen_values = true)]
+    key: Option<String>,
+    /// Go from a result back to its origin
+    #[arg(long)]
+    back: bool,
+    /// Print JSON
+    #[arg(long, short = 'J')]
+    json: bool,
+    #[command(flatten)]
+    broker: BrokerArgs,
+}
+
+impl Trace {
+    pub(crate) fn run(&self) -> Result<String, String> {
+        let named = match (&self.key, self.record.contains(':')) {
+            (None, true) => Some(self.record.parse::<Place>()?),
+            (Some(_), false) => None,
+            (None, false) | (Some(_), true) => {
+                return Err("name the record either as TOPIC:PARTITION:OFFSET, or as TOPIC --key KEY".to_owned());
+            }
+        };
+        let (ways, count) = ask(&self.broker, "searching", async |reader, asker| {
+            let (places, count) = match &self.key {
+                Some(key) => trace::find(reader, &self.record, key, asker).await?,
+                None => (Vec::from_iter(named), 1),
+            };
+            let mut ways = Vec::new();
+            for place in &places {
+                let way = if self.back {
+                    trace::back(reader, place, asker).await
+                } else {
+                    trace::forward(reader, place, asker).await
+                };
+                ways.push(way?);
+            }
+            Ok((ways, count))
+        })?;
+        if count == 0 {
+            return Err(format!("no committed record of {:?} has this key", self.record));
+        } else if count > ways.len() as u64 {
+            warn(&format!("{count} records have this key, and these are the latest {}", ways.len()));
+        }
+        if self.json { json(&ways) } else { Ok(ways.iter().map(text).collect::<Vec<_>>().join("\n")) }
+    }
+}
+
+fn text(Way { record, notes }: &Way) -> String {
+    let mut lines = Vec::new();
+    add_stop(record, "", &mut lines);
+    lines.iter().chain(notes).map(|line| escape(line) + "\n").collect()
+}
+
+fn add_stop(Stop { topic, partition, offset, key, hops, end, .. }: &Stop, indent: &str, lines: &mut Vec<String>) {
+    let key = key.as_ref().map(|key| format!("  key {key}")).unwrap_or_default();
+    lines.push(format!("{indent}{topic}:{partition}:{offset}{key}"));
+    for hop in hops {
+        lines.push(format!("{indent}  {}", describe(hop)));
+        let inner = format!("{indent}    ");
+        hop.records.iter().for_each(|stop| add_stop(stop, &inner, lines));
+        lines.extend((hop.more > 0).then(|| format!("{inner}and {} more, which are not followed", hop.more)));
+    }
+    lines.extend(end.iter().map(|why| format!("{indent}  {why}")));
+}
+
+fn describe(hop: &Hop) -> String {
+    let group = hop.group.as_ref().map(|group| format!("{group}: ")).unwrap_or_default();
+    let id = hop.transactional_id.as_deref().unwrap_or_default();
+    let transaction =
+        hop.transaction.zip(hop.at_unix_ms).map(|(number, ms)| format!(" in {number} ({id}, {})", instant(ms)));
+    format!("{group}{}{}: {}", hop.outcome.word(), transaction.unwrap_or_default(), hop.why)
+}

@@ -1,0 +1,79 @@
+//! `oncelog txn history --inputs` and `--results`: the records of past transactions, as JSON that `oncelog produce` takes.
+
+use std::io::{self, BufWriter, StdoutLock, Write};
+use std::ops::ControlFlow;
+
+use oncelog_client::history::Wanted;
+use oncelog_engine::batch::contents::StoredRecord;
+use oncelog_engine::history::{Ended, Entry};
+use oncelog_lineage::touched::{self, Selection, Taker, Touched};
+use oncelog_payload::Shown;
+use oncelog_payload::json_line::{self, State, Transaction};
+
+use crate::cli::audit::ask;
+use crate::cli::broker::BrokerArgs;
+use crate::cli::table::warn;
+
+const SHOWN_DOUBTS: u64 = 10;
+
+struct Printer {
+    out: BufWriter<StdoutLock<'static>>,
+    line: Vec<u8>,
+    written: io::Result<()>,
+    records: u64,
+    doubts: u64,
+}
+
+impl Printer {
+    fn write(&mut self, entry: &Entry, range: &Wanted<'_>, record: &StoredRecord<'_>) -> io::Result<()> {
+        // `oncelog produce` must not take an aborted record for a committed one.
+        let aborted = range.writer.filter(|_| entry.outcome == Ended::Aborted).map(|producer| Transaction {
+            producer_id: producer.id,
+            first_offset: Some(range.offsets.start),
+            marker_offset: None,
+            state: State::Aborted,
+        });
+        self.line.clear();
+        let shown = Shown { record, key: None, value: None };
+        json_line::write(range.topic, range.partition, &shown, aborted.as_ref(), &mut self.line)?;
+        self.line.push(b'\n');
+        self.records += 1;
+        self.out.write_all(&self.line)
+    }
+}
+
+impl Taker for Printer {
+    fn take(&mut self, entry: &Entry, range: &Wanted<'_>, record: &StoredRecord<'_>) -> ControlFlow<()> {
+        self.written = self.write(entry, range, record);
+        if self.written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    }
+
+    fn doubt(&mut self, sentence: &str) {
+        self.doubts += 1;
+        if self.doubts <= SHOWN_DOUBTS {
+            warn(sentence);
+        }
+    }
+}
+
+/// Fails after the last record if the output is not exactly what was selected, because it may be sent again.
+pub(super) fn print(broker: &BrokerArgs, selection: &Selection, touched: Touched) -> Result<(), String> {
+    let out = BufWriter::new(io::stdout().lock());
+    let mut printer = Printer { out, line: Vec::new(), written: Ok(()), records: 0, doubts: 0 };
+    ask(broker, "searching", async |reader, asker| {
+        touched::records(reader, selection, touched, &mut printer, asker).await
+    })?;
+    match printer.written.and_then(|()| printer.out.flush()) {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        Err(error) => Err(format!("cannot write to standard output: {error}")),
+        Ok(()) if printer.doubts > 0 => {
+            Err("the output may not be exactly the selected records, for the reasons above".to_owned())
+        }
+        Ok(()) => {
+            if printer.records == 0 {
+                warn("the selected transactions have no such record");
+            }
+            Ok(())
+        }
+    }
+}
