@@ -234,6 +234,7 @@ STEPS = [
     Step("manual", FULL, 1, f"{SUITE} manual", SERVERS, ignores=SOURCES),
     suite("lags", FULL, 1, f"{SUITE} lags"),
     Step("applications", FULL, 1, f"{SUITE} applications", ignores=SOURCES),
+    Step("audit", FULL, 2, f"{SUITE} audit", SERVERS, ignores=SOURCES),
     Step("databases", FULL, 0.75, f"{SUITE} databases", SERVERS, ignores=SOURCES),
     Step("alarms", FULL, 0.75, f"{SUITE} alarms", SERVERS, ignores=SOURCES),
     Step("flink", FULL, 1, f"{SUITE} flink", SERVERS, ignores=SOURCES),

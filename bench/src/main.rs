@@ -5,6 +5,7 @@
 #![expect(clippy::indexing_slicing, reason = "a measurement that finds less than it asked for has failed")]
 
 mod abuse;
+mod audit;
 mod cluster;
 mod compaction;
 mod console;
@@ -55,6 +56,7 @@ fn main() {
     let time = Duration::from_secs_f64(number(&mut words, "--seconds", seconds));
     let connections = number(&mut words, "--connections", connections);
     let minutes = number(&mut words, "--minutes", 30);
+    let transactions = number(&mut words, "--transactions", 1_000_000);
     let groups = number(&mut words, "--groups", 1_000);
     let scale = scale::Scale { partitions: fill.partitions, groups, connections: connections as usize };
     let before = option::<PathBuf>(&mut words, "--before").map(|old| old.canonicalize().expect("the older program"));
@@ -86,6 +88,7 @@ fn main() {
         Some(Mode::Compaction) => return compaction::run(&program, gigabytes, time),
         Some(Mode::Growth) => return growth::run(&program, only.as_deref()),
         Some(Mode::Isolation) => return isolation::run(&program, before.as_deref(), rounds),
+        Some(Mode::Audit) => return audit::run(&program, transactions),
         Some(Mode::History) => return history::run(&program, time),
         Some(Mode::Scrub) => return scrub::run(&program, gigabytes, time),
         Some(Mode::Abuse) => return abuse::run(&program, connections, time),
@@ -112,6 +115,7 @@ enum Mode {
     Scrub,
     Growth,
     History,
+    Audit,
     Isolation,
 }
 
@@ -128,6 +132,7 @@ impl Mode {
             "compaction" => Some(Self::Compaction),
             "growth" => Some(Self::Growth),
             "isolation" => Some(Self::Isolation),
+            "audit" => Some(Self::Audit),
             "history" => Some(Self::History),
             "scrub" => Some(Self::Scrub),
             "abuse" => Some(Self::Abuse),
