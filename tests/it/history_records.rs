@@ -14,6 +14,7 @@ use crate::process::child::until;
 use crate::produce_consume::json_lines;
 use crate::raw::Client;
 use crate::raw::batch::Batch;
+use crate::raw::data::Isolation::ReadCommitted;
 use crate::raw::groups::reads;
 use crate::raw::txn::Member;
 
@@ -250,4 +251,18 @@ fn a_program_that_leaves_between_transactions_and_comes_back_fences_nobody_t_637
         process(&mut broker.connect(), "id", end);
     }
     assert_eq!(moves(&broker), json!([["id", [[0, null, 1]], null], ["id", [[0, 1, 2]], null]]));
+}
+
+#[test]
+fn each_reset_of_a_client_that_also_reads_is_on_record_t_636() {
+    let (broker, mut client) = with_input(|_| {});
+    process(&mut client, "first", 1);
+    assert_eq!(client.read_all("in", 0, ReadCommitted).len(), 20);
+    for offset in [4, 8] {
+        reset(&mut client, "g", 0, offset);
+    }
+    assert_eq!(
+        moves(&broker),
+        json!([["first", [[0, null, 1]], null], ["commit", [[0, 1, 4]]], ["commit", [[0, 4, 8]]]])
+    );
 }

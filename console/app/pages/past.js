@@ -102,7 +102,7 @@ const Fenced = ({ of }) => html`${of.fenced === 'admin' ? html`The operator <${W
 /** @param {{ of: T.Move }} props */
 function Moved({ of }) {
   const changes = Object.entries(of.offsets).flatMap(([topic, spans]) => spans.map(([partition, from, to]) => `${topic}-${partition} from ${from ?? 'none'} to ${to ?? 'none'}`));
-  return html`The offsets of <${GroupLink} id=${of.group} /> were moved ${MOVED_BY[of.cause]}${of.by && html` of <${Who} of=${of.by} />`}: <${Raw} text=${changes.join(', ')} cut=${200} />.`;
+  return html`The offsets of <${GroupLink} id=${of.group} /> were moved ${MOVED_BY[of.cause]}${of.by && html` of <${Who} of=${of.by} />`}: <${Raw} text=${changes.join(', ')} cut=${200} />.${of.cause === 'commit' && !of.by && ' Later forward commits are not listed.'}`;
 }
 
 /** @type {T.Column<T.PastFencing | T.Move>[]} */

@@ -436,7 +436,8 @@ fn moved(moved: &PastMove) -> String {
     };
     let changes = spans.map(change).collect::<Vec<_>>().join(", ");
     let by = moved.by.as_ref().map(|by| format!(" by {}", who(Some(by)))).unwrap_or_default();
-    format!("group {} moved {changes} ({}{by})", escape(&moved.group), escape(&moved.cause))
+    let run = if moved.cause == "commit" && moved.by.is_none() { "; later forward commits are not listed" } else { "" };
+    format!("group {} moved {changes} ({}{by}{run})", escape(&moved.group), escape(&moved.cause))
 }
 
 fn who(client: Option<&Client>) -> String {

@@ -77,15 +77,17 @@ impl CoordinatorState {
 
     pub fn record_moves(&mut self, before: Option<OffsetsBefore>, cause: MoveCause, by: Option<&Client>, now: Now) {
         let Some(OffsetsBefore { group, offsets }) = before else { return };
+        // Only a member's commit has no author. Any other may be a reset by an admin client that looks like a consumer.
+        let is_of_member = cause == MoveCause::Commit && by.is_none();
         let mut moves = Vec::new();
         for (part, Before { offset: from, is_in_run }) in offsets {
             let key = OffsetKey { group: group.clone(), part };
             let to = self.offsets.get(&key).and_then(position_of);
-            let continues_run = cause == MoveCause::Commit && is_in_run && from <= to;
+            let continues_run = is_of_member && is_in_run && from <= to;
             if from != to && !continues_run {
                 moves.push((part, from, to));
             }
-            if cause == MoveCause::Commit
+            if is_of_member
                 && (from != to || is_in_run)
                 && let Some(mut stored) = self.offsets.get(&key).cloned()
             {

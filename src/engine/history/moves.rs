@@ -24,7 +24,7 @@ pub struct Moved {
 pub enum MoveCause {
     /// Nothing has moved. These are the offsets that the group has before its first transaction on record.
     Start,
-    /// A consumer's plain commit. Those that follow it have no record while they all go forward.
+    /// A consumer's plain commit. If a member has sent it, those that follow have no record while they all go forward.
     Commit,
     /// An operator or an admin client has set the offsets.
     Reset,
