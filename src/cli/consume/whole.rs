@@ -11,7 +11,7 @@ use bytes::Bytes;
 use oncelog_client::history::{HistoryError, HistoryReader, Reached, SpanReader, Wanted};
 use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName};
 use oncelog_engine::SortedMap;
-use oncelog_engine::history::{self, Ended, Entry, Record, Span};
+use oncelog_engine::history::{self, Ended, Entry, Gap, Record, Span};
 
 use super::output::{Line, MAX_LINE_BYTES, Output, Stop};
 use super::printer::{FETCH_WAIT, is_output_closed};
@@ -185,6 +185,16 @@ impl<'a> WholeReader<'a> {
                     return Err(Stop::Incomplete(format!(
                         "the history may not go back to that time; --from {number} starts at its oldest entry"
                     )));
+                }
+                // The gap for dropped records has the time of the first of them.
+                if number > all.start {
+                    history.seek(number - 1);
+                    if let Some((_, Record::Gap(gap @ Gap::NoSpace))) = history.next(&mut self.cluster, number).await? {
+                        return Err(Stop::Incomplete(format!(
+                            "that time may lie in a gap, because {}; --from {number} continues after it",
+                            gap.explanation()
+                        )));
+                    }
                 }
                 history.seek(number);
             }
