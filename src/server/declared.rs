@@ -20,9 +20,6 @@ pub(super) fn check(config: &Config) -> Result<(), StartError> {
     declared_access::check_each(config)?;
     config.create_topics.iter().map(topic_spec).try_for_each(|spec| {
         check_name(&spec.name).map_err(|why| invalid(&spec.name, &why.to_string()))?;
-        if config.transactions.history && spec.name == history::TOPIC && spec.partitions.is_some_and(|it| it != 1) {
-            return Err(invalid(&spec.name, "the history of transactions has one partition"));
-        }
         TopicSettings::of(&spec.configs, &defaults.levels).map(drop).map_err(|why| invalid(&spec.name, &why.message))
     })
 }
@@ -69,6 +66,11 @@ async fn declare_topics(broker: &Broker, topics: &[DeclaredTopic]) -> Result<(),
         broker.declarations(),
         &broker.defaults().levels,
     );
+    let is_split_history =
+        |spec: &CreateTopic| spec.name == history::TOPIC && spec.partitions.is_some_and(|it| it != 1);
+    if broker.defaults().has_history && declared.create.iter().any(is_split_history) {
+        return Err(invalid(history::TOPIC, "the history of transactions has one partition"));
+    }
     apply(broker, &declared, true).await?;
     for difference in &declared.differences {
         log_difference(difference);
