@@ -8,7 +8,7 @@ use super::rows::{RowKey, RowValue};
 use crate::access::Principal;
 use crate::history::{Client, FenceCause, Fenced};
 use crate::txn::end::EndCause;
-use crate::{Now, TransactionalId};
+use crate::{Epoch, Now, TransactionalId};
 
 /// Longer client ids are truncated to this many characters.
 const MAX_CLIENT_ID_CHARS: usize = 128;
@@ -67,6 +67,8 @@ pub struct LastAbort {
 pub(super) struct RecentTakeovers {
     until_mono_ms: i64,
     count: u32,
+    /// The producer that was fenced last. A step that was not stored runs again with the same one.
+    last: Option<(i64, Epoch)>,
 }
 
 impl From<&TxnClient> for Client {
@@ -147,14 +149,16 @@ impl CoordinatorState {
     /// Adds the fencing to this turn's commit, unless its id has had too many takeovers lately (T-637).
     pub fn record_fencing(&mut self, id: &TransactionalId, mut fenced: Fenced, now: Now) {
         if fenced.fenced == FenceCause::Takeover {
-            let fresh = RecentTakeovers { until_mono_ms: now.mono_ms.saturating_add(TAKEOVER_WINDOW_MS), count: 0 };
+            let fresh =
+                RecentTakeovers { until_mono_ms: now.mono_ms.saturating_add(TAKEOVER_WINDOW_MS), count: 0, last: None };
             let recent = self.observed.takeovers.get(id).copied().filter(|it| now.mono_ms < it.until_mono_ms);
-            let RecentTakeovers { until_mono_ms, count } = recent.unwrap_or(fresh);
-            if count >= TAKEOVERS_PER_WINDOW {
+            let RecentTakeovers { until_mono_ms, count, last } = recent.unwrap_or(fresh);
+            let count = count.saturating_add(u32::from(last != Some(fenced.producer)));
+            if count > TAKEOVERS_PER_WINDOW {
                 return;
             }
-            let count = count.saturating_add(1);
-            self.observed.takeovers.put(id.clone(), RecentTakeovers { until_mono_ms, count }, id.as_str().len());
+            let recent = RecentTakeovers { until_mono_ms, count, last: Some(fenced.producer) };
+            self.observed.takeovers.put(id.clone(), recent, id.as_str().len());
             let until_wall_ms = now.wall_ms.saturating_add(until_mono_ms.saturating_sub(now.mono_ms));
             fenced.unlisted_until_unix_ms = (count == TAKEOVERS_PER_WINDOW).then_some(until_wall_ms);
         }

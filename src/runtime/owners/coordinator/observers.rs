@@ -3,6 +3,7 @@
 
 use oncelog_engine::coordinator::clients::LastAbort;
 use oncelog_engine::history::Entry;
+use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::end::{EndCause, Resolution};
 use oncelog_engine::txn::lost::Stage;
 use oncelog_engine::txn::{Ongoing, Txn};
@@ -102,6 +103,7 @@ impl Coordinator {
         };
         let fencing = self.endings.get(id).and_then(|ending| ending.fencing());
         let new_client = fencing.and_then(|request| request.client.clone());
+        let goes_on = fencing.is_some_and(|request| request.resolution.protocol == TxnProtocol::EpochPerTransaction);
         let author = fencing.and_then(|request| request.author.clone());
         let old_client = self.state.client_of(id).cloned();
         match &new_client {
@@ -111,7 +113,7 @@ impl Coordinator {
         }
         let new = self.state.txns.get(id).map_or(old, |txn| txn.producer);
         let fencing = Fencing { id: id.clone(), old, new, reason, old_client, new_client, aborts: true, now };
-        if space == EntrySpace::Assumed {
+        if space == EntrySpace::Assumed && !goes_on {
             self.record_fencing(&fencing, author.as_deref());
         }
         effects.fenced(fencing);
