@@ -11,6 +11,8 @@ const LATELY_MS: i64 = 600_000;
 const MAX_NOTED: usize = 128;
 /// A rebalance or a single abort explains fewer rewinds than this.
 const MIN_REWINDS: u32 = 3;
+/// Rewinds are over after this time without another. A program may wait five minutes between its tries.
+const REWINDS_END_MS: i64 = 360_000;
 /// A summary in JSON without its texts.
 const SUMMARY_BYTES: usize = 160;
 
@@ -34,6 +36,13 @@ struct Sent {
     end: Offset,
     rewound_to: Offset,
     rewinds: u32,
+    rewound_mono_ms: i64,
+}
+
+impl Sent {
+    fn rewinds_at(&self, mono_ms: i64) -> u32 {
+        if mono_ms.saturating_sub(self.rewound_mono_ms) < REWINDS_END_MS { self.rewinds } else { 0 }
+    }
 }
 
 /// A consumer keeps going back to one offset. A program that fails on a record before it has sent anything shows the
@@ -72,7 +81,7 @@ impl Activity {
     }
 
     /// Notes that the records from the offset `from` up to `end` were fetched. Returns whether that is a [`Rewind`].
-    pub fn fetched(&mut self, part: PartitionId, from: Offset, end: Offset) -> bool {
+    pub fn fetched(&mut self, part: PartitionId, from: Offset, end: Offset, mono_ms: i64) -> bool {
         if self.sent.len() >= MAX_NOTED && !self.sent.contains_key(&part) {
             let mut room = 0..MAX_NOTED / 2;
             self.sent.retain(|_, sent| sent.rewinds > 0 && room.next().is_some());
@@ -81,14 +90,15 @@ impl Activity {
         let goes_back = from < sent.end;
         sent.end = end;
         if goes_back {
-            sent.rewinds = if sent.rewound_to == from { sent.rewinds.saturating_add(1) } else { 1 };
+            sent.rewinds = if sent.rewound_to == from { sent.rewinds_at(mono_ms).saturating_add(1) } else { 1 };
+            sent.rewound_mono_ms = mono_ms;
             sent.rewound_to = from;
         }
         goes_back && sent.rewinds >= MIN_REWINDS
     }
 
-    pub fn rewinds(&self) -> impl Iterator<Item = Rewind> {
-        let repeated = self.sent.iter().filter(|(_, sent)| sent.rewinds >= MIN_REWINDS);
+    pub fn rewinds(&self, mono_ms: i64) -> impl Iterator<Item = Rewind> {
+        let repeated = self.sent.iter().filter(move |(_, sent)| sent.rewinds_at(mono_ms) >= MIN_REWINDS);
         repeated.map(|(part, sent)| Rewind { part: *part, offset: sent.rewound_to, times: sent.rewinds })
     }
 
@@ -202,14 +212,15 @@ mod tests {
         ] {
             let mut activity = Activity::default();
             for (from, end) in fetches {
-                activity.fetched(PartitionId(1), *from, *end);
+                activity.fetched(PartitionId(1), *from, *end, 0);
             }
-            assert_eq!(activity.rewinds().next().map(|it| (it.offset, it.times)), expected, "{what}");
+            assert_eq!(activity.rewinds(0).next().map(|it| (it.offset, it.times)), expected, "{what}");
+            assert_eq!(activity.rewinds(REWINDS_END_MS).count(), 0, "{what}, and has recovered");
             for part in 2..1_000 {
-                activity.fetched(PartitionId(part), 0, 1);
+                activity.fetched(PartitionId(part), 0, 1, 0);
             }
             assert!(
-                activity.sent.len() <= MAX_NOTED && activity.rewinds().count() == expected.iter().count(),
+                activity.sent.len() <= MAX_NOTED && activity.rewinds(0).count() == expected.iter().count(),
                 "{what}"
             );
         }

@@ -55,8 +55,8 @@ impl Connection {
     }
 
     /// See [`Activity::fetched`].
-    pub fn fetched(&self, part: PartitionId, from: Offset, end: Offset) {
-        if self.activity().fetched(part, from, end) {
+    pub fn fetched(&self, part: PartitionId, from: Offset, end: Offset, mono_ms: i64) {
+        if self.activity().fetched(part, from, end, mono_ms) {
             self.has_rewound.store(true, Ordering::Relaxed);
         }
     }
@@ -124,10 +124,10 @@ impl Clients {
         ClientList { is_complete: list.is_complete && are_complete, ..list }
     }
 
-    pub(crate) fn rewinds(&self) -> Vec<(ClientIdentity, Vec<Rewind>)> {
+    pub(crate) fn rewinds(&self, mono_ms: i64) -> Vec<(ClientIdentity, Vec<Rewind>)> {
         let open = self.open.lock();
         let rewound = open.values().filter(|connection| connection.has_rewound.load(Ordering::Relaxed));
-        rewound.filter_map(|it| Some((it.identity()?, it.activity().rewinds().collect()))).collect()
+        rewound.filter_map(|it| Some((it.identity()?, it.activity().rewinds(mono_ms).collect()))).collect()
     }
 
     pub fn set_gauges(&self, metrics: &Metrics) {

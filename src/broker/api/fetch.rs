@@ -325,7 +325,7 @@ fn record_metrics(
             metrics.topic(&topic.name).fetched(u64::try_from(records.size()).unwrap_or(0));
             call.note_topic(ctx.reader, topic, Activity::read);
             if let Some((listed, part)) = call.peer.state.listed.get().zip(topic.part(requested.index)) {
-                listed.fetched(part, requested.position.offset, sent.end);
+                listed.fetched(part, requested.position.offset, sent.end, ctx.reader.clock().latest_us() / 1_000);
             }
         }
         if let Some(logs) = ctx.reader.followed() {

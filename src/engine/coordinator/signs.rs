@@ -71,7 +71,10 @@ impl GroupProgress {
                 continue;
             }
             for rewind in rewinds {
-                let committed = self.offsets.get(&rewind.part).map_or(-1, |seen| seen.offset);
+                // Without an offset, only a client id of its own ties the connection to this group.
+                let has_own_name = !DEFAULT_CLIENT_IDS.contains(&client.client_id.as_str());
+                let committed = self.offsets.get(&rewind.part).map(|seen| seen.offset);
+                let Some(committed) = committed.or(has_own_name.then_some(-1)) else { continue };
                 // Markers can lie between the two offsets. But a group that moves may only share its client id with another.
                 if rewind.offset == committed || rewind.offset > committed && !self.signs.moving.contains(&rewind.part)
                 {

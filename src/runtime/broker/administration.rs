@@ -245,7 +245,7 @@ impl Broker {
     }
 
     fn with_rewinds(&self, mut groups: Vec<GroupProgress>) -> Vec<GroupProgress> {
-        let rewinds = self.connected.clients.rewinds();
+        let rewinds = self.connected.clients.rewinds(self.clock().mono_ms());
         groups.iter_mut().for_each(|group| group.note_rewinds(&rewinds));
         groups
     }
