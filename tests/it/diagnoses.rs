@@ -297,13 +297,15 @@ fn deleted_input_is_reported_unless_it_was_only_a_marker() {
 #[test]
 fn a_stall_lasts_while_a_running_group_leaves_an_offset_where_records_wait() {
     let mut scene = Scene::new();
+    assert_eq!(scene.client.produce("t", 0, None, &Batch::plain(200)).code, 0);
     let mut member = scene.join(&[0, 1]);
     for (what, offsets, expected) in [
         ("it may have begun at the end", &[][..], 0.0),
         ("it stands still", &[(0, 1), (1, 1)], 10.0),
         ("it commits the same offsets", &[(0, 1), (1, 1)], 20.0),
         ("one partition waits for the replay of the other", &[(0, 2)], 0.0),
-        ("the other has caught up", &[(0, 10)], 30.0),
+        ("the other keeps up with old timestamps", &[(0, 209)], 30.0),
+        ("the other has caught up", &[(0, 210)], 40.0),
     ] {
         scene.commit(&member, offsets);
         scene.stalled_s();
@@ -314,7 +316,7 @@ fn a_stall_lasts_while_a_running_group_leaves_an_offset_where_records_wait() {
     assert_eq!(scene.stalled_s(), 0.0, "it is stopped");
     scene.clock.advance(3_600_000);
     member = scene.join(&[0, 1]);
-    assert_eq!(scene.stalled_s(), 30.0, "it goes on where it was");
+    assert_eq!(scene.stalled_s(), 40.0, "it goes on where it was");
     scene.commit(&member, &[(1, 10)]);
     scene.stalled_s();
     scene.pass(&member, 10);

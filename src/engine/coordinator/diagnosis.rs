@@ -19,6 +19,8 @@ use crate::{PartitionId, SortedMap, SortedSet, TopicName};
 pub const LONG_HELD_MS: i64 = 1_000;
 /// A group is late if its next readable record is older than this.
 pub(super) const SLOW_MS: i64 = 60_000;
+/// A partition with a smaller lag keeps up.
+const REPLAY_RECORDS: u64 = 100;
 /// The most transactions, and the most members, that are named for one group.
 pub(super) const MAX_NAMED: usize = 10;
 
@@ -245,8 +247,9 @@ impl GroupProgress {
         // A program that fails may restart again and again, and may never have committed.
         let fails = [Diagnosis::Aborting, Diagnosis::Retrying].contains(&diagnosis);
         // In a replay, a consumer may work through one partition for long while the others wait their turn.
-        let catches_up =
-            || self.signs.moving.iter().any(|part| lags.get(part).is_some_and(|lag| lag.next_age_ms > Some(SLOW_MS)));
+        // Old timestamps alone are no replay, since a topic of events can always have them.
+        let is_replayed = |lag: &Lag| lag.next_age_ms > Some(SLOW_MS) && lag.readable() > Some(REPLAY_RECORDS);
+        let catches_up = || self.signs.moving.iter().any(|part| lags.get(part).is_some_and(is_replayed));
         if !fails && (!self.reads.has_members || diagnosis == Diagnosis::Away || catches_up()) {
             return SortedSet::new();
         }
