@@ -19,7 +19,7 @@ use oncelog_runtime::broker::group_lags::{READ_BUDGET, first_unread, lag_in};
 use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::owners::partition::readable::Readable;
 use oncelog_runtime::reading::next_record::NextRecord;
-use oncelog_runtime::waiting::futures::blocking;
+use oncelog_runtime::waiting::futures::{blocking, join_all};
 
 use super::Ops;
 
@@ -78,8 +78,12 @@ impl Ops {
         let ops = Arc::clone(self);
         let work = async move {
             let mut dropping = SortedSet::new();
-            for group in &services.groups {
-                if ops.broker.is_dropping(group, &Permissions::unrestricted(), &ops.config).await.ok()? {
+            let all = Permissions::unrestricted();
+            let shared = || services.groups.iter().filter(|group| group.group_type == GroupType::Share);
+            let asked: Vec<_> = shared().map(|group| ops.broker.is_dropping(group, &all, &ops.config)).collect();
+            let answers = join_all(asked).await;
+            for (group, is_dropping) in shared().zip(answers) {
+                if is_dropping.ok()? {
                     dropping.insert(group.id.clone());
                 }
             }
