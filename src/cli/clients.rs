@@ -41,7 +41,8 @@ pub(crate) fn run(args: &Clients, admin: &AdminPort) -> Result<String, String> {
         return json(&found);
     }
     if found.page.items.is_empty() {
-        return Ok("there are no clients\n".to_owned());
+        let none = if args.topic.is_some() { "no client has lately used that topic" } else { "there are no clients" };
+        return Ok(format!("{none}\n"));
     }
     let names = ["CLIENT ID", "USER", "HOST", "SOFTWARE", "VERSION", "CONNECTIONS", "WROTE", "READ"];
     Ok(with_header(&names, found.page.items.iter().map(row)))
