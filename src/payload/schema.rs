@@ -72,7 +72,7 @@ impl Schema {
             }
             "PROTOBUF" => protobuf::parse(text, references, purpose, parts).map(Self::Protobuf),
             "JSON" if purpose == Purpose::Reading => Ok(Self::Json(None)),
-            "JSON" => Documents::parse(text, references).map(|it| Self::Json(Some(it))),
+            "JSON" => Documents::parse(text, references, parts).map(|it| Self::Json(Some(it))),
             _ => Err(format!("its type is {kind:?}")),
         };
         let _parsing = PARSING.lock();

@@ -1,276 +1,294 @@
-//! Checks JSON against a JSON Schema, of draft 4 to 2020-12. `format` is only a note, as in the later drafts. A schema
-//! with a keyword that is not checked here refuses every value that reaches it.
+//! Checks JSON against a JSON Schema, of draft 4 to 2020-12. `format` is only a note, as in the later drafts.
 
-use std::cmp::Ordering;
+use std::borrow::Cow;
+use std::error::Error;
+use std::sync::LazyLock;
 
-use apache_avro::BigDecimal;
-use serde_json::Value;
+use jsonschema::json::{self, NodeIdentity, SerdeJson};
+use jsonschema::{Draft, JsonType, PatternOptions, Retrieve, Uri, ValidationError, Validator};
+use regex_lite::{Captures, Regex};
 use serde_json::value::RawValue;
+use serde_json::{Map, Number, Value};
 
-use super::Place;
-use crate::json::{decimal, respell};
+use oncelog_engine::SortedSet;
+
+use super::misfit;
 use crate::json_record::compact;
 use crate::limits::spend;
-use crate::node::{Field, Node};
-use crate::schema::Source;
+use crate::schema::{Parts, Source};
 
-const UNCHECKED: [&str; 6] =
-    ["unevaluatedProperties", "unevaluatedItems", "$dynamicRef", "$recursiveRef", "minContains", "maxContains"];
+/// All patterns of a schema share this. Each takes its share several times.
+const PATTERN_BYTES: usize = 4 << 20;
+/// A schema without `$schema` that is invalid in 2020-12 is of the first of these in which it is valid.
+const OLDER_DRAFTS: [Draft; 2] = [Draft::Draft7, Draft::Draft4];
 
-/// A schema and those that it refers to, each with its name.
+/// A schema together with those that it refers to.
 pub(crate) struct Documents {
-    all: Vec<(String, Value)>,
+    validator: Box<Validator<Metered>>,
+    costs: Costs,
     pub(super) is_string: bool,
 }
 
-enum Failure {
-    Misfit(String),
-    /// The schema cannot be applied, which `not` or `anyOf` must not take for a misfit.
-    Unusable(String),
+/// The steps that depend on the schema.
+#[derive(Default)]
+struct Costs {
+    /// An upper bound on the states of a pattern, each of which may have to read every byte of a string.
+    pattern_states: usize,
+    /// An error may hold a copy of a part of the schema.
+    error: usize,
 }
-
-impl From<String> for Failure {
-    fn from(why: String) -> Self {
-        Self::Misfit(why)
-    }
-}
-
-type Checked = Result<(), Failure>;
 
 impl Documents {
-    pub(crate) fn parse(text: &str, references: &[Source]) -> Result<Self, String> {
-        let sources = [("", text)].into_iter().chain(references.iter().map(|it| (&*it.name, &*it.text)));
-        let parsed = sources.map(|(name, text)| Ok((name.to_owned(), serde_json::from_str(text)?)));
-        let all: Vec<(String, Value)> = parsed.collect::<serde_json::Result<_>>().map_err(|error| error.to_string())?;
-        let is_string = all.first().is_some_and(|(_, root)| root.get("type").is_some_and(|kind| kind == "string"));
-        Ok(Self { all, is_string })
+    pub(crate) fn parse(text: &str, references: &[Source], parts: &mut Parts) -> Result<Self, String> {
+        let mut patterns = SortedSet::new();
+        let mut read = |text: &str| {
+            memchr::memchr_iter(b'{', text.as_bytes()).try_for_each(|_| parts.add(0))?;
+            let mut schema = serde_json::from_str(text).map_err(|error| error.to_string())?;
+            respell_patterns(&mut schema, &mut patterns);
+            Ok::<Value, String>(schema)
+        };
+        let root = read(text)?;
+        let known = references.iter().map(|it| Ok((it.name.trim_start_matches("./").to_owned(), read(&it.text)?)));
+        let known = References(known.collect::<Result<_, String>>()?);
+        let share = PATTERN_BYTES / patterns.len().max(2);
+        let options = jsonschema::options_for::<Metered>()
+            .with_retriever(known)
+            .with_pattern_options(PatternOptions::regex().size_limit(share).dfa_size_limit(share))
+            .should_validate_formats(false);
+        let mut built = options.build(&root);
+        for draft in OLDER_DRAFTS.into_iter().filter(|_| root.get("$schema").is_none()) {
+            built = built.or_else(|first| options.clone().with_draft(draft).build(&root).map_err(|_| first));
+        }
+        let costs = Costs {
+            pattern_states: patterns.iter().map(|pattern| states(pattern)).max().unwrap_or(0),
+            error: 1_000 + text.len() + references.iter().map(|it| it.text.len()).sum::<usize>(),
+        };
+        let is_string = root.get("type").is_some_and(|kind| kind == "string");
+        Ok(Self { validator: Box::new(built.map_err(|error| error.to_string())?), costs, is_string })
     }
 
     pub(super) fn encode(&self, json: &RawValue, out: &mut Vec<u8>) -> Result<(), String> {
-        let place = &Place::default();
-        let (_, root) = self.all.first().ok_or("the schema is not loaded")?;
-        let checked = Walk { documents: self, root }.check(root, json, place);
-        checked.map_err(|(Failure::Misfit(why) | Failure::Unusable(why))| why)?;
-        out.extend(compact(json.get()).map_err(|_| place.wrong("has half of a surrogate pair"))?);
+        let value = serde_json::from_str(json.get()).map_err(|error| error.to_string())?;
+        let node = Node(&value, &self.costs);
+        if !self.validator.is_valid(node) {
+            return Err(self
+                .validator
+                .validate(node)
+                .err()
+                .as_ref()
+                .map_or_else(|| "it is invalid".to_owned(), explain));
+        }
+        out.extend(compact(json.get()).map_err(|error| error.to_string())?);
         Ok(())
     }
 }
 
-#[derive(Clone, Copy)]
-struct Walk<'a> {
-    documents: &'a Documents,
-    /// The document to which `#` refers.
-    root: &'a Value,
+fn explain(error: &ValidationError<'_>) -> String {
+    misfit(&error.instance_path().as_str().trim_start_matches('/').replace('/', "."), &error.masked_with("it"))
 }
 
-impl Walk<'_> {
-    fn fits(self, schema: &Value, json: &RawValue, place: &Place<'_>) -> Result<Result<(), String>, Failure> {
-        match self.check(schema, json, place) {
-            Ok(()) => Ok(Ok(())),
-            Err(Failure::Misfit(why)) => Ok(Err(why)),
-            Err(unusable) => Err(unusable),
-        }
-    }
+/// The schemas that the registry lists as references, each with its name. Nothing else is fetched.
+struct References(Vec<(String, Value)>);
 
-    fn check(self, schema: &Value, json: &RawValue, place: &Place<'_>) -> Checked {
-        let place = &place.within("");
-        if schema == false {
-            return Err(place.wrong("is not allowed by the schema").into());
-        } else if let Some(keyword) = UNCHECKED.iter().find(|keyword| schema.get(keyword).is_some()) {
-            return Err(Failure::Unusable(format!("oncelog cannot check the keyword {keyword}")));
-        }
-        let node = place.read(json)?;
-        check_kind(schema, &node, json, place)?;
-        match node {
-            Node::Null | Node::Bool => {}
-            Node::Number(text) => check_number(schema, text, place)?,
-            Node::Text(text) => {
-                check_size(schema, ["minLength", "maxLength", "characters"], text.chars().count(), place)?;
-                if let Some(pattern) = schema.get("pattern").and_then(Value::as_str)
-                    && !matches(pattern, &text)?
-                {
-                    return Err(place.wrong(&format!("must match {pattern:.200}")).into());
-                }
-            }
-            Node::List(items) => self.check_list(schema, &items, place)?,
-            Node::Object(fields) => self.check_object(schema, &fields, json, place)?,
-        }
-        self.check_combined(schema, json, place)
-    }
-
-    fn check_combined(self, schema: &Value, json: &RawValue, place: &Place<'_>) -> Checked {
-        if let Some(target) = schema.get("$ref").and_then(Value::as_str) {
-            let (name, pointer) = target.split_once('#').unwrap_or((target, ""));
-            let mut named = self
-                .documents
-                .all
-                .iter()
-                .filter(|(known, it)| known == name || it.get("$id").is_some_and(|id| id == name));
-            let root = if name.is_empty() { Some(self.root) } else { named.next().map(|(_, document)| document) };
-            let unknown = || Failure::Unusable(format!("oncelog cannot follow the reference {target:.200}"));
-            let (root, inner) = root.zip(root.and_then(|root| root.pointer(pointer))).ok_or_else(unknown)?;
-            Self { root, ..self }.check(inner, json, place)?;
-        }
-        listed(schema.get("allOf")).iter().try_for_each(|inner| self.check(inner, json, place))?;
-        for keyword in ["anyOf", "oneOf"] {
-            let choices = listed(schema.get(keyword));
-            let mut misfits = Vec::new();
-            for inner in choices {
-                misfits.extend(self.fits(inner, json, place)?.err());
-            }
-            match choices.len() - misfits.len() {
-                0 if !misfits.is_empty() => return Err(format!("{:.1000}", misfits.join(", or ")).into()),
-                2.. if keyword == "oneOf" => return Err(place.wrong("fits more than one choice of oneOf").into()),
-                _ => {}
-            }
-        }
-        if let Some(inner) = schema.get("not")
-            && self.fits(inner, json, place)?.is_ok()
-        {
-            return Err(place.wrong("is excluded by the schema").into());
-        }
-        let Some(condition) = schema.get("if") else { return Ok(()) };
-        let branch = if self.fits(condition, json, place)?.is_ok() { "then" } else { "else" };
-        schema.get(branch).map_or(Ok(()), |inner| self.check(inner, json, place))
-    }
-
-    fn check_list(self, schema: &Value, items: &[&RawValue], place: &Place<'_>) -> Checked {
-        check_size(schema, ["minItems", "maxItems", "elements"], items.len(), place)?;
-        let (first, others) = match schema.get("items") {
-            Some(Value::Array(first)) => (first.as_slice(), schema.get("additionalItems")),
-            others => (listed(schema.get("prefixItems")), others),
+impl Retrieve for References {
+    fn retrieve(&self, uri: &Uri<String>) -> Result<Value, Box<dyn Error + Send + Sync>> {
+        let uri = uri.as_str();
+        // A name may be relative, and so the end of the address.
+        let fit = |(name, schema): &(String, Value)| match uri.strip_suffix(name.as_str()) {
+            Some(base) if base.is_empty() || base.ends_with('/') || name.starts_with('/') => Some(name.len()),
+            Some(_) | None => schema.get("$id").filter(|id| *id == uri).map(|_| 0),
         };
-        let mut seen = oncelog_engine::SortedSet::new();
-        let mut lacking = schema.get("contains");
-        for (index, item) in items.iter().enumerate() {
-            let name = index.to_string();
-            let place = &place.within(&name);
-            first.get(index).or(others).map_or(Ok(()), |inner| self.check(inner, item, place))?;
-            if schema.get("uniqueItems").is_some_and(|it| it == true) && !seen.insert(canonical(item.get())) {
-                return Err(place.wrong("repeats an earlier element").into());
-            }
-            if let Some(wanted) = lacking
-                && self.fits(wanted, item, place)?.is_ok()
-            {
-                lacking = None;
-            }
-        }
-        lacking.map_or(Ok(()), |_| Err(place.wrong("lacks the element that the schema demands").into()))
-    }
-
-    fn check_object(self, schema: &Value, fields: &[Field<'_>], json: &RawValue, place: &Place<'_>) -> Checked {
-        check_size(schema, ["minProperties", "maxProperties", "fields"], fields.len(), place)?;
-        let mut required: Vec<&Value> = listed(schema.get("required")).iter().collect();
-        for (name, value) in fields {
-            for keyword in ["dependencies", "dependentRequired", "dependentSchemas"] {
-                match schema.get(keyword).and_then(|all| all.get(&**name)) {
-                    Some(Value::Array(names)) => required.extend(names),
-                    Some(inner) => self.check(inner, json, place)?,
-                    None => {}
-                }
-            }
-            let place = &place.within(name);
-            if let Some(inner) = schema.get("propertyNames") {
-                self.check(inner, &serde_json::value::to_raw_value(name).map_err(|error| error.to_string())?, place)?;
-            }
-            let mut rules: Vec<&Value> =
-                schema.get("properties").and_then(|all| all.get(&**name)).into_iter().collect();
-            for (pattern, inner) in schema.get("patternProperties").and_then(Value::as_object).into_iter().flatten() {
-                rules.extend(matches(pattern, name)?.then_some(inner));
-            }
-            rules.extend(schema.get("additionalProperties").filter(|_| rules.is_empty()));
-            rules.into_iter().try_for_each(|inner| self.check(inner, value, place))?;
-        }
-        match required
-            .into_iter()
-            .filter_map(Value::as_str)
-            .find(|wanted| fields.iter().all(|(name, _)| name != wanted))
-        {
-            Some(name) => Err(place.within(name).wrong("is missing").into()),
-            None => Ok(()),
-        }
+        let best = self.0.iter().filter_map(fit).max().ok_or("it is not among the references of the schema")?;
+        let mut found = self.0.iter().filter(|it| fit(it) == Some(best)).map(|(_, schema)| schema);
+        let first = found.next().filter(|first| found.all(|other| other == *first));
+        Ok(first.ok_or("the references of the schema have two versions of it")?.clone())
     }
 }
 
-/// Checks `type`, `enum` and `const`.
-fn check_kind(schema: &Value, node: &Node<'_>, json: &RawValue, place: &Place<'_>) -> Result<(), String> {
-    let kinds: &[&str] = match node {
-        Node::Null => &["null"],
-        Node::Bool => &["boolean"],
-        Node::Number(text) if decimal(text).is_some_and(|number| number.is_integer()) => &["integer", "number"],
-        Node::Number(_) => &["number"],
-        Node::Text(_) => &["string"],
-        Node::List(_) => &["array"],
-        Node::Object(_) => &["object"],
+/// An escape, a class with the hyphen after it, a count, or a lone brace.
+static PATTERN_PARTS: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"(?s)\\[dswDSW]-|\\[pPu]\{[^}]*\}|\\.|(\))?\{(?:\d+,)?(\d+),?\}|[{}]").expect("the pattern is valid")
+});
+
+/// Escapes what JavaScript takes literally without its flag `u`, and the library would refuse or misread.
+fn respell_patterns(schema: &mut Value, all: &mut SortedSet<String>) {
+    let mut respell = |pattern: &str| {
+        let respelled = PATTERN_PARTS.replace_all(pattern, |part: &Captures<'_>| match &part[0] {
+            sign @ (r"\<" | r"\>") => sign.replace('\\', ""),
+            brace @ ("{" | "}") => format!(r"\{brace}"),
+            class if class.len() == 3 && class.ends_with('-') => class.replace('-', r"\-"),
+            other => other.to_owned(),
+        });
+        all.insert(respelled.to_string());
+        respelled.into_owned()
     };
-    if let Some(wanted) = schema.get("type")
-        && !kinds.iter().any(|kind| wanted == kind || listed(Some(wanted)).iter().any(|it| it == kind))
-    {
-        return Err(place.wrong(&format!("must have the type {wanted}")));
+    let Value::Object(keys) = schema else {
+        return schema.as_array_mut().into_iter().flatten().for_each(|inner| respell_patterns(inner, all));
+    };
+    if let Some(Value::String(pattern)) = keys.get_mut("pattern") {
+        *pattern = respell(pattern);
     }
-    let only = schema.get("const").map(std::slice::from_ref);
-    for allowed in only.into_iter().chain(schema.get("enum").map(|all| listed(Some(all)))) {
-        let given = canonical(json.get());
-        let is_given = |it: &Value| match (it, node) {
-            (Value::String(one), Node::Text(other)) => one == other,
-            (_, _) => given == canonical(&it.to_string()),
-        };
-        spend(allowed.len() / 64);
-        if !allowed.iter().any(is_given) {
-            return Err(place.needs(&format!("one of {:.200}", Value::from(allowed).to_string())));
-        }
+    if let Some(Value::Object(rules)) = keys.get_mut("patternProperties") {
+        *rules = std::mem::take(rules).into_iter().map(|(pattern, rule)| (respell(&pattern), rule)).collect();
     }
-    Ok(())
-}
-
-fn check_number(schema: &Value, text: &str, place: &Place<'_>) -> Result<(), String> {
-    let limit = |keyword: &str| decimal(&schema.get(keyword)?.as_number()?.to_string());
-    let number = || decimal(text).ok_or_else(|| place.wrong("has too many digits"));
-    for (bound, exclusive, beyond, words) in [
-        ("minimum", "exclusiveMinimum", Ordering::Less, ["at least", "more than"]),
-        ("maximum", "exclusiveMaximum", Ordering::Greater, ["at most", "less than"]),
-    ] {
-        // In draft 4, the second keyword only says that the first is exclusive.
-        let is_exclusive = schema.get(exclusive).is_some_and(|it| it == true);
-        for (limit, is_exclusive) in [(limit(bound), is_exclusive), (limit(exclusive), true)] {
-            let Some(limit) = limit else { continue };
-            let order = number()?.cmp(&limit);
-            if order == beyond || is_exclusive && order.is_eq() {
-                let [within, strictly] = words;
-                return Err(place.needs(&format!("{} {limit}", if is_exclusive { strictly } else { within })));
+    for (keyword, inner) in keys {
+        match (keyword.as_str(), inner) {
+            ("const" | "enum" | "default" | "examples", _) => {}
+            ("properties" | "definitions" | "$defs", Value::Object(named)) => {
+                named.values_mut().for_each(|inner| respell_patterns(inner, all));
             }
+            (_, inner) => respell_patterns(inner, all),
         }
     }
-    let zero = BigDecimal::default();
-    match limit("multipleOf").filter(|step| *step > zero) {
-        Some(step) if number()? % &step != zero => Err(place.needs(&format!("a multiple of {step}"))),
-        Some(_) | None => Ok(()),
+}
+
+/// A count after a group multiplies what may be the whole pattern, and any other count adds to it.
+fn states(pattern: &str) -> usize {
+    let mut sum = pattern.len();
+    let mut factor = 1_usize;
+    for part in PATTERN_PARTS.captures_iter(pattern) {
+        let Some(count) = part.get(2).map(|digits| digits.as_str().parse().unwrap_or(usize::MAX)) else { continue };
+        match part.get(1) {
+            Some(_) => factor = factor.saturating_mul(count.max(1)),
+            None => sum = sum.saturating_add(count),
+        }
+    }
+    // No larger pattern fits its share of the memory.
+    sum.saturating_mul(factor).min(PATTERN_BYTES / 32)
+}
+
+/// A value for which each look of the library costs steps, which is the only way to limit its work.
+struct Metered;
+
+#[derive(Clone, Copy)]
+struct Node<'a>(&'a Value, &'a Costs);
+
+struct Children<'a, T>(&'a T, &'a Costs);
+
+impl json::Json for Metered {
+    type Node<'a> = Node<'a>;
+    type PreparedKey = String;
+    type StringBuffer = ();
+
+    fn prepare_key(key: &str) -> String {
+        key.to_owned()
+    }
+
+    fn with_string_node<T>((): &mut (), name: &str, check: impl FnOnce(Node<'_>) -> T) -> T {
+        check(Node(&Value::from(name), &Costs::default()))
     }
 }
 
-fn check_size(schema: &Value, [min, max, unit]: [&str; 3], size: usize, place: &Place<'_>) -> Result<(), String> {
-    let limit = |keyword: &str| schema.get(keyword)?.as_u64();
-    match (limit(min), limit(max)) {
-        (Some(min), _) if (size as u64) < min => Err(place.wrong(&format!("must have at least {min} {unit}"))),
-        (_, Some(max)) if size as u64 > max => Err(place.wrong(&format!("must have at most {max} {unit}"))),
-        (_, _) => Ok(()),
+impl Costs {
+    fn read<'a>(&self, text: &'a str) -> &'a str {
+        spend(1 + text.len().saturating_mul(2 + self.pattern_states) / 256);
+        text
     }
 }
 
-fn canonical(json: &str) -> Option<String> {
-    let mut text = String::new();
-    let spelled = respell(json, &mut |piece| {
-        spend(2 + piece.len() / 4);
-        text.push_str(piece);
-    });
-    spelled.map(|()| text)
+impl<'a> Node<'a> {
+    fn look(&self) -> &'a Value {
+        spend(1);
+        self.0
+    }
+
+    /// For what reads all of it.
+    fn whole(&self) -> &'a Value {
+        spend(self.look().as_str().map_or(0, |text| text.len() / 64));
+        let fields = self.0.as_object().into_iter().flatten().inspect(|(name, _)| spend(name.len() / 64));
+        for inner in fields.map(|(_, inner)| inner).chain(self.0.as_array().into_iter().flatten()) {
+            Node(inner, self.1).whole();
+        }
+        self.0
+    }
 }
 
-fn listed(value: Option<&Value>) -> &[Value] {
-    value.and_then(Value::as_array).map_or(&[], Vec::as_slice)
+impl<'a> json::Node<'a, Metered> for Node<'a> {
+    type Object = Children<'a, Map<String, Value>>;
+    type Array = Children<'a, Vec<Value>>;
+    type Number = &'a Number;
+
+    fn as_object(&self) -> Option<Self::Object> {
+        Some(Children(self.look().as_object()?, self.1))
+    }
+
+    fn as_array(&self) -> Option<Self::Array> {
+        Some(Children(self.look().as_array()?, self.1))
+    }
+
+    fn as_string(&self) -> Option<Cow<'a, str>> {
+        Some(self.1.read(self.look().as_str()?).into())
+    }
+
+    fn string_length(&self) -> Option<u64> {
+        Some(self.look().as_str().inspect(|text| spend(text.len() / 256))?.chars().count() as u64)
+    }
+
+    fn as_number(&self) -> Option<&'a Number> {
+        self.look().as_number()
+    }
+
+    fn as_boolean(&self) -> Option<bool> {
+        self.look().as_bool()
+    }
+
+    fn is_null(&self) -> bool {
+        self.look().is_null()
+    }
+
+    fn json_type(&self) -> JsonType {
+        json::Node::<SerdeJson>::json_type(&self.look())
+    }
+
+    fn equals_value(&self, expected: &Value) -> bool {
+        json::cmp::equal(self.look(), Node(expected, self.1).whole())
+    }
+
+    fn to_value(&self) -> Cow<'a, Value> {
+        Cow::Borrowed(self.whole())
+    }
+
+    /// Only errors ask for it. They would copy it, and their text leaves it out.
+    fn lazy_value(&self) -> jsonschema_value::LazyInstance<'a> {
+        spend(self.1.error);
+        jsonschema_value::LazyInstance::Ready(Cow::Owned(Value::Null))
+    }
+
+    fn identity(&self) -> Option<NodeIdentity> {
+        json::Node::<SerdeJson>::identity(&self.look())
+    }
 }
 
-fn matches(pattern: &str, text: &str) -> Result<bool, Failure> {
-    let unusable = |_| Failure::Unusable(format!("oncelog cannot check the pattern {pattern:.200}"));
-    Ok(regex_lite::Regex::new(pattern).map_err(unusable)?.is_match(text))
+impl<'a> json::Object<'a, Metered> for Children<'a, Map<String, Value>> {
+    type Node = Node<'a>;
+    type MemberName = &'a str;
+    type MembersIter = Box<dyn Iterator<Item = (&'a str, Node<'a>)> + 'a>;
+
+    fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    fn get(&self, key: &String) -> Option<Node<'a>> {
+        spend(1);
+        Some(Node(self.0.get(key)?, self.1))
+    }
+
+    fn members(&self) -> Self::MembersIter {
+        let costs = self.1;
+        Box::new(self.0.iter().map(move |(name, value)| (costs.read(name), Node(value, costs))))
+    }
+}
+
+impl<'a> json::Array<'a, Metered> for Children<'a, Vec<Value>> {
+    type Node = Node<'a>;
+    type ElementsIter = Box<dyn Iterator<Item = Node<'a>> + 'a>;
+
+    fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    fn elements(&self) -> Self::ElementsIter {
+        let costs = self.1;
+        Box::new(self.0.iter().inspect(|_| spend(1)).map(move |value| Node(value, costs)))
+    }
 }

@@ -179,7 +179,7 @@ fn misfit(path: &str, why: &dyn Display) -> String {
 
 /// Where in a value an encoder is.
 #[derive(Default)]
-pub(super) struct Place<'a> {
+struct Place<'a> {
     parent: Option<&'a Place<'a>>,
     name: &'a str,
 }

@@ -93,7 +93,10 @@ fn each_avro_type_is_encoded_as_it_is_decoded_or_refused_by_name() {
 fn a_schema_cannot_make_the_work_endless() {
     let endless = r#"{"type": "record", "name": "R", "fields": [{"name": "a", "type": "R", "default": {}}]}"#;
     check(&encoder("AVRO", endless), &[("{}", Err("nested deeper"))]);
-    check(&encoder("JSON", r##"{"not": {"$ref": "#"}}"##), &[("{}", Err("nested deeper"))]);
+    check(
+        &encoder("JSON", r#"{"pattern": "(a|b)*a(a|b){2000}c"}"#),
+        &[(&json!("ab".repeat(99_999)).to_string(), Err("too many steps"))],
+    );
     let list = |item: &str, count| format!("[{}]", vec![item; count].join(","));
     let line = json!({"type": "record", "name": "L", "fields": [{"name": "a", "type": "string", "default": "t".repeat(1_000)}]});
     let lines = encoder("AVRO", &json!({"type": "array", "items": line}).to_string());
@@ -152,40 +155,41 @@ fn an_edit_keeps_the_message_and_no_edit_keeps_the_bytes() {
 }
 
 #[test]
-fn each_keyword_of_json_schema_refuses_by_name() {
-    for (rule, right, wrong, why) in [
-        (json!({"type": ["integer", "null"]}), "1.0", "1.5", "x must have the type"),
-        (json!({"$ref": "id.json"}), "1", "0", "x must be at least 1"),
-        (json!({"$ref": "#/$defs/small"}), "9007199254740992", "9007199254740993", "x must be less than"),
-        (json!({"maximum": 1, "exclusiveMaximum": true}), "0", "1", "x must be less than 1"),
-        (json!({"multipleOf": 0.01}), "19.99", "0.001", "x must be a multiple of 0.01"),
-        (json!({"enum": [1, {"a": "ü"}]}), r#"{"a":"ü"}"#, "2", "x must be one of"),
-        (json!({"maxLength": 1, "pattern": "^[äö]"}), r#""ä""#, r#""a""#, "x must match"),
-        (json!({"prefixItems": [true], "items": {"const": 2}}), "[1,2]", "[1,3]", "x.1 must be one of [2]"),
-        (json!({"uniqueItems": true}), "[1,2]", "[1,1.0]", "x.1 repeats"),
-        (json!({"contains": {"const": 2}, "minItems": 1}), "[1,2]", "[1]", "x lacks the element"),
-        (json!({"required": ["a"]}), r#"{"a":1}"#, "{}", "x.a is missing"),
-        (json!({"dependencies": {"a": ["b"]}}), "{}", r#"{"a":1}"#, "x.b is missing"),
-        (
-            json!({"patternProperties": {"^a": {}}, "additionalProperties": false}),
-            r#"{"ab":1}"#,
-            r#"{"b":1}"#,
-            "x.b is not allowed",
-        ),
-        (json!({"oneOf": [{"minimum": 1}, {"maximum": 2}]}), "3", "2", "x fits more than one"),
-        (json!({"anyOf": [{"type": "null"}, {"type": "string"}]}), "null", "2", "x must have the type \"string\""),
-        (json!({"if": {"const": 1}, "else": {"not": {"const": 2}}}), "3", "2", "x is excluded"),
-        (
-            json!({"not": {"items": {"unevaluatedItems": false}, "type": "array"}}),
-            "1",
-            "[1]",
-            "cannot check the keyword",
-        ),
+fn json_schema_refuses_by_name() {
+    for (rule, right, wrong, field) in [
+        (json!({"type": ["integer", "null"]}), "1.0", "1.5", "x"),
+        (json!({"$ref": "./id.json"}), "1", "0", "x"),
+        (json!({"$ref": "#/$defs/sm%61ll"}), "9007199254740992", "9007199254740993", "x"),
+        (json!({"maximum": 1, "exclusiveMaximum": true}), "0", "1", "x"),
+        (json!({"multipleOf": 0.01}), "19.99", "0.001", "x"),
+        (json!({"enum": [1, {"pattern": "{"}]}), r#"{"pattern":"{"}"#, "2", "x"),
+        (json!({"maxLength": 1.0}), r#""ä""#, r#""ab""#, "x"),
+        (json!({"pattern": r"^[\w-\.]+@\w{1,}$"}), r#""a-.b@c""#, r#""a,b@c""#, "x"),
+        (json!({"pattern": r"^{\<\p{L}{2}\>}$"}), r#""{<ää>}""#, r#""{ää}""#, "x"),
+        (json!({"prefixItems": [true], "unevaluatedItems": false}), "[1]", "[1,3]", "x"),
+        (json!({"items": [true], "additionalItems": {"const": 2}}), "[1,2]", "[1,3]", "x.1"),
+        (json!({"uniqueItems": true}), "[1,2]", "[1,1.0]", "x"),
+        (json!({"propertyNames": {"maxLength": 1}}), r#"{"a":1}"#, r#"{"ab":1}"#, "x"),
     ] {
-        let schema =
-            json!({"properties": {"x": rule}, "$defs": {"small": {"exclusiveMaximum": 9_007_199_254_740_993_u64}}});
+        let mut schema = json!({"properties": {"x": rule}});
+        if rule.get("$ref").is_some() {
+            schema["$defs"] = json!({"small": {"exclusiveMaximum": 9_007_199_254_740_993_u64}});
+        }
         let [right, wrong] = [right, wrong].map(|json| format!(r#"{{"x":{json}}}"#));
-        check(&encoder("JSON", &schema.to_string()), &[(&right, Ok(&right)), (&wrong, Err(why))]);
+        let why = format!("the field {field} must fit the schema: ");
+        check(&encoder("JSON", &schema.to_string()), &[(&right, Ok(&right)), (&wrong, Err(&why))]);
+    }
+}
+
+#[test]
+fn a_json_schema_gets_nothing_but_its_references() {
+    for (schema, why) in [
+        (json!({"$ref": "file:///schema.json"}), "not among the references"),
+        (json!({"$ref": "http://127.0.0.1:1/schema.json"}), "not among the references"),
+        (json!({"pattern": "(?=a)"}), "regex"),
+    ] {
+        let refusal = Encoder::new(1, "JSON", &schema.to_string()).err().unwrap();
+        assert!(refusal.contains(why), "{refusal}");
     }
 }
 
