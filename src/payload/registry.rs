@@ -30,6 +30,7 @@ const MAX_CACHED: usize = 256;
 /// An id keeps its schema, unless the registry is emptied.
 const KEEP: Duration = Duration::from_secs(300);
 const KEEP_FAILURE: Duration = Duration::from_secs(5);
+const MISSING: &str = "the schema registry does not have";
 
 pub(super) type Found = Result<Arc<Loaded>, Failure>;
 /// Each context of a registry counts its own ids, and the subject tells which is meant.
@@ -243,7 +244,9 @@ impl Shared {
                 let path = ["schemas", "ids", &id.to_string()];
                 let main = match self.get(&path, Some(("subject", subject)), "this schema", &mut room).await {
                     // The subject is only a guess, and a registry may look nowhere else.
-                    Err(Failure::OfSchema(_)) => self.get(&path, None, "this schema", &mut room).await,
+                    Err(Failure::OfSchema(why)) if why.starts_with(MISSING) => {
+                        self.get(&path, None, "this schema", &mut room).await
+                    }
                     main => main,
                 };
                 (id, main?, subject)
@@ -349,9 +352,7 @@ impl Shared {
             StatusCode::NOT_FOUND => {
                 let body = web::body(response, MAX_REFUSAL_BYTES).await.map_err(away)?.unwrap_or_default();
                 return Err(match serde_json::from_slice(&body) {
-                    Ok(Refused { error_code: 40_400..40_500 }) => {
-                        Failure::OfSchema(format!("the schema registry does not have {what}"))
-                    }
+                    Ok(Refused { error_code: 40_400..40_500 }) => Failure::OfSchema(format!("{MISSING} {what}")),
                     Ok(_) | Err(_) => {
                         Failure::Unanswered("the schema registry does not know the path: check its address".to_owned())
                     }

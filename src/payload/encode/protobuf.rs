@@ -5,8 +5,12 @@ use prost::encoding::encode_varint;
 use prost_reflect::{DynamicMessage, MessageDescriptor};
 
 use super::misfit;
+use crate::json::decimal;
 use crate::node::Tokens;
 use crate::protobuf::{File, Survey, message_types, read_path, show};
+
+/// From here on, a double lacks some whole numbers.
+const INEXACT: f64 = 9_007_199_254_740_992.0;
 
 /// Returns the message of that name or else the first, and its index among those of the file.
 pub(super) fn top_level(file: &File, name: Option<&str>) -> Result<(u64, MessageDescriptor), String> {
@@ -56,14 +60,41 @@ fn message(kind: &MessageDescriptor, json: &str) -> Result<Vec<u8>, String> {
     // Its JSON has been counted, and these bytes are what a reader counts.
     crate::limits::count_anew();
     let survey = Survey::of(kind, &body).map_err(|flaw| flaw.to_string())?;
-    let given = negative_zeros(json);
-    if given > 0 && negative_zeros(&show(kind, &survey, &body).map_err(|flaw| flaw.to_string())?) < given {
-        return Err("it has -0.0 in a field that cannot be absent, which would be written as 0".to_owned());
+    if texts(json).any(|text| is_negative_zero(text) || may_be_rounded(text)) {
+        check_numbers(json, &show(kind, &survey, &body).map_err(|flaw| flaw.to_string())?)?;
     }
     survey.invalid.map_or(Ok(body), Err)
 }
 
-fn negative_zeros(json: &str) -> usize {
-    let texts = Tokens(json.as_bytes()).filter_map(|token| str::from_utf8(token).ok()).map(|it| it.trim_matches('"'));
-    texts.filter(|text| text.starts_with("-0.") && text.parse() == Ok(0.0)).count()
+/// Fails if the library has altered a number, as it does with some in silence.
+fn check_numbers(given: &str, shown: &str) -> Result<(), String> {
+    let zeros = |json: &str| texts(json).filter(|text| is_negative_zero(text)).count();
+    let spelled = texts(given).filter(|text| text.to_ascii_lowercase().contains("inf")).count();
+    if zeros(shown) < zeros(given) {
+        return Err("it has -0.0 in a field that cannot be absent, which would be written as 0".to_owned());
+    } else if texts(shown).filter(|text| matches!(*text, "Infinity" | "-Infinity")).count() > spelled {
+        return Err("it has a number that is too large for its field".to_owned());
+    }
+    let is_large = |text: &&str| text.parse::<f64>().is_ok_and(|it| (INEXACT..2e19).contains(&it.abs()));
+    let mut exact: Vec<_> = texts(given).filter(is_large).filter_map(decimal).collect();
+    exact.sort_unstable();
+    let mut whole = texts(shown).filter(is_large).filter(|text| text.parse::<i128>().is_ok()).filter_map(decimal);
+    match whole.find(|number| exact.binary_search(number).is_err()) {
+        Some(number) => Err(format!("it has a number that would be written as {number}")),
+        None => Ok(()),
+    }
+}
+
+fn texts(json: &str) -> impl Iterator<Item = &str> {
+    Tokens(json.as_bytes()).filter_map(|token| str::from_utf8(token).ok()).map(|it| it.trim_matches('"'))
+}
+
+fn is_negative_zero(text: &str) -> bool {
+    text.starts_with("-0.") && text.parse::<f64>() == Ok(0.0)
+}
+
+fn may_be_rounded(text: &str) -> bool {
+    text.parse::<f64>().is_ok_and(|it| it.abs() >= INEXACT)
+        && text.parse::<i64>().is_err()
+        && text.parse::<u64>().is_err()
 }

@@ -138,6 +138,15 @@ fn protobuf_is_encoded_as_it_is_decoded_or_refused_by_name() {
     assert_eq!(closed.encode(br#"{"e":"B"}"#), closed.encode(br#"{"e":1}"#));
     let zeros = encoder("PROTOBUF", r#"syntax = "proto3"; message M { double a_b = 1; optional double ab = 2; }"#);
     check(&zeros, &[(r#"{"a_b":-0.0}"#, Err("written as 0")), (r#"{"ab":-0.0}"#, Ok(r#"{"a_b":0.0,"ab":-0.0}"#))]);
+    check(
+        &encoder("PROTOBUF", r#"syntax = "proto3"; message M { float f = 1; uint64 u = 2; }"#),
+        &[
+            (r#"{"f":"1e39"}"#, Err("too large for its field")),
+            (r#"{"u":9007199254740993.0}"#, Err("written as 9007199254740992")),
+            (r#"{"u":18446744073709551616}"#, Err("written as 18446744073709551615")),
+            (r#"{"f":"Infinity","u":1e18}"#, Ok(r#"{"f":"Infinity","u":1000000000000000000}"#)),
+        ],
+    );
 }
 
 #[test]
