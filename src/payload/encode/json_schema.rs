@@ -2,10 +2,11 @@
 
 use std::borrow::Cow;
 use std::error::Error;
-use std::sync::LazyLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, LazyLock};
 
 use jsonschema::json::{self, NodeIdentity, SerdeJson};
-use jsonschema::{Draft, JsonType, PatternOptions, Retrieve, Uri, ValidationError, Validator};
+use jsonschema::{Draft, JsonType, Keyword, PatternOptions, Retrieve, Uri, ValidationError, Validator};
 use regex_lite::{Captures, Regex};
 use serde_json::value::RawValue;
 use serde_json::{Map, Number, Value};
@@ -21,6 +22,11 @@ use crate::schema::{Parts, Source};
 const PATTERN_BYTES: usize = 4 << 20;
 /// A schema without `$schema` that is invalid in 2020-12 is of the first of these in which it is valid.
 const OLDER_DRAFTS: [Draft; 2] = [Draft::Draft7, Draft::Draft4];
+/// The library compiles a schema anew for each path of references that leads to it. This added keyword counts that work.
+const COUNTER: &str = "$ counted";
+/// Each takes about 700 bytes.
+const MAX_COMPILED: usize = 32_768;
+const TOO_ENTANGLED: &str = "its references lead to the same schemas on too many paths";
 
 /// A schema together with those that it refers to.
 pub(crate) struct Documents {
@@ -51,13 +57,25 @@ impl Documents {
         let known = references.iter().map(|it| Ok((it.name.trim_start_matches("./").to_owned(), read(&it.text)?)));
         let known = References(known.collect::<Result<_, String>>()?);
         let share = PATTERN_BYTES / patterns.len().max(2);
+        let compiled = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&compiled);
         let options = jsonschema::options_for::<Metered>()
+            .with_keyword(COUNTER, move |_, parts, _| {
+                let parts = parts.as_u64().and_then(|it| usize::try_from(it).ok()).unwrap_or(0).min(MAX_COMPILED);
+                if counter.fetch_add(parts, Ordering::Relaxed) > MAX_COMPILED {
+                    return Err(ValidationError::custom(TOO_ENTANGLED));
+                }
+                Ok(Box::new(Counted))
+            })
             .with_retriever(known)
             .with_pattern_options(PatternOptions::regex().size_limit(share).dfa_size_limit(share))
             .should_validate_formats(false);
         let mut built = options.build(&root);
         for draft in OLDER_DRAFTS.into_iter().filter(|_| root.get("$schema").is_none()) {
             built = built.or_else(|first| options.clone().with_draft(draft).build(&root).map_err(|_| first));
+        }
+        if compiled.load(Ordering::Relaxed) > MAX_COMPILED {
+            return Err(TOO_ENTANGLED.to_owned());
         }
         let costs = Costs {
             pattern_states: patterns.iter().map(|pattern| states(pattern)).max().unwrap_or(0),
@@ -80,6 +98,18 @@ impl Documents {
         }
         out.extend(compact(json.get()).map_err(|error| error.to_string())?);
         Ok(())
+    }
+}
+
+struct Counted;
+
+impl<'i> Keyword<'i, Metered> for Counted {
+    fn validate(&self, _: Node<'i>) -> Result<(), ValidationError<'i>> {
+        Ok(())
+    }
+
+    fn is_valid(&self, _: Node<'i>) -> bool {
+        true
     }
 }
 
@@ -111,6 +141,7 @@ static PATTERN_PARTS: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Escapes what JavaScript takes literally without its flag `u`, and the library would refuse or misread.
+/// Also adds [`COUNTER`] to each schema that has others within it.
 fn respell_patterns(schema: &mut Value, all: &mut SortedSet<String>) {
     let mut respell = |pattern: &str| {
         let respelled = PATTERN_PARTS.replace_all(pattern, |part: &Captures<'_>| match &part[0] {
@@ -131,14 +162,26 @@ fn respell_patterns(schema: &mut Value, all: &mut SortedSet<String>) {
     if let Some(Value::Object(rules)) = keys.get_mut("patternProperties") {
         *rules = std::mem::take(rules).into_iter().map(|(pattern, rule)| (respell(&pattern), rule)).collect();
     }
-    for (keyword, inner) in keys {
+    let mut parts = 0_usize;
+    for (keyword, inner) in keys.iter_mut() {
         match (keyword.as_str(), inner) {
-            ("const" | "enum" | "default" | "examples", _) => {}
-            ("properties" | "definitions" | "$defs", Value::Object(named)) => {
+            ("const" | "enum" | "default" | "examples" | "dependentRequired" | "$vocabulary", _) => {}
+            ("definitions" | "$defs", Value::Object(named)) => {
                 named.values_mut().for_each(|inner| respell_patterns(inner, all));
             }
-            (_, inner) => respell_patterns(inner, all),
+            ("properties" | "patternProperties" | "dependencies" | "dependentSchemas", Value::Object(named)) => {
+                parts += named.len();
+                named.values_mut().for_each(|inner| respell_patterns(inner, all));
+            }
+            (_, inner) => {
+                parts += usize::from(inner.is_object());
+                parts += inner.as_array().into_iter().flatten().filter(|it| it.is_object()).count();
+                respell_patterns(inner, all);
+            }
         }
+    }
+    if parts > 0 {
+        keys.insert(COUNTER.to_owned(), Value::from(parts));
     }
 }
 

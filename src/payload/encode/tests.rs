@@ -192,7 +192,11 @@ fn json_schema_refuses_by_name() {
 
 #[test]
 fn a_json_schema_gets_nothing_but_its_references() {
+    let all: Value = (0..14).map(|at| (format!("p{at}"), json!({"$ref": format!("d{at}")}))).collect();
+    let types: Value =
+        (0..14).map(|at| (format!("d{at}"), json!({"$id": format!("d{at}"), "properties": all}))).collect();
     for (schema, why) in [
+        (json!({"$id": "https://shop.example/root", "$defs": types, "$ref": "d0"}), "too many paths"),
         (json!({"$ref": "file:///schema.json"}), "not among the references"),
         (json!({"$ref": "http://127.0.0.1:1/schema.json"}), "not among the references"),
         (json!({"pattern": "(?=a)"}), "regex"),
