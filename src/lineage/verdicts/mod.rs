@@ -309,6 +309,11 @@ impl Audit {
         let is_blank = found.seen.is_empty() && found.lack.is_none();
         self.has_waiting |= *reason == Reason::Waiting && !is_blank;
         let Some(lane) = self.lanes.get_mut(lane) else { return };
+        // A reset may go back to the first record, and must then leave no finding before it.
+        let first = found.seen.first().filter(|seen| found.lack.as_ref().is_none_or(|(it, _)| it.start >= seen.offset));
+        if let Some(first) = first.filter(|_| reason.is_unprocessed()) {
+            lane.ledger.fill(offsets.start..first.offset, counts, &Reason::Once);
+        }
         match &found.lack {
             _ if is_blank && matches!(reason, Reason::Waiting | Reason::NoOffset) => {}
             _ if is_blank => lane.ledger.fill(offsets.clone(), counts, &Reason::Once),
@@ -318,7 +323,7 @@ impl Audit {
                 Some(old) if matches!(reason, Reason::PlainCommit | Reason::MaybeAgain) => {
                     (old.verdict() == Verdict::Once).then_some(Reason::MaybeAgain)
                 }
-                Some(_) => None,
+                Some(old) => (*reason == Reason::Waiting && old.is_unprocessed()).then_some(Reason::Waiting),
             }),
         }
         lane.ledger.shorten(most);

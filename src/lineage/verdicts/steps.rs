@@ -239,6 +239,10 @@ impl Audit {
             if plan.lane.last.is_none() {
                 plan.pass(next..plan.lane.aborted_end, Reason::NoOffset);
             }
+            if next.max(log.start) < plan.lane.moved_back_from {
+                // What was lost there is going to be read.
+                plan.label(next.max(log.start)..plan.lane.moved_back_from, Reason::Waiting, true);
+            }
             plan.pass(next.max(log.start)..log.end, Reason::Waiting);
         }
         Step::new(i64::MAX, reads)
