@@ -62,6 +62,7 @@ fn read(words: &[&str]) -> Result<String, String> {
         Command::DevCerts(args) => format!("dev-certs {:?}", args.hosts),
         Command::Cluster(args) => format!("cluster {:?}", args.subcommand),
         Command::Clients(_) => "clients".to_owned(),
+        Command::Trace(_) => "trace".to_owned(),
         Command::Import(_) => "import".to_owned(),
         Command::Healthcheck { .. } => "healthcheck".to_owned(),
         Command::Version => "version".to_owned(),

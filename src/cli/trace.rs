@@ -9,6 +9,7 @@ use super::broker::BrokerArgs;
 use super::table::{escape, instant, json, warn};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(crate) struct Trace {
     /// The record, such as orders:0:41, or with --key only its topic
     #[arg(value_name = "TOPIC[:PARTITION:OFFSET]")]

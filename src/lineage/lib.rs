@@ -51,3 +51,6 @@ impl Asker<'_> {
         (self.sees)(kind, name).then(|| name.to_owned())
     }
 }
+
+#[cfg(test)]
+mod tests;

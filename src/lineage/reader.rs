@@ -95,12 +95,13 @@ impl Reader {
             let header = Header::read(batch).ok_or(RecordsError::Record)?;
             for record in Contents::of(batch, max_bytes)?.records() {
                 let record = record?;
-                if left.offsets.contains(&record.offset) {
-                    if visit(&header, &record).is_break() {
-                        return Ok(ControlFlow::Break(()));
-                    }
-                    left.offsets.start = record.offset + 1;
+                if !left.offsets.contains(&record.offset) {
+                    continue;
                 }
+                if visit(&header, &record).is_break() {
+                    return Ok(ControlFlow::Break(()));
+                }
+                left.offsets.start = record.offset + 1;
             }
             Ok(ControlFlow::Continue(()))
         };

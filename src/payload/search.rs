@@ -106,6 +106,7 @@ impl Verdict {
 }
 
 /// What a key or a field must be: the content of a string, or the text of any JSON.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 struct Wanted {
     text: Finder<'static>,
     is_json: bool,

@@ -23,12 +23,14 @@ const REPORT_BYTES: usize = 512 << 10;
 /// A follower reports every two seconds.
 const REPORT_LASTS: Duration = Duration::from_secs(10);
 
+/// The last encoded list of each follower, by its certificate.
+type Reports = SortedMap<[u8; 32], (Instant, Arc<str>)>;
+
 #[derive(Debug, Default)]
 pub struct Clients {
     open: Mutex<SortedMap<u64, Arc<Connection>>>,
     closed: Mutex<VecDeque<Arc<Connection>>>,
-    /// The last encoded list of each follower, by its certificate.
-    reports: Mutex<SortedMap<[u8; 32], (Instant, Arc<str>)>>,
+    reports: Mutex<Reports>,
 }
 
 #[derive(Debug)]

@@ -343,10 +343,11 @@ fn links_in_docs_lead_to_a_file_and_a_heading() {
 }
 
 /// The folders of `oncelog-runtime`. Each may use only those before it.
-const RUNTIME: [&str; 15] = [
+const RUNTIME: [&str; 16] = [
     "waiting",
     "audit",
     "policy",
+    "clients",
     "messages",
     "events",
     "owners",

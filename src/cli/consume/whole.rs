@@ -27,6 +27,7 @@ const GATHERED_BYTES: usize = 256 << 10;
 /// The present id of each selected topic.
 type Topics = SortedMap<String, String>;
 
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct WholeReader<'a> {
     args: &'a Consume,
     cluster: Cluster,

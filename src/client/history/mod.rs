@@ -43,6 +43,7 @@ pub enum HistoryError {
 }
 
 /// Gives the records of the history in their order, each with its number.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct HistoryReader {
     part: PartitionName,
     numbers: Range<i64>,

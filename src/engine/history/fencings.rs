@@ -7,6 +7,7 @@ use crate::Epoch;
 
 /// The record of a producer that has lost its transactional id to another client or to an operator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent fields of the JSON")]
 pub struct Fenced {
     pub fenced: FenceCause,
     pub id: String,

@@ -5,11 +5,11 @@ use std::ops::Range;
 
 use serde_json::{Value, json};
 
+use crate::marks::{self, Lack, Mark, Matching, Output, Records, Seen};
+use crate::verdicts::{Audit, Bounds, Extent, Report, Scope, Source, Step};
 use oncelog_engine::SortedMap;
 use oncelog_engine::dice::Dice;
 use oncelog_engine::history::Record;
-use oncelog_lineage::marks::{self, Lack, Mark, Matching, Output, Records, Seen};
-use oncelog_lineage::verdicts::{Audit, Bounds, Extent, Report, Scope, Source, Step};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Results {

@@ -61,7 +61,7 @@ impl Audit {
                 for gone in self.lanes.get_mut(&(id, span.partition)).into_iter().flat_map(|lane| &mut lane.gone) {
                     let is_in = |offset: Offset| i64::from(gone.offsets.contains(&offset));
                     let shared = (end.min(gone.offsets.end) - first.max(gone.offsets.start)).max(0);
-                    gone.blanks += is_in(end) + if entry.outcome == Ended::Aborted { shared } else { 0 };
+                    gone.blanks += is_in(end) + shared * i64::from(entry.outcome == Ended::Aborted);
                     gone.has_records |= entry.outcome == Ended::Committed && shared > 0;
                 }
             }

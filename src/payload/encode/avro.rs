@@ -266,7 +266,7 @@ impl<'a> Walk<'a> {
 /// The name by which Avro's JSON chooses this branch of a union.
 fn name_of(branch: &Schema) -> String {
     if let Some(name) = branch.name() {
-        return as_written(&name.to_string());
+        return as_written(name.as_ref());
     } else if let Schema::Array(_) | Schema::Map(_) = branch {
         return if matches!(branch, Schema::Map(_)) { "map" } else { "array" }.to_owned();
     }

@@ -13,6 +13,7 @@ pub(super) const ANY: &str = "google.protobuf.Any";
 const MAX_MESSAGE_DEPTH: usize = 100;
 
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent findings")]
 pub(crate) struct Survey {
     /// The fields that the schema lacks, each as its message and its number.
     pub(super) unknown: SortedSet<String>,

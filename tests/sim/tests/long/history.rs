@@ -29,8 +29,11 @@ fn histories_have_entries_and_each_kind_of_gap() {
 fn every_known_bug_of_the_history_is_seen() {
     for mode in [Mode::Node, Mode::Cluster] {
         for (bug, name) in OF_HISTORY {
-            let shows =
-                |seed: &u64| run_in(mode, *seed, Some(bug), false).violation.is_some_and(|it| it.contains("T-63"));
+            let shows = |seed: &u64| {
+                run_in(mode, *seed, Some(bug), false)
+                    .violation
+                    .is_some_and(|it| it.contains("T-631") || it.contains("T-636"))
+            };
             let seed =
                 (1..SEEN_WITHIN).step_by(2).find(shows).unwrap_or_else(|| panic!("{mode:?}: {name} is not seen"));
             say(&format!("{name}: {mode:?}, seed {seed}"));

@@ -2,9 +2,9 @@
 
 mod world;
 
+use crate::marks::Matching;
+use crate::verdicts::{Report, Verdict};
 use oncelog_engine::dice::{Dice, seeds};
-use oncelog_lineage::marks::Matching;
-use oncelog_lineage::verdicts::{Report, Verdict};
 use world::{Keys, Program, Results, World};
 
 const WINDOW: usize = 100_000;
