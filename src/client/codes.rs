@@ -4,6 +4,7 @@ use kafka_protocol::ResponseError;
 
 pub const CLUSTER_AUTHORIZATION_FAILED: i16 = ResponseError::ClusterAuthorizationFailed.code();
 pub const FETCH_SESSION_ID_NOT_FOUND: i16 = ResponseError::FetchSessionIdNotFound.code();
+pub const GROUP_AUTHORIZATION_FAILED: i16 = ResponseError::GroupAuthorizationFailed.code();
 pub const GROUP_ID_NOT_FOUND: i16 = ResponseError::GroupIdNotFound.code();
 pub const ILLEGAL_GENERATION: i16 = ResponseError::IllegalGeneration.code();
 pub const ILLEGAL_SASL_STATE: i16 = ResponseError::IllegalSaslState.code();

@@ -155,13 +155,20 @@ async fn fill(
         };
         let Source { topic, topic_id, partition } = &**source;
         let wanted = Wanted { topic, topic_id, partition: *partition, offsets: first..offsets.end, writer: None };
-        let mut seen = Vec::new();
-        let missing = reader
+        let mut seen: Vec<Seen> = Vec::new();
+        let mut missing = reader
             .read(&wanted, upcoming(), &mut |_, record| {
                 seen.push(Seen::of(record, declared.as_ref()));
                 if *extent == Extent::All { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
             })
             .await?;
+        // A read that stops does not say whether only markers lay before its record.
+        if let Some(offset) = seen.first().map(|seen| seen.offset).filter(|_| *extent == Extent::FirstRecord) {
+            let before = Wanted { offsets: first..offset, ..wanted.clone() };
+            if reader.read(&before, std::iter::empty(), &mut |_, _| ControlFlow::Continue(())).await?.is_none() {
+                missing = Some((offset..offsets.end, Lack::TooMany));
+            }
+        }
         let lack = match missing {
             Some((missing, lack)) if first > offsets.start => Some((offsets.start..missing.end, lack)),
             None if first > offsets.start => Some((offsets.start..first, Lack::TooMany)),

@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 use std::str::FromStr;
 
-use serde_json::Value;
+use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 use oncelog_engine::Offset;
 use oncelog_engine::batch::contents::StoredRecord;
@@ -87,9 +87,88 @@ fn trace_id<'a>(record: &StoredRecord<'a>) -> Option<&'a [u8]> {
 /// The number 7 and the string "7" are the same mark, because services differ in how they write an id.
 fn field(value: &[u8], path: &str) -> Option<Mark> {
     let json = oncelog_payload::unframe(value).map_or(value, |(_, body)| body);
-    let whole: Value = serde_json::from_slice(json).ok()?;
-    let found = path.split('.').try_fold(&whole, |outer, name| outer.get(name)).filter(|found| !found.is_null())?;
-    Some(found.as_str().map_or_else(|| Mark::of(found.to_string()), Mark::of))
+    let mut parser = serde_json::Deserializer::from_slice(json);
+    let mark = Field(Some(path)).deserialize(&mut parser).ok()?;
+    mark.filter(|_| parser.end().is_ok())
+}
+
+/// What is left of a path. It builds no tree, which can take 80 times the bytes of its JSON.
+#[derive(Clone, Copy)]
+struct Field<'a>(Option<&'a str>);
+
+impl Field<'_> {
+    fn mark(self, value: impl Hash) -> Option<Mark> {
+        self.0.is_none().then(|| Mark::of(value))
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for Field<'_> {
+    type Value = Option<Mark>;
+
+    fn deserialize<D: Deserializer<'de>>(self, parser: D) -> Result<Self::Value, D::Error> {
+        parser.deserialize_any(self)
+    }
+}
+
+impl<'de> Visitor<'de> for Field<'_> {
+    type Value = Option<Mark>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a JSON value")
+    }
+
+    fn visit_unit<E: Error>(self) -> Result<Self::Value, E> {
+        Ok(None)
+    }
+
+    fn visit_bool<E: Error>(self, value: bool) -> Result<Self::Value, E> {
+        Ok(self.mark(value.to_string()))
+    }
+
+    fn visit_i64<E: Error>(self, value: i64) -> Result<Self::Value, E> {
+        Ok(self.mark(value.to_string()))
+    }
+
+    fn visit_u64<E: Error>(self, value: u64) -> Result<Self::Value, E> {
+        Ok(self.mark(value.to_string()))
+    }
+
+    fn visit_f64<E: Error>(self, value: f64) -> Result<Self::Value, E> {
+        Ok(self.mark(serde_json::Value::from(value).to_string()))
+    }
+
+    fn visit_str<E: Error>(self, value: &str) -> Result<Self::Value, E> {
+        Ok(self.mark(value))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Self::Value, A::Error> {
+        let mut all = Mark(0);
+        while let Some(item) = items.next_element_seed(Field(None))? {
+            all = Mark::of((all, item));
+        }
+        Ok(self.mark(all))
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Self::Value, A::Error> {
+        let Some(path) = self.0 else {
+            // A sum does not depend on the order of the members.
+            let mut sum = 0_u64;
+            while let Some(member) = members.next_entry_seed(Field(None), Field(None))? {
+                sum = sum.wrapping_add(Mark::of(member).0);
+            }
+            return Ok(Some(Mark::of(sum)));
+        };
+        let (wanted, rest) = path.split_once('.').map_or((path, None), |(name, rest)| (name, Some(rest)));
+        let mut found = None;
+        while let Some(name) = members.next_key::<String>()? {
+            if name == wanted {
+                found = members.next_value_seed(Field(rest))?;
+            } else {
+                members.next_value::<IgnoredAny>()?;
+            }
+        }
+        Ok(found)
+    }
 }
 
 /// Why records were not read.

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use oncelog_client::codes::GROUP_AUTHORIZATION_FAILED;
 use oncelog_client::history::{HistoryError, HistoryReader};
 use oncelog_client::{ClientError, PartitionName};
 use oncelog_engine::access::ResourceType;
@@ -31,7 +32,16 @@ pub async fn forward(reader: &mut Reader, place: &Place, asker: &Asker<'_>) -> R
     // The history that is opened afterwards has every move that led to these offsets.
     let mut offsets = Offsets::new();
     for group in reader.cluster.groups().await?.into_iter().filter(|group| group.kind != "share") {
-        offsets.insert(group.name.clone(), reader.cluster.all_committed(&group.name).await?);
+        // Describe on the cluster lists every group, also those that the user may not describe.
+        if !(asker.sees)(ResourceType::Group, &group.name) {
+            continue;
+        }
+        match reader.cluster.all_committed(&group.name).await {
+            Err(failure) if failure.code() == Some(GROUP_AUTHORIZATION_FAILED) => {}
+            committed => {
+                offsets.insert(group.name.clone(), committed?);
+            }
+        }
     }
     let mut search = Search { reader, asker, tree: Tree::new(item.clone()), aborts: VecDeque::new() };
     let mut history = match HistoryReader::open(&mut search.reader.cluster).await {

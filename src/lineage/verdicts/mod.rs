@@ -75,6 +75,8 @@ struct Lane {
     /// The highest offsets that a commit and an abort have sent.
     committed_end: Offset,
     aborted_end: Offset,
+    /// Where its first abort began, or 0 if that is not known.
+    aborted_from: Option<Offset>,
     /// Aborts from this number on make its next commit suspect.
     suspect_from: i64,
     moved_back_by: Arc<Mover>,
@@ -283,6 +285,7 @@ impl Audit {
             for span in spans {
                 let (id, lane) = self.lane(&topic, &entry.topic_ids, span.partition);
                 lane.aborted_end = lane.aborted_end.max(span.end.unwrap_or(0));
+                lane.aborted_from = lane.aborted_from.or(Some(span.first.unwrap_or(0)));
                 ends.extend(span.end.map(|end| (id, end)));
             }
         }
@@ -342,6 +345,7 @@ impl Audit {
             is_plain: false,
             committed_end: 0,
             aborted_end: 0,
+            aborted_from: None,
             suspect_from: 0,
             moved_back_by: Arc::new(Mover::Unrecorded),
             moved_back_from: 0,

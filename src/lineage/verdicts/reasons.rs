@@ -107,6 +107,8 @@ pub(super) enum Reason {
     UnknownStart,
     NoOffset,
     MaybeRead,
+    MaybeJumped,
+    StartAfterAbort,
     MaybeMarkers,
     MaybeAgain,
     MovedBack(Arc<Mover>),
@@ -135,6 +137,8 @@ impl Reason {
             | Self::UnknownStart
             | Self::NoOffset
             | Self::MaybeRead
+            | Self::MaybeJumped
+            | Self::StartAfterAbort
             | Self::MaybeMarkers
             | Self::MaybeAgain => Verdict::Unverified,
             Self::MovedBack(_) | Self::TwoResults => Verdict::Again,
@@ -176,6 +180,8 @@ impl Reason {
             Self::UnknownStart => "the group had no offset, and no result shows where it began".to_owned(),
             Self::NoOffset => "its work was aborted, and the group has no offset to go on from".to_owned(),
             Self::MaybeRead => "it was deleted before its commit, and may not have been read".to_owned(),
+            Self::MaybeJumped => "the group's offset lay in deleted records, and it may have jumped".to_owned(),
+            Self::StartAfterAbort => "the group began to commit after it, but had aborted work here".to_owned(),
             Self::MaybeMarkers => "it was deleted unread, and may have held only markers".to_owned(),
             Self::MaybeAgain => {
                 "the offset has passed it twice, and no result shows how often it was processed".to_owned()

@@ -145,7 +145,10 @@ impl Audit {
     }
 
     fn judge(&self, case: &Case<'_>, input: &Input, is_read: bool) -> Option<Reason> {
-        let suspects = case.suspects.as_ref()?;
+        let Some(suspects) = case.suspects.as_ref() else {
+            // A consumer whose offset was deleted may have gone on at the end, as `auto.offset.reset=latest` does.
+            return (!case.piece.expired.is_empty() && !is_read && !case.is_even).then_some(Reason::MaybeJumped);
+        };
         if let Some(number) = self.accuser(case.commit, input, suspects) {
             return Some(Reason::Aborted(number));
         }

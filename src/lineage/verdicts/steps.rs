@@ -100,7 +100,13 @@ impl Plan<'_> {
     /// Explains how the offset has come from its last value on record to this one.
     fn arrive(&mut self, offset: Offset, (first, counts): &(Reason, bool)) {
         match self.lane.last {
-            None => self.label(0..offset, first.clone(), *counts),
+            None => {
+                // A reset before the group's first commit has no record, and may have passed aborted work.
+                let aborted = self.lane.aborted_from.filter(|_| *first == Reason::BeforeStart);
+                let start = aborted.map_or(offset, |from| from.min(offset));
+                self.label(0..start, first.clone(), *counts);
+                self.pass(start..offset, Reason::StartAfterAbort);
+            }
             Some(last) if last > offset => self.back(Arc::new(Mover::Unrecorded)),
             Some(last) if self.lane.is_plain => self.pass(last..offset, Reason::PlainCommit),
             Some(last) => self.pass(last..offset, Reason::Unrecorded),
