@@ -24,8 +24,8 @@ pub trait HistoryCalls {
     /// Lets more records gather, so that they share a batch and a flush.
     async fn gather(&self);
 
-    /// Returns the key of the partition's last record, if it has one.
-    async fn last_key(&self, part: PartitionId) -> Result<Option<Vec<u8>>, Refusal>;
+    /// Returns the key and the timestamp of the partition's last record, if it has one.
+    async fn last_key(&self, part: PartitionId) -> Result<Option<(Vec<u8>, i64)>, Refusal>;
 
     /// Returns when the records are on disk. After an error, they are not stored or the broker is stopping.
     async fn append(&self, part: PartitionId, records: Vec<Arc<WaitingRow>>) -> Result<(), Refusal>;
@@ -76,10 +76,11 @@ impl<C: HistoryCalls> HistoryWriter<C> {
 
     /// Returns the order after the last record that an earlier run has written and not removed.
     async fn resume(&self, part: PartitionId) -> Result<u64, Refusal> {
-        let Some(key) = self.calls.last_key(part).await?.filter(|_| !is_in(Bug::EntriesWrittenAgain)) else {
+        let Some((last_key, wall_ms)) = self.calls.last_key(part).await?.filter(|_| !is_in(Bug::EntriesWrittenAgain))
+        else {
             return Ok(0);
         };
-        let resumed = self.calls.request(Command::History(HistoryCommand::Resume { last_key: key })).await?;
+        let resumed = self.calls.request(Command::History(HistoryCommand::Resume { last_key, wall_ms })).await?;
         expect_reply!(Reply::HistoryOrder, resumed)
     }
 

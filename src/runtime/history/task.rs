@@ -78,14 +78,14 @@ impl HistoryCalls for OnBroker {
         tokio::time::sleep(GATHER).await;
     }
 
-    async fn last_key(&self, part: PartitionId) -> Result<Option<Vec<u8>>, Refusal> {
+    async fn last_key(&self, part: PartitionId) -> Result<Option<(Vec<u8>, i64)>, Refusal> {
         let log = self.0.reader().readable(part).await?;
         self.blocking(move |broker| {
             let bounds = whole_bounds(&log.published)?;
             let mut key = None;
             let all = bounds.log_start..bounds.high_watermark;
             broker.reader().walk(&log, all, Direction::Backward, &mut |record| {
-                key = record.key.map(<[u8]>::to_vec);
+                key = record.key.map(|key| (key.to_vec(), record.timestamp));
                 ControlFlow::Break(())
             })?;
             Ok(key)

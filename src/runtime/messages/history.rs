@@ -15,9 +15,9 @@ pub enum HistoryCommand {
     /// Waits until there is a row to write. The reply has the topic's partition, if the topic exists. The writer does not
     /// know its end before it has resumed.
     Await { written_end: Option<u64> },
-    /// Asks where to resume after a restart. The reply is the `order` after the row with this record key, or 0 if no
-    /// row has the key.
-    Resume { last_key: Vec<u8> },
+    /// Asks where to resume after a restart. The reply is the `order` after the row with this record key and time, or
+    /// 0 if there is none. The key alone can repeat, if the history was off between two starts within one second.
+    Resume { last_key: Vec<u8>, wall_ms: i64 },
     /// Asks for the next rows to write. The reply comes when the decisions that those rows describe are on disk.
     Take { written_end: u64 },
     /// Asks for the range of `order` numbers of the rows that are not written to the topic yet.

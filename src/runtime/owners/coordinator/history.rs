@@ -176,8 +176,11 @@ impl Coordinator {
                 self.state.set_history_writer(WriterState::Failing);
                 effects.reply(to, Reply::Done);
             }
-            HistoryCommand::Resume { last_key } => {
-                let last = self.state.waiting_rows(0).find(|row| last_key.starts_with(row.key_prefix().as_bytes()));
+            HistoryCommand::Resume { last_key, wall_ms } => {
+                let last = self
+                    .state
+                    .waiting_rows(0)
+                    .find(|row| row.wall_ms == *wall_ms && last_key.starts_with(row.key_prefix().as_bytes()));
                 effects.reply(to, Reply::HistoryOrder(last.map_or(0, |record| record.order + 1)));
             }
             HistoryCommand::Take { written_end } => {

@@ -37,7 +37,7 @@ enum Request {
 
 enum Answer {
     Reply(Reply),
-    Key(Option<Vec<u8>>),
+    Key(Option<(Vec<u8>, i64)>),
 }
 
 impl Counter<Request, Answer> {
@@ -62,7 +62,7 @@ impl HistoryCalls for Counter<Request, Answer> {
 
     async fn gather(&self) {}
 
-    async fn last_key(&self, part: PartitionId) -> Result<Option<Vec<u8>>, Refusal> {
+    async fn last_key(&self, part: PartitionId) -> Result<Option<(Vec<u8>, i64)>, Refusal> {
         let Answer::Key(key) = self.granted(Request::LastKey(part)).await? else { panic!("no key") };
         Ok(key)
     }
@@ -135,7 +135,8 @@ fn last_key(harness: &mut Harness, part: PartitionId) -> Answer {
     let last = harness.read(part, false).into_iter().rfind(|batch| batch.header.count > 0 && batch.marker.is_none());
     let Some(bytes) = last.map(|batch| assemble(&batch.header, &batch.payload)) else { return Answer::Key(None) };
     let contents = Contents::of(&bytes, usize::MAX).unwrap();
-    Answer::Key(contents.records().last().unwrap().unwrap().key.map(<[u8]>::to_vec))
+    let record = contents.records().last().unwrap().unwrap();
+    Answer::Key(record.key.map(|key| (key.to_vec(), record.timestamp)))
 }
 
 impl Run {
