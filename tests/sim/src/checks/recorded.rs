@@ -72,8 +72,11 @@ pub fn check(harness: &Harness, stored: &[Commit], reasons: &Reasons) -> Recorde
         at = next;
         recorded.entries += 1;
     }
-    for (left, is_excused) in unmatched.iter().zip(is_excused) {
-        assert!(left.is_empty() || is_excused, "T-631: a stored decision has no entry, and lies in no gap: {left:?}");
+    // Two transactions of one producer can begin in the same millisecond, and the entry of one then also fits the other.
+    let in_gaps = || stored.iter().zip(&is_excused).filter(|(_, is_excused)| **is_excused).map(|(commit, _)| commit);
+    for left in unmatched.iter().flatten() {
+        let is_in_gap = in_gaps().any(|commit| commit.decided.contains(left));
+        assert!(is_in_gap, "T-631: a stored decision has no entry, and lies in no gap: {left:?}");
     }
     recorded.entries -= 1;
     recorded

@@ -209,6 +209,8 @@ impl Run {
         let Some(recorder) = &mut self.recorder else { return false };
         recorder.off_rate = 0;
         recorder.mover = None;
+        // Decisions wait for a slow writer, and the clients must finish in time.
+        recorder.pace = 2;
         recorder.writer.is_none()
     }
 
