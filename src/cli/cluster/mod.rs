@@ -51,7 +51,7 @@ pub(crate) enum ClusterCommand {
     Doctor,
     /// Move the leadership to another broker and wait until it leads; the old leader restarts as a follower
     Handover(lead::HandOver),
-    /// Switch to a newer storage format once all brokers support it; a rollback is impossible afterwards
+    /// Switch to a newer storage format once all brokers support it; afterwards only a restore can go back
     Upgrade(lead::ViaAdmin),
     /// List the points in time that `cluster restore --at` can restore
     History {
