@@ -17,8 +17,24 @@ const COMMON: [&str; 12] = [
     "transactions.max_timeout_ms",
     "log.level",
 ];
-const LOWEST: &str = "lowest value allowed for the group config ";
-const HIGHEST: &str = "highest value allowed for the group config ";
+/// The settings that the reference leaves to `oncelog config`, like the bounds of group configs.
+const RARE: &str = "
+    groups.consumer_max_size groups.share_max_size groups.streams_max_size
+    groups.share_session_timeout_ms groups.share_heartbeat_interval_ms
+    groups.streams_session_timeout_ms groups.streams_heartbeat_interval_ms groups.streams_initial_rebalance_delay_ms
+    groups.streams_task_offset_interval_ms groups.streams_acceptable_recovery_lag
+    groups.consumer_assignors groups.consumer_migration_policy groups.protocols groups.offset_metadata_max_bytes
+    topics.segment_jitter_ms topics.segment_index_bytes topics.index_interval_bytes
+    topics.compression_gzip_level topics.compression_zstd_level
+    topics.compaction_check_interval_ms topics.compaction_busy_percent
+    transactions.id_check_interval_ms producers.id_check_interval_ms groups.offsets_retention_check_interval_ms
+    net.quota_windows net.quota_window_seconds net.max_described_partitions net.max_telemetry_bytes
+    net.max_fetch_sessions net.request_memory_bytes net.offload net.authentication_timeout_ms
+    memory.answer_bytes memory.decoding_bytes memory.unpacking_bytes memory.session_bytes memory.compaction_bytes
+    sasl.max_users acl.max_acls groups.max_groups transactions.max_ids producers.max_ids
+    storage.high_free_bytes storage.reserve_bytes log.max_lines_per_second
+";
+const BOUND: &str = " value allowed for the group config ";
 
 fn code(text: &str) -> String {
     if text.is_empty() { String::new() } else { format!("`{text}`") }
@@ -36,13 +52,22 @@ fn kafka_properties(setting: &'static str) -> String {
     names.collect::<Vec<_>>().join(", ")
 }
 
-/// Adds the valid values, unless the setting's name and default show their form.
+/// Adds the valid values, unless the row or the page shows their form.
 fn with_values(description: &str, accepts: Accepts) -> String {
     let values = accepts.expected();
-    let is_obvious =
-        matches!(accepts, Accepts::Switch | Accepts::Number { .. } | Accepts::Address | Accepts::Directory)
-            || matches!(values.as_str(), "a path" | "a password")
-            || values.ends_with(" name");
+    let is_obvious = match accepts {
+        Accepts::Choice(words) | Accepts::Words(words) => words.iter().all(|word| description.contains(*word)),
+        Accepts::Parsed(_) => matches!(values.as_str(), "a path" | "a password") || values.ends_with(" name"),
+        Accepts::Age | Accepts::AddressOrOff | Accepts::Level | Accepts::Endpoint => false,
+        Accepts::Switch
+        | Accepts::Number { .. }
+        | Accepts::Address
+        | Accepts::Advertised
+        | Accepts::Hosts
+        | Accepts::Directory
+        | Accepts::Ratio
+        | Accepts::Topics => true,
+    };
     if is_obvious { description.to_owned() } else { format!("{description}. Write {values}") }
 }
 
@@ -51,17 +76,12 @@ fn tables() -> String {
     let heads = "| Setting | Default | Description | Kafka property |\n|---|---|---|---|";
     let mut common = vec![format!("### Common settings\n\n{heads}")];
     let mut others = vec![format!("### Other settings\n\n{heads}")];
-    let mut bounds = vec![
-        "### Bounds of group configs\n\n| Group config | Lowest value | Highest value |\n|---|---|---|".to_owned(),
-    ];
-    let bound = |it: &EffectiveSetting| format!("`{}={}`", it.key, it.value);
+    let rare: Vec<&str> = RARE.split_whitespace().collect();
+    for key in &rare {
+        assert!(SETTINGS.iter().any(|it| it.key == *key), "there is no setting {key}");
+    }
     for (setting, shown) in SETTINGS.iter().zip(&defaults) {
-        if setting.description.starts_with(LOWEST) {
-            continue;
-        }
-        if let Some(config) = setting.description.strip_prefix(HIGHEST) {
-            let lowest = defaults.iter().find(|it| it.description.strip_prefix(LOWEST) == Some(config));
-            bounds.push(format!("| `{config}` | {} | {} |", lowest.map_or_else(String::new, bound), bound(shown)));
+        if rare.contains(&setting.key) || setting.description.contains(BOUND) {
             continue;
         }
         let description = with_values(setting.description, setting.accepts);
@@ -69,7 +89,7 @@ fn tables() -> String {
         let rows = if COMMON.contains(&setting.key) { &mut common } else { &mut others };
         rows.push(format!("| {} |", cells.join(" | ")));
     }
-    [common, others, bounds].map(|rows| rows.join("\n")).join("\n\n")
+    [common, others].map(|rows| rows.join("\n")).join("\n\n")
 }
 
 fn compare_or_update(path: &Path, expected: &str) {
