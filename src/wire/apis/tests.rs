@@ -36,15 +36,15 @@ fn only_produce_lists_what_it_does_not_serve_and_runs_ahead() {
 
 /// `docs/reference/protocol.md` lists every API with the versions that are served, and nothing else.
 #[test]
-fn the_documentation_has_this_table() {
+fn the_documentation_has_this_list() {
     let page =
         std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/protocol.md")).unwrap();
-    let rows = page.lines().filter(|line| line.starts_with("| ") && line.as_bytes()[2].is_ascii_digit());
-    let documented: Vec<String> = rows.map(|row| row.split(" | ").take(3).collect::<Vec<_>>().join(" | ")).collect();
-    let row = |api: &Api| {
+    let item = |api: &Api| {
         let row = api.versions();
-        let range = if row.lowest == row.highest { String::new() } else { format!(" to {}", row.highest) };
-        format!("| {} | {api} | {}{range}", api.key(), row.lowest)
+        let range = if row.lowest == row.highest { String::new() } else { format!("–{}", row.highest) };
+        format!("{api} {}{range}", row.lowest)
     };
-    assert_eq!(documented, Api::ALL.iter().map(row).collect::<Vec<_>>());
+    let list = Api::ALL.iter().map(item).collect::<Vec<_>>().join(", ");
+    let documented = page.lines().find(|line| line.starts_with("Produce "));
+    assert_eq!(documented, Some(list.as_str()));
 }
