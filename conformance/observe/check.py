@@ -1,7 +1,7 @@
 """Checks dashboards, alerts and their documentation against what a broker really exports.
 
 usage: check.py --broker PROGRAM [--write]
---write renews the table of metrics in docs/reference/metrics.md instead of comparing it.
+--write renews the table in metrics.md instead of comparing it.
 """
 
 import argparse
@@ -32,7 +32,7 @@ RULES = ROOT / "alerts" / "oncelog.rules.yml"
 RULE_TESTS = RULES.with_suffix(".test.yml")
 RUNBOOKS = ROOT / "docs" / "runbooks"
 MONITORING = ROOT / "docs" / "reference" / "metrics.md"
-TABLE = ("<!-- metrics: written by conformance/observe/check --write -->", "<!-- end of metrics -->")
+TABLE = HERE / "metrics.md"
 # Metrics that Prometheus adds for each target.
 OWN = {"up": exposition.Family("up", "gauge", "", {})}
 # Those of kube-state-metrics about the chart's CronJob.
@@ -268,14 +268,14 @@ def described(family, label, values):
 
 
 def metrics_are_documented(families, write):
-    text = MONITORING.read_text()
-    head, _, rest = text.partition(TABLE[0])
-    _, _, tail = rest.partition(TABLE[1])
-    wanted = f"{head}{TABLE[0]}\n{table(families)}\n{TABLE[1]}{tail}"
+    text = TABLE.read_text()
+    wanted = f"{text[: text.index('| metric |')]}{table(families)}\n"
     if write:
-        MONITORING.write_text(wanted)
+        TABLE.write_text(wanted)
     elif text != wanted:
-        yield "docs/reference/metrics.md: its table is not what the broker exports: run conformance/run observe check --write"
+        yield "conformance/observe/metrics.md is not what the broker exports: run conformance/run observe check --write"
+    named = set(re.findall(r"`(oncelog_\w+)[`{]", MONITORING.read_text()))
+    yield from (f"docs/reference/metrics.md: no broker exports {name}" for name in sorted(named - set(families)))
 
 
 def runs(*command, given=None, limit_s=120):

@@ -18,7 +18,7 @@
 //!    `is_always_valid` lists them.
 //! 5. Add a row to `each_event_updates_its_series` in `tests.rs`, and run `cargo test -p oncelog-metrics`.
 //! 6. Add a panel in `dashboards/source/` and run `dashboards/generate`.
-//! 7. Run `conformance/run observe check --write`. It updates the table in `docs/reference/metrics.md`, and fails for a metric
+//! 7. Run `conformance/run observe check --write`. It updates `conformance/observe/metrics.md`, and fails for a metric
 //!    that is on no dashboard.
 //!
 //! # Label cardinality

@@ -159,10 +159,10 @@ fn commands_succeed_and_leave_every_metric() {
 /// The conformance suite `observe` compares that table with what a cluster exports.
 #[test]
 fn the_other_metrics_are_still_documented() {
-    let manual = read_to_string("docs/reference/metrics.md").unwrap();
+    let table = read_to_string("conformance/observe/metrics.md").unwrap();
     for words in listed(RELEASED, "documented") {
         let start = format!("| `{}` | {} |", words[0], words[1]);
-        let row = manual.lines().find_map(|line| line.strip_prefix(&start)).unwrap_or_else(|| panic!("no {start}"));
+        let row = table.lines().find_map(|line| line.strip_prefix(&start)).unwrap_or_else(|| panic!("no {start}"));
         let labels = row.split('|').next().unwrap();
         assert!(words[2..].iter().all(|label| labels.contains(&format!("`{label}`"))), "{words:?}: {row}");
     }
