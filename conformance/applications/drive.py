@@ -20,23 +20,20 @@ ROOT = Path(__file__).parents[2]
 BOOTSTRAP = os.environ["ONCELOG_CLIENT_BOOTSTRAP"]
 RECORDS = sorted(f"{number}:{number}" for number in range(90))
 
-
 def oncelog(*words: str, text: str = "") -> list[str]:
     command = [os.environ["BROKER_BIN"], *words]
     return subprocess.run(command, input=text, text=True, stdout=subprocess.PIPE, check=True).stdout.splitlines()
 
-
 def save_programs_of_manual() -> None:
-    for page in ("guide/exactly-once.md", "reference/clients.md"):
-        blocks = re.findall(r"^```\w+\n((?:#|//) ([\w.]+): .*?)^```$", (ROOT / "docs" / page).read_text(), re.M | re.S)
-        for text, name in blocks:
-            Path(name).write_text(text.replace("127.0.0.1:9092", BOOTSTRAP))
-    [body] = re.findall(r"^```python\n(try:.*?)^```$", (ROOT / "docs/guide/exactly-once.md").read_text(), re.M | re.S)
+    page = (ROOT / "docs/guide/exactly-once.md").read_text()
+    for text, name in re.findall(r"^```\w+\n((?:#|//) ([\w.]+): .*?)^```$", page, re.M | re.S):
+        Path(name).write_text(text.replace("127.0.0.1:9092", BOOTSTRAP))
+    [body] = re.findall(r"^```python\n(try:.*?)^```$", page, re.M | re.S)
     plain = Path("loop.py").read_text()
     loop = re.sub(r'(?m)^( +)producer.produce\("receipts".*\n', lambda it: indent(body, it[1]), plain)
     Path("poison.py").write_text("def process(value):\n    return str(int(value))\n" + loop)
-    Path("balances.py").write_text((ROOT / "examples/balances.py").read_text().replace("127.0.0.1:9092", BOOTSTRAP))
-
+    for example in (ROOT / "examples/balances.py", ROOT / "examples/clients/Loop.java"):
+        Path(example.name).write_text(example.read_text().replace("127.0.0.1:9092", BOOTSTRAP))
 
 @contextmanager
 def running(command: list[str], records: int = len(RECORDS)) -> Iterator[subprocess.Popen[bytes]]:
@@ -45,7 +42,6 @@ def running(command: list[str], records: int = len(RECORDS)) -> Iterator[subproc
             yield program
         finally:
             program.kill()
-
 
 def ledger(program: str) -> None:
     def call(*words: str) -> None:
@@ -56,17 +52,14 @@ def ledger(program: str) -> None:
     with running([program, "run", "--bootstrap", BOOTSTRAP]):
         call("verify", "--bootstrap", BOOTSTRAP, "--wait-s", str(WAIT_S))
 
-
 def run_to_end(command: list[str], records: int = len(RECORDS)) -> None:
     with running(command, records) as program:
         if program.wait(WAIT_S) != 0:
             raise CheckFailed(f"the exit code is {program.returncode}")
 
-
 def has_fetched() -> bool:
     with urlopen(f"http://{os.environ['ONCELOG_ADMIN__BIND']}/metrics") as page:
         return bool(re.search(rb'^oncelog_requests_total{api="Fetch"} ([3-9]|\d\d)', page.read(), re.M))
-
 
 def copier(name: str, command: list[str]) -> None:
     source, sink = ("deposits", "balances") if name == "manual-balances" else ("orders", "receipts")
@@ -118,7 +111,6 @@ def copier(name: str, command: list[str]) -> None:
             is_expected &= oncelog("consume", "orders.dead") == ["poison"]
     if not is_expected:
         raise CheckFailed(f"the results are {output()}")
-
 
 if sys.argv[1] == "ledger":
     ledger(sys.argv[2])

@@ -15,12 +15,13 @@ from confluent_kafka import Producer
 from frameworks.broker import Client, Record
 from frameworks.process import Process
 from frameworks.scenarios import WORK, check, each_once, same
-from programs import FRAMES, LIBRDKAFKA, PASSWORD, ROOT, acls, block, command, save
+from programs import FRAMES, LIBRDKAFKA, PASSWORD, ROOT, acls, block, command, example, save
 
 WRITING, READING, STATE = (0, 1), (2, 3), (4,)
 FIRST_STEPS, EXACTLY_ONCE, QUEUES = "guide/first-steps.md", "guide/exactly-once.md", "guide/queues.md"
 SECURING, CLIENTS = "guide/securing.md", "reference/clients.md"
 BALANCES = (ROOT / "examples/balances.py").read_text()
+LOOP = block(EXACTLY_ONCE, "Read, process, write", "python")
 OUTAGE = """
     static Long began;
     static void run(String job) {
@@ -99,7 +100,7 @@ def hello(heading, language, name, page=CLIENTS):
     return broker
 
 
-def shop(client_name, language, name):
+def shop(client_name, name):
     """These programs have a login of their own, for the broker of their page."""
     (WORK / "page.toml").write_text(block(SECURING, "Set it up in five minutes", "toml"))
     client = {
@@ -114,19 +115,19 @@ def shop(client_name, language, name):
     broker.start()
     broker.create("orders", 1)
     save("client.properties", block(CLIENTS, "Java with a password", "properties"), broker.port, log_in=False)
-    place = (SECURING, "Connect a client") if language == "python" else (CLIENTS, f"{client_name} with a password")
-    save(name, block(*place, language), broker.port, log_in=False)
+    text = block(SECURING, "Connect a client", "python") if name == "shop.py" else example(name)
+    save(name, text, broker.port, log_in=False)
     through_restart(broker, name, "EndTxn")
     same("orders", [f"from {client_name}"], broker.values("orders"))
     return broker
 
 
-def loop(page, heading, language, name):
+def loop(text, name):
     """It begins at the end of its input, and its first transaction aborts, so a rewind must not go to the beginning."""
     rules = acls(WRITING + READING, app="receipts", output="receipts", input="orders")
     broker = with_acls(name, rules, "orders", "receipts")
     broker.write("orders", [Record(0, None, b"-1")])
-    save(name, block(page, heading, language).replace('"earliest"', '"latest"'), broker.port)
+    save(name, text.replace('"earliest"', '"latest"'), broker.port)
     broker.refuse("TxnOffsetCommit", "ILLEGAL_GENERATION", 1)
     feeder, numbers = Producer({**broker._client, "enable.idempotence": True}), count()
 
@@ -163,7 +164,7 @@ def restore(name):
 
 def fenced(name):
     broker = with_acls(name, acls(WRITING, app="receipts", output="receipts"), "receipts")
-    save(name, block(CLIENTS, "Taking over an id", "python"), broker.port)
+    save(name, example(name), broker.port)
     check("_FENCED fatal" in through_restart(broker, name, "EndTxn"), "the first producer was not fenced")
     same("receipts", [], broker.values("receipts"))
     return broker
@@ -263,11 +264,11 @@ def balances(name: str) -> Secured:
 
 
 PROGRAMS = {
-    "loop.py": partial(loop, EXACTLY_ONCE, "Read, process, write", "python"),
-    "Loop.java": partial(loop, CLIENTS, "The loop in Java", "java"),
+    "loop.py": partial(loop, LOOP),
+    "Loop.java": partial(loop, example("Loop.java")),
     "restore.py": restore,
     "balances.py": balances,
-    "denied-loop.py": partial(denied, block(EXACTLY_ONCE, "Read, process, write", "python")),
+    "denied-loop.py": partial(denied, LOOP),
     "denied-balances.py": partial(denied, BALANCES),
     "fenced.py": fenced,
     "kcat.sh": partial(hello, "kcat", "sh"),
@@ -280,11 +281,11 @@ PROGRAMS = {
     "hello.go": partial(hello, "Go", "go"),
     "hello.rs": partial(hello, "Rust", "rust"),
     "read-kcat.sh": partial(reader, lambda: block(CLIENTS, "kcat", "sh").splitlines()[1], "greetings"),
-    "replay.py": partial(reader, lambda: block(CLIENTS, "Read from yesterday noon on", "python"), "payments"),
-    "Shop.java": partial(shop, "Java", "java"),
-    "shop.py": partial(shop, "librdkafka", "python"),
-    "shop.go": partial(shop, "franz-go", "go"),
-    "shop.js": partial(shop, "kafkajs", "js"),
+    "replay.py": partial(reader, lambda: example("replay.py"), "payments"),
+    "Shop.java": partial(shop, "Java"),
+    "shop.py": partial(shop, "librdkafka"),
+    "shop.go": partial(shop, "franz-go"),
+    "shop.js": partial(shop, "kafkajs"),
 }
 
 

@@ -1,4 +1,4 @@
-"""Takes the programs from the pages and makes them runnable.
+"""Takes the programs from the pages and the examples, and makes them runnable.
 
 A program gets the broker's port and a login. A fragment also gets the imports and the `main` that its page omits.
 """
@@ -34,6 +34,10 @@ def block(page, heading, language):
         if (section, found[2]) == (heading, language):
             return found[3]
     raise LookupError(f"{page} has no {language} under {heading}")
+
+
+def example(name: str) -> str:
+    return (ROOT / "examples/clients" / name).read_text()
 
 
 def acls(rows, **names):
