@@ -17,8 +17,8 @@ use crate::raw::{Client, text};
 use crate::security::{secured, sign_in};
 use crate::transactions::Producer;
 
-/// The limits in docs/reference/limits.md, in KiB: per authenticating connection, for all their long frames together, and per
-/// idle TLS connection.
+/// The limits of V-147 and docs/reference/limits.md, in KiB: per authenticating connection, for all their long frames
+/// together, and per idle TLS connection.
 const UNAUTHENTICATED_KIB: u64 = 128;
 const LONG_FRAMES_KIB: u64 = 2048;
 const IDLE_KIB: u64 = 32;
