@@ -40,7 +40,6 @@ OWN |= {
     name: exposition.Family(name, "gauge", "", {"namespace": None, "cronjob": None})
     for name in ("kube_cronjob_status_last_schedule_time", "kube_cronjob_status_last_successful_time")
 }
-SECTIONS = ("Meaning", "Impact", "Diagnosis", "Mitigation")
 # Labels and metrics whose label values are unbounded or too many to list.
 OPEN_LABELS = {"topic", "group", "api", "client_id", "transactional_id", "diagnosis", "software", "version"}
 OPEN_FAMILIES = {
@@ -222,7 +221,11 @@ def links_resolve():
         found = {link["url"] for link in board["links"]}
         if found != others:
             yield f"{name}: links to {sorted(found)}, the others are {sorted(others)}"
-    pages = {path.stem for path in RUNBOOKS.glob("Oncelog*.md")}
+    headings = [
+        (name, f"docs/runbooks/{path.name}#{name.lower()}")
+        for path in sorted(RUNBOOKS.glob("*.md"))
+        for name in re.findall(r"^## (Oncelog.*)$", path.read_text(), re.M)
+    ]
     for rule in (rule for rule in alerts() if "alert" in rule):
         name, notes = rule["alert"], rule["annotations"]
         if set(notes) != {"summary", "description", "dashboard", "runbook_url"}:
@@ -230,25 +233,16 @@ def links_resolve():
             continue
         if notes["dashboard"].removeprefix("/d/") not in uids:
             yield f"{name}: there is no dashboard {notes['dashboard']}"
-        if notes["runbook_url"] != f"docs/runbooks/{name}.md" or name not in pages:
-            yield f"{name}: its runbook is docs/runbooks/{name}.md"
+        if (name, notes["runbook_url"]) in headings:
+            headings.remove((name, notes["runbook_url"]))
+        else:
+            yield f"{name}: {notes['runbook_url']} does not lead to a heading with its name"
         if rule["labels"].get("severity") not in ("critical", "warning", "info"):
             yield f"{name}: severity is critical, warning or info"
         # An alert on a yes-or-no condition need not show a value.
         if "$value" not in notes["description"] and not re.search(r"== [01]|> 0$|absent|predict", rule["expr"]):
             yield f"{name}: its description says the value"
-        pages.discard(name)
-    yield from (f"docs/runbooks/{page}.md: there is no such alert" for page in sorted(pages))
-
-
-def runbooks_are_complete():
-    for path in sorted(set(RUNBOOKS.glob("*.md")) - {RUNBOOKS / "README.md"}):
-        text = path.read_text()
-        if not text.startswith(f"# {path.stem}\n"):
-            yield f"{path.name}: begins with its name"
-        found = re.findall(r"^## (.*)$", text, re.M)
-        if tuple(found) != SECTIONS:
-            yield f"{path.name}: {', '.join(SECTIONS)}, not {found}"
+    yield from (f"{url}: no alert points to this heading" for _, url in headings)
 
 
 def table(families):
@@ -356,7 +350,6 @@ def main():
         "also in cluster mode": exported_from_startup(cluster, exposition.read(cluster_idle), exceptions["later"]),
         "cluster mode only adds metrics": modes_agree(set(single), set(cluster)),
         "links resolve": links_resolve(),
-        "runbooks are complete": runbooks_are_complete(),
         "every metric is documented": metrics_are_documented(families, given.write),
         "promtool: rules": runs("promtool", "check", "rules", "--lint=all", "--lint-fatal", str(RULES)),
         "promtool: tests of rules": rules_pass_their_tests(yaml.safe_load(RULE_TESTS.read_text())),

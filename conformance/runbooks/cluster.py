@@ -311,7 +311,7 @@ def no_warm_follower(stage: Stage) -> None:
     stage.service = cluster.followers[0]
     stage.begins()
     stage.fires()
-    stage.follow(cases=["A follower is not running"])
+    stage.follow()
     stage.clears()
 
 
@@ -344,7 +344,7 @@ def leader_unreachable(stage: Stage) -> None:
         change(leader, "cluster.advertised", None)
         leader.restart()
 
-    stage.follow({"Correct the leader's `cluster.advertised`": correct}, ["The address is wrong", "In every case"])
+    stage.follow({"Correct the leader's `cluster.advertised`": correct})
     stage.clears()
 
 
@@ -385,7 +385,7 @@ def no_standby(stage: Stage) -> None:
         primary.sql("SELECT pg_reload_conf()")
         until("it is synchronous", lambda: primary.sql("SELECT sync_state FROM pg_stat_replication") == "sync", 60)
 
-    stage.follow({"Start a standby": start_standby, "Only then set": demand_it}, ["The database should have a standby"])
+    stage.follow({"Start a standby": start_standby, "Only then set": demand_it})
     stage.clears()
 
 
@@ -403,7 +403,7 @@ def database_at_risk(stage: Stage) -> None:
     configure("fsync = off")
     stage.begins()
     stage.fires()
-    stage.follow({"Set `fsync = on`": lambda: configure("fsync = on")}, ["fsync is off", "In every case"])
+    stage.follow({"Set `fsync = on`": lambda: configure("fsync = on")})
     stage.clears()
 
     configure("max_wal_size = '32MB'")
@@ -412,7 +412,7 @@ def database_at_risk(stage: Stage) -> None:
         database.sql("SELECT pg_logical_emit_message(false, '', ''), pg_switch_wal()")
     stage.begins()
     stage.fires()
-    stage.follow({"Otherwise drop the slot": drop_slot}, ["A slot holds WAL back, or has lost it", "In every case"])
+    stage.follow({"Otherwise drop the slot": drop_slot})
     stage.clears()
 
 
@@ -454,7 +454,7 @@ def journal_filling(stage: Stage) -> None:
     cluster.write(50)
     stage.begins()
     stage.fires()
-    stage.follow({"Remove the cause": cluster.mend_bucket}, ["A checkpoint cannot go on", "In every case"])
+    stage.follow({"Remove the cause": cluster.mend_bucket})
     stage.clears()
 
 

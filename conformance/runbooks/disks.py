@@ -34,7 +34,7 @@ def space_low(stage: Stage) -> None:
     until("the disk is full", lambda: "\noncelog_disk_space_low 1" in service.metrics(), 120)
     stage.begins()
     stage.fires()
-    stage.follow({"stop the topic's producers first": filling.stop}, ["A topic can be deleted", "In every case"])
+    stage.follow({"stop the topic's producers first": filling.stop}, ["A topic can be deleted"])
     stage.clears()
 
 

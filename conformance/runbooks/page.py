@@ -6,7 +6,6 @@ import re
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 FOLDER = ROOT / "docs" / "runbooks"
-FOLLOWED = ("Diagnosis", "Mitigation")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -21,15 +20,19 @@ class Step:
 
 
 def steps(alert: str) -> list[Step]:
-    """What the page tells its reader to do, in order."""
-    found, section, case = [], "", ""
-    for kind, text in pieces((FOLDER / f"{alert}.md").read_text()):
-        if kind == "##":
-            section, case = text, ""
-        elif kind == "###":
-            case = text
-        elif section in FOLLOWED:
-            found.append(Step(kind, text, case))
+    """What the section with the alert's name tells its reader to do, in order."""
+    found = []
+    for path in sorted(FOLDER.glob("*.md")):
+        section, case = "", ""
+        for kind, text in pieces(path.read_text()):
+            if kind == "##":
+                section, case = text, ""
+            elif kind == "###":
+                case = text
+            elif section == alert:
+                found.append(Step(kind, text, case))
+    if not found:
+        raise LookupError(f"no page in docs/runbooks has the heading {alert!r}")
     return found
 
 

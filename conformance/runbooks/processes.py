@@ -16,7 +16,7 @@ def down(stage: Stage) -> None:
     service.kill()
     stage.begins()
     stage.fires()
-    stage.follow(cases=["The log ends without an error", "In every case"])
+    stage.follow(cases=["In every case"])
     stage.clears()
     service.stop()
     other = Service(stage.run.program, stage.folder / "by-hand", data=service.data)
@@ -39,7 +39,7 @@ def not_ready(stage: Stage) -> None:
     def mount() -> None:
         away.rename(service.data)
 
-    stage.follow({"Mount the volume again": mount}, ["The data directory is not there"])
+    stage.follow({"Mount the volume again": mount})
     stage.clears()
 
 

@@ -123,7 +123,7 @@ def markers_fail(stage: Stage) -> None:
     committing.start()
     stage.begins()
     stage.fires()
-    stage.follow({"Free disk space": switch.unlink}, ["The error is storage_full"])
+    stage.follow({"Free disk space": switch.unlink})
     stage.clears()
 
 
@@ -151,7 +151,7 @@ def markers_stuck(stage: Stage) -> None:
     service.spawn()
     stage.begins()
     stage.fires(survives=True)
-    stage.follow(cases=["A partition is damaged"])
+    stage.follow()
     stage.follow(cases=["The topic's records do not matter", "In every case"], alert="OncelogPartitionOffline")
     stage.clears()
 

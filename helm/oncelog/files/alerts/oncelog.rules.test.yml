@@ -39,7 +39,7 @@ tests:
                 a: the oldest transaction has been open for 13m 0s, more than 80 % of transactions.max_timeout_ms.
                 Until it ends, read_committed consumers get no newer records from its partitions.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogTransactionOpenTooLong.md
+              runbook_url: docs/runbooks/blocked-consumers.md#oncelogtransactionopentoolong
 
   - name: "Alerts name a transactional id of their own broker, cluster and topic"
     interval: 1m
@@ -84,7 +84,7 @@ tests:
                 Until it ends, read_committed consumers get no newer records from its partitions. Its transactional id
                 is "oldest".
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogTransactionOpenTooLong.md
+              runbook_url: docs/runbooks/blocked-consumers.md#oncelogtransactionopentoolong
       - alertname: OncelogReadCommittedStalled
         eval_time: 2m
         exp_alerts:
@@ -95,7 +95,7 @@ tests:
                 a: one open transaction has blocked the read_committed consumers of topic t for 10m 0s. "oncelog txn
                 blocked" shows whose transaction it is. The topic now waits for the transactional id "old".
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogReadCommittedStalled.md
+              runbook_url: docs/runbooks/blocked-consumers.md#oncelogreadcommittedstalled
       - alertname: OncelogFencingStorm
         eval_time: 35m
         exp_alerts:
@@ -106,7 +106,7 @@ tests:
                 The cluster: 30 times a minute a producer is fenced. Most likely two running producers use the same
                 transactional.id, and neither can commit. The id that is fenced most often is "{{a}}".
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogFencingStorm.md
+              runbook_url: docs/runbooks/aborts.md#oncelogfencingstorm
       - alertname: OncelogFencingPersistent
         eval_time: 35m
         exp_alerts:
@@ -118,7 +118,7 @@ tests:
                 producers use the same transactional.id, or an application keeps restarting, or its transactions take
                 longer than transaction.timeout.ms. The id that is fenced most often is "{{a}}".
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogFencingPersistent.md
+              runbook_url: docs/runbooks/aborts.md#oncelogfencingpersistent
 
   - name: "OncelogLateTransactions: two late partitions in a, none in b"
     interval: 1m
@@ -144,7 +144,7 @@ tests:
                 a: the broker should have aborted a transaction and has not. Partitions in which it blocks
                 read_committed consumers: 2. "oncelog txn blocked" lists them.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogLateTransactions.md
+              runbook_url: docs/runbooks/blocked-consumers.md#onceloglatetransactions
 
   - name: "OncelogReadCommittedStalled: a: one transaction stays open; b: one open transaction after the other"
     interval: 1m
@@ -171,7 +171,7 @@ tests:
                 a: one open transaction has blocked the read_committed consumers of topic payments for 8m 0s.
                 "oncelog txn blocked" shows whose transaction it is.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogReadCommittedStalled.md
+              runbook_url: docs/runbooks/blocked-consumers.md#oncelogreadcommittedstalled
       - alertname: OncelogReadCommittedStalled
         eval_time: 15m
         exp_alerts: []
@@ -196,7 +196,7 @@ tests:
                 a: one open transaction has blocked the read_committed consumers of topic payments for 15m 0s.
                 "oncelog txn blocked" shows whose transaction it is.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogReadCommittedStalled.md
+              runbook_url: docs/runbooks/blocked-consumers.md#oncelogreadcommittedstalled
       - alertname: OncelogReadCommittedStalled
         eval_time: 6m
         exp_alerts:
@@ -211,7 +211,7 @@ tests:
                 a: one open transaction has blocked the read_committed consumers of topic payments for 15m 0s.
                 "oncelog txn blocked" shows whose transaction it is.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogReadCommittedStalled.md
+              runbook_url: docs/runbooks/blocked-consumers.md#oncelogreadcommittedstalled
       - alertname: OncelogReadCommittedStalled
         eval_time: 7m
         exp_alerts:
@@ -226,7 +226,7 @@ tests:
                 a: one open transaction has blocked the read_committed consumers of topic payments for 15m 0s.
                 "oncelog txn blocked" shows whose transaction it is.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogReadCommittedStalled.md
+              runbook_url: docs/runbooks/blocked-consumers.md#oncelogreadcommittedstalled
       - alertname: OncelogReadCommittedStalled
         eval_time: 8m
         exp_alerts:
@@ -241,7 +241,7 @@ tests:
                 a: one open transaction has blocked the read_committed consumers of topic payments for 18m 0s.
                 "oncelog txn blocked" shows whose transaction it is.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogReadCommittedStalled.md
+              runbook_url: docs/runbooks/blocked-consumers.md#oncelogreadcommittedstalled
       - alertname: OncelogReadCommittedStalled
         eval_time: 9m
         exp_alerts:
@@ -256,7 +256,7 @@ tests:
                 a: one open transaction has blocked the read_committed consumers of topic payments for 19m 0s.
                 "oncelog txn blocked" shows whose transaction it is.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogReadCommittedStalled.md
+              runbook_url: docs/runbooks/blocked-consumers.md#oncelogreadcommittedstalled
 
   - name: "OncelogMarkerWritesRetrying: every fifth attempt fails in a, one of a thousand in b"
     interval: 1m
@@ -286,7 +286,7 @@ tests:
                 a: 20% of the attempts to write a commit or abort marker fail, and are retried. Nothing is lost,
                 but read_committed consumers do not get the records of these transactions yet.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogMarkerWritesRetrying.md
+              runbook_url: docs/runbooks/blocked-consumers.md#oncelogmarkerwritesretrying
 
   - name: "OncelogMarkersStuck: a waits for minutes, b for ten seconds"
     interval: 1m
@@ -312,7 +312,7 @@ tests:
                 a: a transaction was committed or aborted 6m 0s ago, and its marker is still not
                 written in all its partitions. read_committed consumers of those partitions are blocked.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogMarkersStuck.md
+              runbook_url: docs/runbooks/blocked-consumers.md#oncelogmarkersstuck
 
   - name: "OncelogFencingStorm: a: ten stale epochs a minute; b: one in ten minutes; c: timeouts that are noticed"
     interval: 1m
@@ -346,7 +346,7 @@ tests:
                 a: 10 times a minute a producer is fenced. Most likely two running producers use the same
                 transactional.id, and neither can commit.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogFencingStorm.md
+              runbook_url: docs/runbooks/aborts.md#oncelogfencingstorm
 
   - name: >-
       OncelogFencingPersistent: a: two a minute; b: a timeout, after which its producer is refused once; c: a restart
@@ -384,7 +384,7 @@ tests:
                 the same transactional.id, or an application keeps restarting, or its transactions take
                 longer than transaction.timeout.ms.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogFencingPersistent.md
+              runbook_url: docs/runbooks/aborts.md#oncelogfencingpersistent
           - exp_labels:
               severity: warning
               job: oncelog
@@ -396,7 +396,7 @@ tests:
                 the same transactional.id, or an application keeps restarting, or its transactions take
                 longer than transaction.timeout.ms.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogFencingPersistent.md
+              runbook_url: docs/runbooks/aborts.md#oncelogfencingpersistent
       - alertname: OncelogFencingPersistent
         eval_time: 50m
         exp_alerts:
@@ -411,7 +411,7 @@ tests:
                 the same transactional.id, or an application keeps restarting, or its transactions take
                 longer than transaction.timeout.ms.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogFencingPersistent.md
+              runbook_url: docs/runbooks/aborts.md#oncelogfencingpersistent
           - exp_labels:
               severity: warning
               job: oncelog
@@ -423,7 +423,7 @@ tests:
                 the same transactional.id, or an application keeps restarting, or its transactions take
                 longer than transaction.timeout.ms.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogFencingPersistent.md
+              runbook_url: docs/runbooks/aborts.md#oncelogfencingpersistent
       - alertname: OncelogFencingStorm
         eval_time: 50m
         exp_alerts: []
@@ -458,7 +458,7 @@ tests:
                 a: 50% of the transactions are aborted. read_committed consumers never get their records; the
                 applications have to send them again.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogAbortRatioHigh.md
+              runbook_url: docs/runbooks/aborts.md#oncelogabortratiohigh
 
   - name: "OncelogTimeoutAborts: a: transactions keep timing out; b: their client aborts them; c: one crash"
     interval: 1m
@@ -486,7 +486,7 @@ tests:
                 a: about 10 transactions were aborted in the last ten minutes because their producers did not end
                 them within transaction.timeout.ms.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogTimeoutAborts.md
+              runbook_url: docs/runbooks/aborts.md#oncelogtimeoutaborts
       - alertname: OncelogTimeoutAborts
         eval_time: 20m
         exp_alerts: []
@@ -516,7 +516,7 @@ tests:
                 the broker aborts the transaction, because an application such as Flink does not write the aborted
                 records again. "oncelog txn blocked" shows the time left.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogLongTransactionExpiring.md
+              runbook_url: docs/runbooks/lost-commits.md#onceloglongtransactionexpiring
       - alertname: OncelogLongTransactionExpiring
         eval_time: 6m
         exp_alerts: []
@@ -553,7 +553,7 @@ tests:
                 applications repeat the work, so dismiss their lost commits: a replay would duplicate their records. A
                 replay also changes the order of records.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogCommitLost.md
+              runbook_url: docs/runbooks/lost-commits.md#oncelogcommitlost
       - alertname: OncelogCommitLost
         eval_time: 6m
         exp_alerts: []
@@ -602,7 +602,7 @@ tests:
               description: >-
                 a responds to Prometheus, but cannot serve all clients. /readyz on the same port says why.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogNotReady.md
+              runbook_url: docs/runbooks/broker.md#oncelognotready
 
   - name: "OncelogStartSlow: a took 45 s, b 2 s; c took 45 s, hours ago"
     interval: 1m
@@ -635,7 +635,7 @@ tests:
               description: >-
                 a: the last startup took 45s. Clients could not connect during that time; now they can.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogStartSlow.md
+              runbook_url: docs/runbooks/broker.md#oncelogstartslow
 
   - name: "OncelogShareRecordsDropped: one dropped record in a is enough, for an hour; b has only dead letters"
     interval: 1m
@@ -661,7 +661,7 @@ tests:
                 a: share groups gave up on records within the last hour, and had no dead-letter topic for them. Number
                 of records: 1. The broker's log names their offsets.
               dashboard: /d/oncelog-consumers
-              runbook_url: docs/runbooks/OncelogShareRecordsDropped.md
+              runbook_url: docs/runbooks/groups.md#oncelogsharerecordsdropped
       - alertname: OncelogShareRecordsDropped
         eval_time: 1h4m
         exp_alerts: []
@@ -691,7 +691,7 @@ tests:
                 a: within the last hour, a consumer committed offsets before the transaction with their results had
                 committed. An abort or a crash then loses input. Number of cases: 1. The broker's log names the group.
               dashboard: /d/oncelog-consumers
-              runbook_url: docs/runbooks/OncelogTransactionOvertaken.md
+              runbook_url: docs/runbooks/lost-commits.md#oncelogtransactionovertaken
       - alertname: OncelogTransactionOvertaken
         eval_time: 1h4m
         exp_alerts: []
@@ -726,7 +726,7 @@ tests:
                 oncelog, and records may be missing or visible too early. Keep the broker's log and its data
                 directory, and report the bug. The alert clears an hour after the last failure.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogInvariantViolated.md
+              runbook_url: docs/runbooks/damage.md#onceloginvariantviolated
       - alertname: OncelogInvariantViolated
         eval_time: 1h
         exp_alerts:
@@ -742,7 +742,7 @@ tests:
                 oncelog, and records may be missing or visible too early. Keep the broker's log and its data
                 directory, and report the bug. The alert clears an hour after the last failure.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogInvariantViolated.md
+              runbook_url: docs/runbooks/damage.md#onceloginvariantviolated
       - alertname: OncelogInvariantViolated
         eval_time: 1h4m
         exp_alerts: []
@@ -770,7 +770,7 @@ tests:
                 oncelog, and records may be missing or visible too early. Keep the broker's log and its data
                 directory, and report the bug. The alert clears an hour after the last failure.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogInvariantViolated.md
+              runbook_url: docs/runbooks/damage.md#onceloginvariantviolated
       - alertname: OncelogInvariantViolated
         eval_time: 1h1m
         exp_alerts: []
@@ -804,7 +804,7 @@ tests:
                 takes memory. Most likely an application creates a new producer for each piece of work instead of
                 reusing one producer.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogProducerIdsExploding.md
+              runbook_url: docs/runbooks/aborts.md#oncelogproduceridsexploding
       - alertname: OncelogProducerIdsExploding
         eval_time: 2h10m
         exp_alerts: []
@@ -861,7 +861,7 @@ tests:
                 a: group slow has at least 21k records to read, and has been falling behind for half an hour. Its
                 consumers are too slow or stuck; no transaction blocks them.
               dashboard: /d/oncelog-consumers
-              runbook_url: docs/runbooks/OncelogGroupFallingBehind.md
+              runbook_url: docs/runbooks/groups.md#onceloggroupfallingbehind
       - alertname: OncelogGroupFallingBehind
         eval_time: 1h55m
         exp_alerts:
@@ -876,7 +876,7 @@ tests:
                 a: group slow has at least 95k records to read, and has been falling behind for half an hour. Its
                 consumers are too slow or stuck; no transaction blocks them.
               dashboard: /d/oncelog-consumers
-              runbook_url: docs/runbooks/OncelogGroupFallingBehind.md
+              runbook_url: docs/runbooks/groups.md#onceloggroupfallingbehind
 
   - name: "OncelogGroupFallingBehind: ends within minutes after the group reads faster than records come"
     interval: 1m
@@ -909,7 +909,7 @@ tests:
                 a: group slow has at least 50k records to read, and has been falling behind for half an hour. Its
                 consumers are too slow or stuck; no transaction blocks them.
               dashboard: /d/oncelog-consumers
-              runbook_url: docs/runbooks/OncelogGroupFallingBehind.md
+              runbook_url: docs/runbooks/groups.md#onceloggroupfallingbehind
       - alertname: OncelogGroupFallingBehind
         eval_time: 1h11m
         exp_alerts: []
@@ -943,7 +943,7 @@ tests:
                 a: group stuck has not moved an offset for 15m 0s, although it runs and records wait there. Its
                 diagnosis is "retrying". "oncelog group show" names the partition and the offset.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogGroupStuck.md
+              runbook_url: docs/runbooks/groups.md#onceloggroupstuck
       - alertname: OncelogGroupStuck
         eval_time: 24m
         exp_alerts: []
@@ -971,7 +971,7 @@ tests:
               description: >-
                 a does not respond to Prometheus: the broker is down, or its admin port cannot be reached.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDown.md
+              runbook_url: docs/runbooks/broker.md#oncelogdown
 
   - name: "OncelogDown: no broker is known any more: here there is no target at all"
     interval: 1m
@@ -993,7 +993,7 @@ tests:
               description: >-
                 Prometheus has no broker to scrape: there is no target with job="oncelog".
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDown.md
+              runbook_url: docs/runbooks/broker.md#oncelogdown
 
   - name: "OncelogPartitionOffline: one damaged partition in a"
     interval: 1m
@@ -1021,7 +1021,7 @@ tests:
                 a: partition 3 of topic payments is partly or wholly unreadable. /readyz names the file and the
                 position of the damage, and the runbook explains the repair.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogPartitionOffline.md
+              runbook_url: docs/runbooks/damage.md#oncelogpartitionoffline
 
   - name: "OncelogDiskSpaceLow: a refuses records"
     interval: 1m
@@ -1047,7 +1047,7 @@ tests:
                 a refuses new records and new topics until there is enough free disk space again. Consumers can still
                 read.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskspacelow
 
   - name: "OncelogDiskSpaceLow: goes on over a restart of the broker, and ends as soon as there is space"
     interval: 1m
@@ -1068,7 +1068,7 @@ tests:
                 a refuses new records and new topics until there is enough free disk space again. Consumers can still
                 read.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskspacelow
       - alertname: OncelogDiskSpaceLow
         eval_time: 7m
         exp_alerts:
@@ -1082,7 +1082,7 @@ tests:
                 a refuses new records and new topics until there is enough free disk space again. Consumers can still
                 read.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskspacelow
       - alertname: OncelogDiskSpaceLow
         eval_time: 8m
         exp_alerts:
@@ -1096,7 +1096,7 @@ tests:
                 a refuses new records and new topics until there is enough free disk space again. Consumers can still
                 read.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskspacelow
       - alertname: OncelogDiskSpaceLow
         eval_time: 9m
         exp_alerts:
@@ -1110,7 +1110,7 @@ tests:
                 a refuses new records and new topics until there is enough free disk space again. Consumers can still
                 read.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskspacelow
       - alertname: OncelogDiskSpaceLow
         eval_time: 13m
         exp_alerts: []
@@ -1149,7 +1149,7 @@ tests:
                 a: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 3.8 hours.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskFullSoon.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskfullsoon
           - exp_labels:
               severity: warning
               job: oncelog
@@ -1160,7 +1160,7 @@ tests:
                 b: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 3.8 hours.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskFullSoon.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskfullsoon
       - alertname: OncelogDiskFullSoon
         eval_time: 9h59m
         exp_alerts:
@@ -1174,7 +1174,7 @@ tests:
                 a: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.0 hours.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskFullSoon.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskfullsoon
           - exp_labels:
               severity: warning
               job: oncelog
@@ -1185,7 +1185,7 @@ tests:
                 b: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.0 hours.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskFullSoon.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskfullsoon
 
   - name: >-
       OncelogDiskFullSoon: a new disk, full after 80 minutes at 5 GB (a) and 50 MB an hour (b): half an hour of
@@ -1221,7 +1221,7 @@ tests:
                 a: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.7 hours.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskFullSoon.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskfullsoon
           - exp_labels:
               severity: warning
               job: oncelog
@@ -1232,7 +1232,7 @@ tests:
                 b: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.7 hours.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskFullSoon.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskfullsoon
       - alertname: OncelogDiskFullSoon
         eval_time: 1h19m
         exp_alerts:
@@ -1246,7 +1246,7 @@ tests:
                 a: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.0 hours.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskFullSoon.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskfullsoon
           - exp_labels:
               severity: warning
               job: oncelog
@@ -1257,7 +1257,7 @@ tests:
                 b: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.0 hours.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskFullSoon.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskfullsoon
 
   - name: >-
       OncelogDiskFullSoon: retention gives space back, a: every 12 minutes, b: every hour, c: every two hours after
@@ -1352,7 +1352,7 @@ tests:
                 d: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 1.7 hours.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskFullSoon.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskfullsoon
       - alertname: OncelogDiskFullSoon
         eval_time: 11h59m
         exp_alerts:
@@ -1366,7 +1366,7 @@ tests:
                 d: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.8 hours.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskFullSoon.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskfullsoon
 
   - name: >-
       OncelogDiskFullSoon: a: ten minutes of writing on a new disk, b: two minutes of writing after a quiet day, then
@@ -1451,7 +1451,7 @@ tests:
                 a: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.0 hours.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskFullSoon.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskfullsoon
           - exp_labels:
               severity: warning
               job: oncelog
@@ -1462,7 +1462,7 @@ tests:
                 b: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.0 hours.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskFullSoon.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskfullsoon
       - alertname: OncelogDiskFullSoon
         eval_time: 1h4m
         exp_alerts: []
@@ -1482,7 +1482,7 @@ tests:
                 a: if free disk space keeps falling as in the last half hour, the broker refuses records in about
                 0.8 hours.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskFullSoon.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskfullsoon
 
   - name: >-
       OncelogDiskNearlyFull: a: 14 % free; b: 16 %; c: 23 %, and records are refused below 20 %; d: 26 %, the same
@@ -1529,7 +1529,7 @@ tests:
                 a: 14% of the disk is free. Records are still accepted until free space falls below
                 storage.low_free_bytes.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskNearlyFull.md
+              runbook_url: docs/runbooks/disk.md#oncelogdisknearlyfull
           - exp_labels:
               severity: warning
               job: oncelog
@@ -1540,7 +1540,7 @@ tests:
                 c: 23% of the disk is free. Records are still accepted until free space falls below
                 storage.low_free_bytes.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskNearlyFull.md
+              runbook_url: docs/runbooks/disk.md#oncelogdisknearlyfull
 
   - name: "OncelogSyncSlow: a: every tenth sync takes more than half a second; b: none does"
     interval: 1m
@@ -1579,7 +1579,7 @@ tests:
                 a: the slowest 1 % of fsync calls on log files take 950ms or longer. Producers with acks=all and
                 every commit wait for fsync.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogSyncSlow.md
+              runbook_url: docs/runbooks/disk.md#oncelogsyncslow
 
   - name: "OncelogCompactionBehind: a: one endless sweep; b: a failed partition; c: a short sweep"
     interval: 1m
@@ -1607,7 +1607,7 @@ tests:
                 a has been compacting the same partitions for more than half an hour, or compaction fails on a
                 partition. Superseded records stay on the disk.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogCompactionBehind.md
+              runbook_url: docs/runbooks/disk.md#oncelogcompactionbehind
           - exp_labels:
               severity: warning
               job: oncelog
@@ -1618,7 +1618,7 @@ tests:
                 b has been compacting the same partitions for more than half an hour, or compaction fails on a
                 partition. Superseded records stay on the disk.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogCompactionBehind.md
+              runbook_url: docs/runbooks/disk.md#oncelogcompactionbehind
 
   - name: "OncelogCertificateExpiring: a has three days and an expired one, restarts and renews both; b has eight days"
     interval: 1m
@@ -1640,7 +1640,7 @@ tests:
                 a: the certificate of the port external expires in 3.0 days. Clients cannot connect to a port whose
                 certificate has expired.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogCertificateExpiring.md
+              runbook_url: docs/runbooks/broker.md#oncelogcertificateexpiring
           - exp_labels: {severity: warning, job: oncelog, instance: a, listener: admin}
             exp_annotations:
               summary: A certificate expires within a week
@@ -1648,7 +1648,7 @@ tests:
                 a: the certificate of the port admin has expired. Clients cannot connect to a port whose
                 certificate has expired.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogCertificateExpiring.md
+              runbook_url: docs/runbooks/broker.md#oncelogcertificateexpiring
       - alertname: OncelogCertificateExpiring
         eval_time: 12m
         exp_alerts: []
@@ -1689,7 +1689,7 @@ tests:
                 a has 90% of the files open that the operating system allows it. At 100 % it accepts no new
                 connections and cannot open log segments.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogOpenFilesHigh.md
+              runbook_url: docs/runbooks/disk.md#oncelogopenfileshigh
 
   - name: "OncelogClusterNoLeader: a and d have lost their leader, which is one alert; b follows c in another namespace, and then takes over"
     interval: 1m
@@ -1719,7 +1719,7 @@ tests:
                 The cluster has no leader, so it serves no clients. Most likely the database or the bucket cannot be
                 used. /readyz says why.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterNoLeader.md
+              runbook_url: docs/runbooks/database.md#oncelogclusternoleader
 
   - name: "OncelogNotReady: in cluster mode, a leads and is not ready; b follows"
     interval: 1m
@@ -1745,7 +1745,7 @@ tests:
               description: >-
                 a responds to Prometheus, but cannot serve all clients. /readyz on the same port says why.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogNotReady.md
+              runbook_url: docs/runbooks/broker.md#oncelognotready
 
   - name: "OncelogDiskFullSoon: no forecast in cluster mode, where a rising load takes half of the journal"
     interval: 1m
@@ -1787,7 +1787,7 @@ tests:
                 The database has lost confirmed data, or a restore was not finished. No client is served
                 until "oncelog cluster restore" has run.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterHalted.md
+              runbook_url: docs/runbooks/database.md#oncelogclusterhalted
 
   - name: "OncelogClusterDatabaseBehind: a has a rescue; b only a sign; c is repaired at once"
     interval: 1m
@@ -1820,7 +1820,7 @@ tests:
                 commits to the bucket (the rescue of frame 4294967400), and a restore brings them back. After a
                 failover, check that cluster.database points to the new primary.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterDatabaseBehind.md
+              runbook_url: docs/runbooks/database.md#oncelogclusterdatabasebehind
           - exp_labels:
               severity: critical
               job: oncelog
@@ -1831,7 +1831,7 @@ tests:
                 The database is behind the bucket, and lacks commits that were acknowledged. After a failover, check
                 that cluster.database points to the new primary.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterDatabaseBehind.md
+              runbook_url: docs/runbooks/database.md#oncelogclusterdatabasebehind
 
   - name: "OncelogClusterObjectLost: a: found before the first scrape, and until it restarts; b: unreadable for a while"
     interval: 1m
@@ -1856,7 +1856,7 @@ tests:
                 a has found an object missing or changed, or the bucket keeps refusing to return an object. Consumers
                 cannot read past the object's records, unless the leader's cache had them.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterObjectLost.md
+              runbook_url: docs/runbooks/damage.md#oncelogclusterobjectlost
       - alertname: OncelogClusterObjectLost
         eval_time: 92m
         exp_alerts: []
@@ -1873,7 +1873,7 @@ tests:
                 b has found an object missing or changed, or the bucket keeps refusing to return an object. Consumers
                 cannot read past the object's records, unless the leader's cache had them.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterObjectLost.md
+              runbook_url: docs/runbooks/damage.md#oncelogclusterobjectlost
 
   - name: "OncelogClusterCheckpointMissing: a: until the bucket is back; b: for one scrape"
     interval: 1m
@@ -1896,7 +1896,7 @@ tests:
                 The bucket responds, but it is empty or an older copy. The leader cannot trim the journal, and will
                 refuse new records once the journal is full. Do not restart the brokers.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterCheckpointMissing.md
+              runbook_url: docs/runbooks/bucket.md#oncelogclustercheckpointmissing
       - alertname: OncelogClusterCheckpointMissing
         eval_time: 7m
         exp_alerts: []
@@ -1921,7 +1921,7 @@ tests:
                 The cluster refuses new records and new topics until there is enough free disk space again. Consumers
                 can still read. In a cluster, this is the space in the journal and the cache, so check the bucket.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
+              runbook_url: docs/runbooks/disk.md#oncelogdiskspacelow
 
   - name: "OncelogClusterCommitsInDoubt: two brokers report one loss, restart, and end the report"
     interval: 1m
@@ -1947,7 +1947,7 @@ tests:
                 acknowledged after 1970-01-01 00:03:00 +0000 UTC may be lost. This alert clears 24 hours after the
                 failover.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterCommitsInDoubt.md
+              runbook_url: docs/runbooks/database.md#oncelogclustercommitsindoubt
       - alertname: OncelogClusterCommitsInDoubt
         eval_time: 27m
         exp_alerts: []
@@ -1976,7 +1976,7 @@ tests:
                 a: within the last hour the database lost commits that it had confirmed. The broker still had them and
                 wrote them again. The next such failover may lose acknowledged records.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterGroupsResent.md
+              runbook_url: docs/runbooks/database.md#oncelogclustergroupsresent
       - alertname: OncelogClusterGroupsResent
         eval_time: 70m
         exp_alerts: []
@@ -2014,7 +2014,7 @@ tests:
                 A broker of job oncelog has become the leader 4 times in half an hour. Each time, clients reconnect
                 and wait for some seconds.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterLeaderChanges.md
+              runbook_url: docs/runbooks/members.md#oncelogclusterleaderchanges
       - alertname: OncelogClusterLeaderChanges
         eval_time: 40m
         exp_alerts: []
@@ -2051,7 +2051,7 @@ tests:
                 The slowest 1 % of the database's commits take 496ms or longer. Producers with acks=all and
                 every transaction wait for them.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterConfirmsSlow.md
+              runbook_url: docs/runbooks/database.md#oncelogclusterconfirmsslow
 
   - name: "OncelogClusterNoStandby: a has none; b lacks it for three minutes"
     interval: 1m
@@ -2081,7 +2081,7 @@ tests:
                 The database confirms commits that only its own machine has. Losing that machine loses the
                 acknowledged records since the last checkpoint.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterNoStandby.md
+              runbook_url: docs/runbooks/database.md#oncelogclusternostandby
 
   - name: "Service problems: both brokers see fsync off; a has a wrong password, and b had one for two minutes"
     interval: 1m
@@ -2114,7 +2114,7 @@ tests:
                 The brokers have found the problem fsync_off in their database. The database still works, but can lose
                 commits in a power cut, fill its disk, or stop writing.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterDatabaseAtRisk.md
+              runbook_url: docs/runbooks/database.md#oncelogclusterdatabaseatrisk
       - alertname: OncelogClusterSecretRefused
         eval_time: 4m
         exp_alerts: []
@@ -2133,7 +2133,7 @@ tests:
                 a has the problem database_login. The broker's existing database connections keep working, but its
                 credentials for new connections or for the bucket do not work.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterSecretRefused.md
+              runbook_url: docs/runbooks/database.md#oncelogclustersecretrefused
 
   - name: "OncelogClusterBucketFailing: a may list but not upload; b fails once while it is idle"
     interval: 1m
@@ -2168,7 +2168,7 @@ tests:
                 a: 100% of the put calls to the bucket fail. While this broker is the leader, the journal grows
                 without checkpoints, and records that are not in the cache cannot be read.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterBucketFailing.md
+              runbook_url: docs/runbooks/bucket.md#oncelogclusterbucketfailing
       - alertname: OncelogClusterBucketFailing
         eval_time: 8m
         exp_alerts:
@@ -2183,7 +2183,7 @@ tests:
                 a: 100% of the put calls to the bucket fail. While this broker is the leader, the journal grows
                 without checkpoints, and records that are not in the cache cannot be read.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterBucketFailing.md
+              runbook_url: docs/runbooks/bucket.md#oncelogclusterbucketfailing
 
   - name: "OncelogClusterJournalFilling: a stays at 80 %; b is trimmed in time; c has not measured its limit yet"
     interval: 1m
@@ -2223,7 +2223,7 @@ tests:
                 The journal in the database takes 80% of cluster.journal_bytes. Shortly before 100 % the
                 broker refuses records.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterJournalFilling.md
+              runbook_url: docs/runbooks/bucket.md#oncelogclusterjournalfilling
 
   - name: "OncelogClusterCheckpointOld: a takes none any more; b is idle, and takes one each hour; c follows; d has none yet"
     interval: 1m
@@ -2261,7 +2261,7 @@ tests:
                 The newest checkpoint in the bucket is 1h 20m 0s old. Only the database has the records since
                 then.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterCheckpointOld.md
+              runbook_url: docs/runbooks/bucket.md#oncelogclustercheckpointold
 
   - name: "OncelogClusterErasureLate: a is late from 10m to 30m; b follows it; c is in time"
     interval: 1m
@@ -2293,7 +2293,7 @@ tests:
               summary: Deleted records may still be stored after their deadline
               description: The deadline for erasing deleted records from the bucket and the journal passed 20m 0s ago.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterErasureLate.md
+              runbook_url: docs/runbooks/bucket.md#oncelogclustererasurelate
       - alertname: OncelogClusterErasureLate
         eval_time: 39m
         exp_alerts: []
@@ -2327,7 +2327,7 @@ tests:
                 The checks of a-oncelog-replica fail. If this region were lost, you could lose the writes of a longer
                 period than cluster.replica.maxAge.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterReplicaOld.md
+              runbook_url: docs/runbooks/bucket.md#oncelogclusterreplicaold
       - alertname: OncelogClusterReplicaOld
         eval_time: 36m
         exp_alerts:
@@ -2338,7 +2338,7 @@ tests:
                 The checks of c-oncelog-replica fail. If this region were lost, you could lose the writes of a longer
                 period than cluster.replica.maxAge.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterReplicaOld.md
+              runbook_url: docs/runbooks/bucket.md#oncelogclusterreplicaold
 
   - name: >-
       OncelogClusterNoWarmFollower: shop loses both followers, and gets one back; bank has one broker; in lab, a
@@ -2415,7 +2415,7 @@ tests:
                 ready for a failover). If the leader fails, clients wait until a broker has started and downloaded
                 what it needs.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterNoWarmFollower.md
+              runbook_url: docs/runbooks/members.md#oncelogclusternowarmfollower
       - alertname: OncelogClusterNoWarmFollower
         eval_time: 22m
         exp_alerts: []
@@ -2433,7 +2433,7 @@ tests:
                 ready for a failover). If the leader fails, clients wait until a broker has started and downloaded
                 what it needs.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterNoWarmFollower.md
+              runbook_url: docs/runbooks/members.md#oncelogclusternowarmfollower
 
   - name: >-
       OncelogClusterNoWarmFollower: ends six hours after a cluster was scaled down to one broker
@@ -2514,7 +2514,7 @@ tests:
                 b is running, but has not been warm (up to date and ready for a failover) for 15 minutes, so the
                 cluster has one broker fewer to fall back on. /readyz on the same port says why.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterFollowerNotWarm.md
+              runbook_url: docs/runbooks/members.md#oncelogclusterfollowernotwarm
       - alertname: OncelogClusterFollowerNotWarm
         eval_time: 18m
         exp_alerts: []
@@ -2536,7 +2536,7 @@ tests:
                 c cannot forward requests to the leader, so its clients get no response and must try another broker.
                 /readyz on the same port names the address and the error.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterLeaderUnreachable.md
+              runbook_url: docs/runbooks/members.md#oncelogclusterleaderunreachable
       - alertname: OncelogClusterLeaderUnreachable
         eval_time: 19m
         exp_alerts: []
@@ -2570,7 +2570,7 @@ tests:
                 The brokers of the cluster have had different settings for 30 minutes, so the next failover or
                 handover can change permissions or data retention. `oncelog cluster status` names the settings.
               dashboard: /d/oncelog-broker
-              runbook_url: docs/runbooks/OncelogClusterSettingsDiffer.md
+              runbook_url: docs/runbooks/members.md#oncelogclustersettingsdiffer
       - alertname: OncelogClusterSettingsDiffer
         eval_time: 35m
         exp_alerts: []
@@ -2807,4 +2807,4 @@ tests:
                 The cluster: the broker should have aborted a transaction and has not. Partitions in which it blocks
                 read_committed consumers: 1. "oncelog txn blocked" lists them.
               dashboard: /d/oncelog-transactions
-              runbook_url: docs/runbooks/OncelogLateTransactions.md
+              runbook_url: docs/runbooks/blocked-consumers.md#onceloglatetransactions

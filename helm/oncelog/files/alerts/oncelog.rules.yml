@@ -1,4 +1,4 @@
-# Alerts for oncelog brokers scraped as job `oncelog`. docs/runbooks has a page for each alert.
+# Alerts for oncelog brokers scraped as job `oncelog`. docs/runbooks has a section for each alert.
 # Some rules use last_over_time(...[3m]) so that a broker restart does not briefly resolve the alert.
 # Links in annotations are relative to this repository and to Grafana. Prefix them with your own URLs.
 # Every alert keeps the label namespace, by which the Prometheus operator routes it.
@@ -171,7 +171,7 @@ groups:
             {{- range printf "topk(1, oncelog_old_transaction_age_seconds{%s})" $own | query }}
             Its transactional id is {{ printf "%q" .Labels.transactional_id }}.{{ end }}
           dashboard: /d/oncelog-transactions
-          runbook_url: docs/runbooks/OncelogTransactionOpenTooLong.md
+          runbook_url: docs/runbooks/blocked-consumers.md#oncelogtransactionopentoolong
 
       - alert: OncelogLateTransactions
         expr: last_over_time(deployment:oncelog_partitions_with_late_transactions:current[3m]) > 0
@@ -189,7 +189,7 @@ groups:
             {{- range printf "bottomk(1, oncelog_old_transaction_time_left_seconds{%s} <= 0)" $own | query }}
             Its transactional id is {{ printf "%q" .Labels.transactional_id }}.{{ end }}
           dashboard: /d/oncelog-transactions
-          runbook_url: docs/runbooks/OncelogLateTransactions.md
+          runbook_url: docs/runbooks/blocked-consumers.md#onceloglatetransactions
 
       # The age is that of one transaction, so that short ones in a row do not add up.
       - alert: OncelogReadCommittedStalled
@@ -209,7 +209,7 @@ groups:
             {{- range printf "topk(1, oncelog_old_transaction_blocks_topic{%s})" $own | query }}
             The topic now waits for the transactional id {{ printf "%q" .Labels.transactional_id }}.{{ end }}
           dashboard: /d/oncelog-transactions
-          runbook_url: docs/runbooks/OncelogReadCommittedStalled.md
+          runbook_url: docs/runbooks/blocked-consumers.md#oncelogreadcommittedstalled
 
       - alert: OncelogMarkerWritesRetrying
         expr: |-
@@ -226,7 +226,7 @@ groups:
             commit or abort marker fail, and are retried. Nothing is lost, but read_committed consumers do not get
             the records of these transactions yet.
           dashboard: /d/oncelog-transactions
-          runbook_url: docs/runbooks/OncelogMarkerWritesRetrying.md
+          runbook_url: docs/runbooks/blocked-consumers.md#oncelogmarkerwritesretrying
 
       - alert: OncelogMarkersStuck
         expr: last_over_time(deployment:oncelog_transaction_marker_oldest_pending_seconds:current[3m]) > 60
@@ -240,7 +240,7 @@ groups:
             {{ $value | humanizeDuration }} ago, and its marker is still not written in all its partitions.
             read_committed consumers of those partitions are blocked.
           dashboard: /d/oncelog-transactions
-          runbook_url: docs/runbooks/OncelogMarkersStuck.md
+          runbook_url: docs/runbooks/blocked-consumers.md#oncelogmarkersstuck
 
       - alert: OncelogFencingStorm
         # A producer that was fenced or timed out may be counted again on its next request.
@@ -265,7 +265,7 @@ groups:
             {{- range printf "topk(1, oncelog_transactional_id_recent_fencings{%s})" $own | query }}
             The id that is fenced most often is {{ printf "%q" .Labels.transactional_id }}.{{ end }}
           dashboard: /d/oncelog-transactions
-          runbook_url: docs/runbooks/OncelogFencingStorm.md
+          runbook_url: docs/runbooks/aborts.md#oncelogfencingstorm
 
       # A rolling restart fences producers too, but not for half an hour.
       - alert: OncelogFencingPersistent
@@ -290,7 +290,7 @@ groups:
             {{- range printf "topk(1, oncelog_transactional_id_recent_fencings{%s})" $own | query }}
             The id that is fenced most often is {{ printf "%q" .Labels.transactional_id }}.{{ end }}
           dashboard: /d/oncelog-transactions
-          runbook_url: docs/runbooks/OncelogFencingPersistent.md
+          runbook_url: docs/runbooks/aborts.md#oncelogfencingpersistent
 
       - alert: OncelogAbortRatioHigh
         expr: |-
@@ -306,7 +306,7 @@ groups:
             {{ or $labels.instance "The cluster" }}: {{ $value | humanizePercentage }} of the transactions are
             aborted. read_committed consumers never get their records; the applications have to send them again.
           dashboard: /d/oncelog-transactions
-          runbook_url: docs/runbooks/OncelogAbortRatioHigh.md
+          runbook_url: docs/runbooks/aborts.md#oncelogabortratiohigh
 
       # One crash of an application causes timeouts too, and needs nobody. They leave the window before the alert fires.
       - alert: OncelogTimeoutAborts
@@ -322,7 +322,7 @@ groups:
             {{ or $labels.instance "The cluster" }}: about {{ $value | humanize }} transactions were aborted in the
             last ten minutes because their producers did not end them within transaction.timeout.ms.
           dashboard: /d/oncelog-transactions
-          runbook_url: docs/runbooks/OncelogTimeoutAborts.md
+          runbook_url: docs/runbooks/aborts.md#oncelogtimeoutaborts
 
       - alert: OncelogLongTransactionExpiring
         expr: last_over_time(deployment:oncelog_transaction_long_timeout_used_ratio:current[3m]) > 0.5
@@ -337,7 +337,7 @@ groups:
             transaction, because an application such as Flink does not write the aborted records again. "oncelog txn
             blocked" shows the time left.
           dashboard: /d/oncelog-transactions
-          runbook_url: docs/runbooks/OncelogLongTransactionExpiring.md
+          runbook_url: docs/runbooks/lost-commits.md#onceloglongtransactionexpiring
 
       # Lost commits are stored, so the alert lasts through restarts. The gauges leave out those with offsets, whose
       # applications repeat the work. Many others do too, so it ends by itself after a day.
@@ -355,7 +355,7 @@ groups:
             Flink, does not repeat the work. Most other applications repeat the work, so dismiss their lost commits: a
             replay would duplicate their records. A replay also changes the order of records.
           dashboard: /d/oncelog-transactions
-          runbook_url: docs/runbooks/OncelogCommitLost.md
+          runbook_url: docs/runbooks/lost-commits.md#oncelogcommitlost
 
       # Followers, and a cluster without a leader, have alerts of their own.
       - alert: OncelogNotReady
@@ -369,7 +369,7 @@ groups:
             {{ $labels.instance }} responds to Prometheus, but cannot serve all clients. /readyz on the same port says
             why.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogNotReady.md
+          runbook_url: docs/runbooks/broker.md#oncelognotready
 
       - alert: OncelogStartSlow
         expr: |-
@@ -384,7 +384,7 @@ groups:
             {{ $labels.instance }}: the last startup took {{ $value | humanizeDuration }}. Clients could not
             connect during that time; now they can.
           dashboard: /d/oncelog-transactions
-          runbook_url: docs/runbooks/OncelogStartSlow.md
+          runbook_url: docs/runbooks/broker.md#oncelogstartslow
 
       # A failure is a single event, so the alert stays for an hour. Failures at startup are counted before the first
       # scrape, where increase() misses them.
@@ -404,7 +404,7 @@ groups:
             Keep the broker's log and its data directory, and report the bug. The alert clears an hour after the last
             failure.
           dashboard: /d/oncelog-transactions
-          runbook_url: docs/runbooks/OncelogInvariantViolated.md
+          runbook_url: docs/runbooks/damage.md#onceloginvariantviolated
 
       - alert: OncelogProducerIdsExploding
         expr: |-
@@ -422,7 +422,7 @@ groups:
             twice as many as an hour ago, and each takes memory. Most likely an application creates a new producer for
             each piece of work instead of reusing one producer.
           dashboard: /d/oncelog-transactions
-          runbook_url: docs/runbooks/OncelogProducerIdsExploding.md
+          runbook_url: docs/runbooks/aborts.md#oncelogproduceridsexploding
 
   - name: oncelog.consumers
     rules:
@@ -478,7 +478,7 @@ groups:
             Its diagnosis is {{ printf "%q" .Labels.diagnosis }}.{{ end }}
             "oncelog group show" names the partition and the offset.
           dashboard: /d/oncelog-transactions
-          runbook_url: docs/runbooks/OncelogGroupStuck.md
+          runbook_url: docs/runbooks/groups.md#onceloggroupstuck
 
       # The lowest lag of ten minutes is compared with that of the ten before, so bursts do not count. A group without
       # members that commits nothing is abandoned. Short transactions in a row can carry its offsets all the time.
@@ -502,7 +502,7 @@ groups:
             records to read, and has been falling behind for half an hour. Its consumers are too slow or stuck; no
             transaction blocks them.
           dashboard: /d/oncelog-consumers
-          runbook_url: docs/runbooks/OncelogGroupFallingBehind.md
+          runbook_url: docs/runbooks/groups.md#onceloggroupfallingbehind
 
       # One dropped record is enough, so the alert stays for an hour. Those that are dropped right after a start may be
       # counted before the first scrape, where increase() misses them.
@@ -520,7 +520,7 @@ groups:
             {{ $labels.instance }}: share groups gave up on records within the last hour, and had no dead-letter topic
             for them. Number of records: {{ $value | printf "%.0f" }}. The broker's log names their offsets.
           dashboard: /d/oncelog-consumers
-          runbook_url: docs/runbooks/OncelogShareRecordsDropped.md
+          runbook_url: docs/runbooks/groups.md#oncelogsharerecordsdropped
 
       # As above, once is enough, also before the first scrape.
       - alert: OncelogTransactionOvertaken
@@ -537,7 +537,7 @@ groups:
             their results had committed. An abort or a crash then loses input. Number of cases:
             {{ $value | printf "%.0f" }}. The broker's log names the group.
           dashboard: /d/oncelog-consumers
-          runbook_url: docs/runbooks/OncelogTransactionOvertaken.md
+          runbook_url: docs/runbooks/lost-commits.md#oncelogtransactionovertaken
 
   - name: oncelog.broker
     rules:
@@ -585,7 +585,7 @@ groups:
             admin port cannot be reached.{{ else }}Prometheus has no broker to scrape: there is no target with
             job="oncelog"{{ with $labels.namespace }} for a release in the namespace {{ . }}{{ end }}.{{ end }}
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogDown.md
+          runbook_url: docs/runbooks/broker.md#oncelogdown
 
       - alert: OncelogPartitionOffline
         expr: last_over_time(deployment:oncelog_partition_damaged:current[3m]) > 0
@@ -599,7 +599,7 @@ groups:
             partly or wholly unreadable. /readyz names the file and the position of the damage, and the runbook
             explains the repair.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogPartitionOffline.md
+          runbook_url: docs/runbooks/damage.md#oncelogpartitionoffline
 
       - alert: OncelogDiskSpaceLow
         expr: last_over_time(deployment:oncelog_disk_space_low:current[3m]) > 0
@@ -614,7 +614,7 @@ groups:
             {{- if not $labels.instance }} In a cluster, this is the space in the journal and the cache, so check the
             bucket.{{ end }}
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogDiskSpaceLow.md
+          runbook_url: docs/runbooks/disk.md#oncelogdiskspacelow
 
       # A forecast of more than an hour must hold for two half hours in a row, so that one burst does not fire it.
       - alert: OncelogDiskFullSoon
@@ -632,7 +632,7 @@ groups:
             {{ $labels.instance }}: if free disk space keeps falling as in the last half hour, the broker
             refuses records in about {{ printf "%.1f" $value }} hours.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogDiskFullSoon.md
+          runbook_url: docs/runbooks/disk.md#oncelogdiskfullsoon
 
       # Fires at 15 % free, or 5 percentage points above storage.low_free_bytes if that is higher.
       - alert: OncelogDiskNearlyFull
@@ -655,7 +655,7 @@ groups:
             {{- if not $labels.instance }} In a cluster, this is the space in the journal and the cache, so check the
             bucket.{{ end }}
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogDiskNearlyFull.md
+          runbook_url: docs/runbooks/disk.md#oncelogdisknearlyfull
 
       - alert: OncelogSyncSlow
         expr: |-
@@ -674,7 +674,7 @@ groups:
             {{ or $labels.instance "The cluster" }}: the slowest 1 % of fsync calls on {{ $labels.file }} files take
             {{ $value | humanizeDuration }} or longer. Producers with acks=all and every commit wait for fsync.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogSyncSlow.md
+          runbook_url: docs/runbooks/disk.md#oncelogsyncslow
 
       - alert: OncelogCompactionBehind
         expr: |-
@@ -689,7 +689,7 @@ groups:
             {{ or $labels.instance "The cluster" }} has been compacting the same partitions for more than half an
             hour, or compaction fails on a partition. Superseded records stay on the disk.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogCompactionBehind.md
+          runbook_url: docs/runbooks/disk.md#oncelogcompactionbehind
 
       # Automatic renewals of certificates that last a month or more come earlier than this.
       - alert: OncelogCertificateExpiring
@@ -704,7 +704,7 @@ groups:
             {{ if gt $value 0.0 }}expires in {{ printf "%.1f" $value }} days{{ else }}has expired{{ end }}. Clients
             cannot connect to a port whose certificate has expired.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogCertificateExpiring.md
+          runbook_url: docs/runbooks/broker.md#oncelogcertificateexpiring
 
       - alert: OncelogOpenFilesHigh
         expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) oncelog_build_info
@@ -717,7 +717,7 @@ groups:
             {{ $labels.instance }} has {{ $value | humanizePercentage }} of the files open that the operating
             system allows it. At 100 % it accepts no new connections and cannot open log segments.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogOpenFilesHigh.md
+          runbook_url: docs/runbooks/disk.md#oncelogopenfileshigh
 
   # These series exist only in cluster mode. An alert names an instance only if it is about that broker.
   - name: oncelog.cluster
@@ -762,7 +762,7 @@ groups:
             The cluster has no leader, so it serves no clients. Most likely the database or the bucket cannot be used.
             /readyz says why.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterNoLeader.md
+          runbook_url: docs/runbooks/database.md#oncelogclusternoleader
 
       - alert: OncelogClusterHalted
         expr: max without (instance, pod) (oncelog_cluster_halted) == 1
@@ -775,7 +775,7 @@ groups:
             The database has lost confirmed data, or a restore was not finished. No client is served until "oncelog
             cluster restore" has run.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterHalted.md
+          runbook_url: docs/runbooks/database.md#oncelogclusterhalted
 
       # The value is the last frame of a rescue that waits, or else 1.
       - alert: OncelogClusterDatabaseBehind
@@ -792,7 +792,7 @@ groups:
             leader saved these commits to the bucket (the rescue of frame {{ $value | printf "%.0f" }}), and a restore
             brings them back. {{ end }}After a failover, check that cluster.database points to the new primary.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterDatabaseBehind.md
+          runbook_url: docs/runbooks/database.md#oncelogclusterdatabasebehind
 
       # The brokers end the report themselves. The window keeps the alert firing while they restart.
       - alert: OncelogClusterCommitsInDoubt
@@ -806,7 +806,7 @@ groups:
             acknowledged after {{ $value | humanizeTimestamp }} may be lost. This alert clears 24 hours after the
             failover.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterCommitsInDoubt.md
+          runbook_url: docs/runbooks/database.md#oncelogclustercommitsindoubt
 
       # The loss outlasts the read that found it, so the alert stays until the broker restarts.
       - alert: OncelogClusterObjectLost
@@ -819,7 +819,7 @@ groups:
             {{ $labels.instance }} has found an object missing or changed, or the bucket keeps refusing to return an
             object. Consumers cannot read past the object's records, unless the leader's cache had them.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterObjectLost.md
+          runbook_url: docs/runbooks/damage.md#oncelogclusterobjectlost
 
       - alert: OncelogClusterCheckpointMissing
         expr: max without (instance, pod) (oncelog_cluster_checkpoint_missing) == 1
@@ -832,7 +832,7 @@ groups:
             The bucket responds, but it is empty or an older copy. The leader cannot trim the journal, and will refuse
             new records once the journal is full. Do not restart the brokers.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterCheckpointMissing.md
+          runbook_url: docs/runbooks/bucket.md#oncelogclustercheckpointmissing
 
       - alert: OncelogClusterGroupsResent
         expr: increase(oncelog_cluster_resent_groups_total[1h]) > 0
@@ -844,7 +844,7 @@ groups:
             {{ $labels.instance }}: within the last hour the database lost commits that it had confirmed. The broker
             still had them and wrote them again. The next such failover may lose acknowledged records.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterGroupsResent.md
+          runbook_url: docs/runbooks/database.md#oncelogclustergroupsresent
 
       # A rolling upgrade of three brokers moves the lead three times at most.
       - alert: OncelogClusterLeaderChanges
@@ -858,7 +858,7 @@ groups:
             A broker of job {{ $labels.job }} has become the leader {{ $value }} times in half an hour. Each time,
             clients reconnect and wait for some seconds.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterLeaderChanges.md
+          runbook_url: docs/runbooks/members.md#oncelogclusterleaderchanges
 
       # A cluster that has had one broker for six hours is taken to be meant that way.
       - alert: OncelogClusterNoWarmFollower
@@ -876,7 +876,7 @@ groups:
             for a failover). If the leader fails, clients wait until a broker has started and downloaded what it
             needs.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterNoWarmFollower.md
+          runbook_url: docs/runbooks/members.md#oncelogclusternowarmfollower
 
       - alert: OncelogClusterFollowerNotWarm
         expr: |-
@@ -891,7 +891,7 @@ groups:
             {{ $labels.instance }} is running, but has not been warm (up to date and ready for a failover) for 15
             minutes, so the cluster has one broker fewer to fall back on. /readyz on the same port says why.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterFollowerNotWarm.md
+          runbook_url: docs/runbooks/members.md#oncelogclusterfollowernotwarm
 
       - alert: OncelogClusterLeaderUnreachable
         expr: oncelog_cluster_leader_unreachable == 1 and ignoring (instance, pod) oncelog_cluster_leader == 1
@@ -904,7 +904,7 @@ groups:
             {{ $labels.instance }} cannot forward requests to the leader, so its clients get no response and must try
             another broker. /readyz on the same port names the address and the error.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterLeaderUnreachable.md
+          runbook_url: docs/runbooks/members.md#oncelogclusterleaderunreachable
 
       - alert: OncelogClusterSettingsDiffer
         expr: max without (instance, pod) (oncelog_cluster_differences) > 0
@@ -917,7 +917,7 @@ groups:
             The brokers of the cluster have had different settings for 30 minutes, so the next failover or handover
             can change permissions or data retention. `oncelog cluster status` names the settings.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterSettingsDiffer.md
+          runbook_url: docs/runbooks/members.md#oncelogclustersettingsdiffer
 
       - alert: OncelogClusterConfirmsSlow
         expr: |-
@@ -933,7 +933,7 @@ groups:
             The slowest 1 % of the database's commits take {{ $value | humanizeDuration }} or longer. Producers with
             acks=all and every transaction wait for them.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterConfirmsSlow.md
+          runbook_url: docs/runbooks/database.md#oncelogclusterconfirmsslow
 
       - alert: OncelogClusterNoStandby
         expr: last_over_time(cluster:oncelog_cluster_standby_missing:leader[3m]) == 1
@@ -946,7 +946,7 @@ groups:
             The database confirms commits that only its own machine has. Losing that machine loses the acknowledged
             records since the last checkpoint.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterNoStandby.md
+          runbook_url: docs/runbooks/database.md#oncelogclusternostandby
 
       # Every broker looks at the same database. A standby that is away stops commits, which OncelogClusterNoLeader reports.
       - alert: OncelogClusterDatabaseAtRisk
@@ -965,7 +965,7 @@ groups:
             The brokers have found the problem {{ $labels.problem }} in their database. The database still works, but
             can lose commits in a power cut, fill its disk, or stop writing.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterDatabaseAtRisk.md
+          runbook_url: docs/runbooks/database.md#oncelogclusterdatabaseatrisk
 
       # A rotation passes through this state, for as long as a Secret takes to reach its Pod.
       - alert: OncelogClusterSecretRefused
@@ -979,7 +979,7 @@ groups:
             {{ $labels.instance }} has the problem {{ $labels.problem }}. The broker's existing database connections
             keep working, but its credentials for new connections or for the bucket do not work.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterSecretRefused.md
+          runbook_url: docs/runbooks/database.md#oncelogclustersecretrefused
 
       # Each operation counts alone, because keys that may not upload can still list. So does each broker, with its own
       # keys and network.
@@ -999,7 +999,7 @@ groups:
             bucket fail. While this broker is the leader, the journal grows without checkpoints, and records that are
             not in the cache cannot be read.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterBucketFailing.md
+          runbook_url: docs/runbooks/bucket.md#oncelogclusterbucketfailing
 
       # Checkpoints keep the journal below two thirds of its limit, which is exported as the size of the disk.
       - alert: OncelogClusterJournalFilling
@@ -1013,7 +1013,7 @@ groups:
             The journal in the database takes {{ $value | humanizePercentage }} of cluster.journal_bytes. Shortly
             before 100 % the broker refuses records.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterJournalFilling.md
+          runbook_url: docs/runbooks/bucket.md#oncelogclusterjournalfilling
 
       # An idle cluster takes a checkpoint only once an hour.
       - alert: OncelogClusterCheckpointOld
@@ -1027,7 +1027,7 @@ groups:
             The newest checkpoint in the bucket is {{ $value | humanizeDuration }} old. Only the database has the
             records since then.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterCheckpointOld.md
+          runbook_url: docs/runbooks/bucket.md#oncelogclustercheckpointold
 
       # A new leader knows the age only after its first garbage collection.
       - alert: OncelogClusterErasureLate
@@ -1041,7 +1041,7 @@ groups:
             The deadline for erasing deleted records from the bucket and the journal passed
             {{ $value | humanizeDuration }} ago.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterErasureLate.md
+          runbook_url: docs/runbooks/bucket.md#oncelogclustererasurelate
 
       # The series come from kube-state-metrics, and describe the CronJob of the chart's cluster.replica.
       - alert: OncelogClusterReplicaOld
@@ -1060,4 +1060,4 @@ groups:
             The checks of {{ $labels.cronjob }} fail. If this region were lost, you could lose the writes of a longer
             period than cluster.replica.maxAge.
           dashboard: /d/oncelog-broker
-          runbook_url: docs/runbooks/OncelogClusterReplicaOld.md
+          runbook_url: docs/runbooks/bucket.md#oncelogclusterreplicaold
