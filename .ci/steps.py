@@ -249,7 +249,7 @@ STEPS = [
     suite("kafka-tools", FULL, 1, f"{SUITE} tools --debug"),
     Step("dumplog", FULL, 1, f"{SUITE} dumplog && {SUITE} dumplog check", TESTS, ignores=PAGES),
     suite("backup-copies", FULL, 1, f"{SUITE} backup copies --rounds 3"),
-    Step("examples", FULL, 0.75, 'ONCELOG_BINARY="$PWD/target/debug/oncelog" examples/testing/run', ignores=SOURCES),
+    suite("examples", FULL, 0.75, 'ONCELOG_BINARY="$PWD/target/debug/oncelog" examples/testing/run'),
     Step("full-disk", FULL, 0.5, "conformance/run full-disk", TESTS, ignores=PAGES),
     suite("swap-kills", FULL, 0.5, f"{SUITE} swap-kills"),
     Step("static", FULL, 0.5, "conformance/run install --here target/packages", ("dist",), ignores=("docs/",)),

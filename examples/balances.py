@@ -1,4 +1,4 @@
-"""Adds each deposit to the balance of its account, once. Save it beside restore.py of docs/guide/exactly-once.md."""
+"""Adds each deposit to the balance of its account, once. docs/guide/exactly-once.md explains it."""
 
 # mypy: disable-error-code="import-not-found"
 import logging
@@ -18,7 +18,7 @@ consumer = Consumer({
     "auto.offset.reset": "earliest",
 })
 producer = Producer({**BROKER, "transactional.id": "balances-1"})
-states: dict[int, dict[bytes, bytes | int]] = {}  # for each partition, the balances by account
+states: dict[int, dict[bytes, bytes]] = {}  # for each partition, the balances by account
 
 
 def retry(call: Callable[..., None], *args: object) -> None:
@@ -73,8 +73,8 @@ while True:
             if account is None or not (message.value() or b"").isdigit():
                 logging.error("malformed deposit: partition %d, offset %d", message.partition(), message.offset())
                 continue
-            balances[account] = int(balances.get(account, 0)) + int(message.value())
-            producer.produce("balances", key=account, value=str(balances[account]), partition=message.partition())
+            balances[account] = b"%d" % (int(balances.get(account, 0)) + int(message.value()))
+            producer.produce("balances", key=account, value=balances[account], partition=message.partition())
         retry(producer.send_offsets_to_transaction, positions, consumer.consumer_group_metadata())
         retry(producer.commit_transaction)
     except KafkaException as failure:

@@ -17,22 +17,19 @@ from itertools import count
 
 from checks import WAIT_S, until
 from database import Database
-from databases.stage import PAGE, RELAY, SINK, Stage, has_ended
+from databases.stage import Stage, has_ended
 from frameworks.process import Process
 from frameworks.scenarios import WORK, check, same
 from harness.toolchains import shell
-from manual.programs import ROOT, block, command, save
+from manual.programs import ROOT, block, command, example, save
 from observe import scale
 from observe.broker import ObservedBroker, Prometheus
 
 SOURCES = {
-    "hello.py": ("guide/first-steps.md", "A producer", "python"),
-    "consumer.py": ("guide/first-steps.md", "A consumer", "python"),
-    "loop.py": ("guide/exactly-once.md", "Read, process, write", "python"),
-    "restore.py": ("guide/exactly-once.md", "How far to read state back", "python"),
-    "relay.py": (PAGE, RELAY, "python"),
-    "sink.py": (PAGE, SINK, "python"),
-    "Worker.java": ("guide/queues.md", "A worker", "java"),
+    "hello.py": block("guide/first-steps.md", "A producer", "python"),
+    "consumer.py": block("guide/first-steps.md", "A consumer", "python"),
+    "loop.py": block("guide/exactly-once.md", "Read, process, write", "python"),
+    **{name: example(name) for name in ("restore.py", "relay.py", "sink.py", "Worker.java")},
 }
 TRANSACTIONAL_IDS = {"relay": "relay", "loop.py": "receipts-1"}
 # The demo fences, aborts and times out on purpose.
@@ -58,8 +55,8 @@ class Guide(Stage):
         super().__init__(database, {}, 0)
         self.server = self.broker.leader
         self.serials = count()
-        for name, place in SOURCES.items():
-            save(name, block(*place).replace("orders", "events"), self.server.port, log_in=False)
+        for name, text in SOURCES.items():
+            save(name, text.replace("orders", "events"), self.server.port, log_in=False)
         oncelog(self.server.address, block("guide/queues.md", "Set up a queue", "sh"))
         oncelog(self.server.address, block("guide/exactly-once.md", "A transaction in the log", "sh"))
 

@@ -32,8 +32,10 @@ def save_programs_of_manual() -> None:
     plain = Path("loop.py").read_text()
     loop = re.sub(r'(?m)^( +)producer.produce\("receipts".*\n', lambda it: indent(body, it[1]), plain)
     Path("poison.py").write_text("def process(value):\n    return str(int(value))\n" + loop)
-    for example in (ROOT / "examples/balances.py", ROOT / "examples/clients/Loop.java"):
+    for name in ("balances.py", "restore.py", "clients/Loop.java"):
+        example = ROOT / "examples" / name
         Path(example.name).write_text(example.read_text().replace("127.0.0.1:9092", BOOTSTRAP))
+
 
 @contextmanager
 def running(command: list[str], records: int = len(RECORDS)) -> Iterator[subprocess.Popen[bytes]]:

@@ -11,10 +11,10 @@ about a minute. The faults build on each other, so they are one test.
 from collections.abc import Iterable
 
 from databases.faults import FAULTS
-from databases.stage import PAGE, RELAY, SINK, Stage
+from databases.stage import Stage
 from databases.writers import KEYS, Writers, write
 from frameworks.scenarios import each_once
-from manual.programs import block
+from manual.programs import example
 from members import Metrics
 
 ADVANCE = "db.execute(ADVANCE, [message.partition(), message.offset() + 1]).rowcount"
@@ -40,16 +40,12 @@ NAIVE = {
 
 
 def texts(naive: str | None) -> dict[str, str]:
-    found = {
-        "relay": block(PAGE, RELAY, "python"),
-        "sink": block(PAGE, SINK, "python"),
-        "restore": block("guide/exactly-once.md", "How far to read state back", "python"),
-    }
+    found = {name: example(f"{name}.py") for name in ("relay", "sink", "restore")}
     if naive:
         name, replacements = NAIVE[naive]
         for old, new in replacements.items():
             if found[name].count(old) != 1:
-                raise LookupError(f"{naive} no longer fits the page: {old}")
+                raise LookupError(f"{naive} no longer fits the program: {old}")
             found[name] = found[name].replace(old, new)
     return found
 

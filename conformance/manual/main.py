@@ -15,12 +15,12 @@ from confluent_kafka import Producer
 from frameworks.broker import Client, Record
 from frameworks.process import Process
 from frameworks.scenarios import WORK, check, each_once, same
-from programs import FRAMES, LIBRDKAFKA, PASSWORD, ROOT, acls, block, command, example, save
+from programs import FRAMES, LIBRDKAFKA, PASSWORD, acls, block, command, example, save
 
 WRITING, READING, STATE = (0, 1), (2, 3), (4,)
 FIRST_STEPS, EXACTLY_ONCE, QUEUES = "guide/first-steps.md", "guide/exactly-once.md", "guide/queues.md"
 SECURING, CLIENTS = "guide/securing.md", "reference/clients.md"
-BALANCES = (ROOT / "examples/balances.py").read_text()
+BALANCES = example("balances.py")
 LOOP = block(EXACTLY_ONCE, "Read, process, write", "python")
 OUTAGE = """
     static Long began;
@@ -115,7 +115,7 @@ def shop(client_name, name):
     broker.start()
     broker.create("orders", 1)
     save("client.properties", block(CLIENTS, "Java with a password", "properties"), broker.port, log_in=False)
-    text = block(SECURING, "Connect a client", "python") if name == "shop.py" else example(name)
+    text = block(SECURING, "Connect a client", "python") if name == "shop.py" else example(f"clients/{name}")
     save(name, text, broker.port, log_in=False)
     through_restart(broker, name, "EndTxn")
     same("orders", [f"from {client_name}"], broker.values("orders"))
@@ -156,7 +156,7 @@ def restore(name):
     broker = with_acls(name, acls(WRITING + READING + STATE, **names), "balances")
     broker.write("balances", [Record(0, b"a", b"1"), Record(0, b"b", b"2"), Record(0, b"a", b"3")])
     broker.write("balances", [Record(0, b"b", b"aborted")], commit=False)
-    program = block(EXACTLY_ONCE, "How far to read state back", "python")
+    program = example("restore.py")
     save(name, program + 'print(restore("balances", 0, "receipts"))', broker.port)
     same("the state", "{b'a': b'3', b'b': b'2'}", through_restart(broker, name, "Fetch")[-1])
     return broker
@@ -164,7 +164,7 @@ def restore(name):
 
 def fenced(name):
     broker = with_acls(name, acls(WRITING, app="receipts", output="receipts"), "receipts")
-    save(name, example(name), broker.port)
+    save(name, example(f"clients/{name}"), broker.port)
     check("_FENCED fatal" in through_restart(broker, name, "EndTxn"), "the first producer was not fenced")
     same("receipts", [], broker.values("receipts"))
     return broker
@@ -214,7 +214,7 @@ def worker(name: str) -> Secured:
         subprocess.run(words, env=environment, check=True, stdout=subprocess.DEVNULL)
 
     shell(block(QUEUES, "Set up a queue", "sh"))
-    save(name, block(QUEUES, "A worker", "java").replace("static void run(String job) {", OUTAGE), broker.port)
+    save(name, example("Worker.java").replace("static void run(String job) {", OUTAGE), broker.port)
     with Process(name, command(name)) as program:
         await_line(program, "done: mail anna")
         await_line(program, "done: mail ben")
@@ -229,7 +229,7 @@ def worker(name: str) -> Secured:
 def denied(text: str, name: str) -> Secured:
     """A program whose user lacks the group's ACL must say so."""
     broker = with_acls(name, ["allow app All topic *", "allow app All transactional-id *"], "orders", "deposits")
-    save("restore.py", block(EXACTLY_ONCE, "How far to read state back", "python"), broker.port)
+    save("restore.py", example("restore.py"), broker.port)
     save(name, text, broker.port)
     with Process(name, command(name)) as program:
         until(f"{name} reports its error", lambda: "GROUP_AUTHORIZATION_FAILED" in program.output())
@@ -240,7 +240,7 @@ def balances(name: str) -> Secured:
     """Each deposit counts once, through an abort, a kill of the broker, and a kill of the program before its commit."""
     names = {"app": "balances", "output": "balances", "input": "deposits", "state": "balances"}
     broker = with_acls(name, acls(WRITING + READING + STATE, **names), "deposits", "balances")
-    save("restore.py", block(EXACTLY_ONCE, "How far to read state back", "python"), broker.port)
+    save("restore.py", example("restore.py"), broker.port)
     save(name, BALANCES.replace('"earliest",', '"earliest", "session.timeout.ms": 6000,'), broker.port)
     deposit = partial(broker.write, "deposits", [Record(0, b"anna", b"5")])
     with Process(name, command(name)) as program:
@@ -265,7 +265,7 @@ def balances(name: str) -> Secured:
 
 PROGRAMS = {
     "loop.py": partial(loop, LOOP),
-    "Loop.java": partial(loop, example("Loop.java")),
+    "Loop.java": partial(loop, example("clients/Loop.java")),
     "restore.py": restore,
     "balances.py": balances,
     "denied-loop.py": partial(denied, LOOP),
@@ -281,7 +281,7 @@ PROGRAMS = {
     "hello.go": partial(hello, "Go", "go"),
     "hello.rs": partial(hello, "Rust", "rust"),
     "read-kcat.sh": partial(reader, lambda: block(CLIENTS, "kcat", "sh").splitlines()[1], "greetings"),
-    "replay.py": partial(reader, lambda: example("replay.py"), "payments"),
+    "replay.py": partial(reader, lambda: example("clients/replay.py"), "payments"),
     "Shop.java": partial(shop, "Java"),
     "shop.py": partial(shop, "librdkafka"),
     "shop.go": partial(shop, "franz-go"),

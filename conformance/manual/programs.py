@@ -37,7 +37,7 @@ def block(page, heading, language):
 
 
 def example(name: str) -> str:
-    return (ROOT / "examples/clients" / name).read_text()
+    return (ROOT / "examples" / name).read_text()
 
 
 def acls(rows, **names):

@@ -115,6 +115,7 @@ prepare_machine() {
     done
     echo "127.0.0.1 localhost $HOSTNAME kafka broker.example.com" {db,broker}-{1,2,3} >"$WORK/hosts"
     mount --bind "$WORK/hosts" /etc/hosts && mount -t tmpfs tmpfs /run && mkdir "$WORK/reader" && cd "$WORK/reader" || return
+    ln -s "$ROOT/examples" .
 }
 
 prepare_machine

@@ -22,7 +22,7 @@ from drivers import JAVA, Driver
 from kinds import Stage
 from launch import TIMEOUT_S, Process
 from members import new_cluster
-from programs import block
+from programs import block, example
 from topics import Topics, expect
 
 SPARK_OPTIONS = Path(__file__).parents[1] / "clients" / "spark" / "jvm.options"
@@ -212,7 +212,7 @@ class Sink(Application):
         environment["PGDATABASE"] = environment["ONCELOG_CLUSTER__DATABASE"].rpartition("/")[2].partition("?")[0]
         self.db = psycopg.connect(environment["ONCELOG_CLUSTER__DATABASE"], autocommit=True)
         self.db.execute(block(*GUIDE, "sql"))
-        text = block(*GUIDE, "python").replace("127.0.0.1:9092", stage.broker.address).replace("events", self.name)
+        text = example("sink.py").replace("127.0.0.1:9092", stage.broker.address).replace("events", self.name)
         self.process = Process([sys.executable, "-c", text], stage.folder / "sink.log", environment)
         self.written: list[str] = []
 

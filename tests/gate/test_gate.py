@@ -276,10 +276,6 @@ class Tiers(unittest.TestCase):
             for top in {top for word in words for top in named.get(word, ())}:
                 self.assertTrue(step.reads(top), f"{step.name} ignores {top}")
 
-    def test_the_examples_read_the_page_that_they_run(self):
-        (page,) = set(re.findall(r"docs/[\w/]+\.md", (ROOT / "examples/testing/run").read_text()))
-        self.assertTrue(steps.BY_NAME["examples"].reads(page))
-
     def test_ignored_paths_exist(self):
         for beginning in {beginning for step in steps.STEPS for beginning in step.ignores}:
             self.assertTrue(list(ROOT.glob(f"{beginning}*")), beginning)

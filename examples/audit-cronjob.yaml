@@ -1,0 +1,19 @@
+# Audits the group billing each night, beside the Helm release orders. The job fails unless the exit code is 0.
+# Put in your image. This manifest is untested.
+apiVersion: batch/v1
+kind: CronJob
+metadata: {name: billing-audit}
+spec:
+  schedule: "0 3 * * *"
+  jobTemplate:
+    spec:
+      backoffLimit: 0
+      template:
+        metadata: {labels: {orders-oncelog-client: "true"}}      # passes the chart's NetworkPolicy
+        spec:
+          restartPolicy: Never
+          enableServiceLinks: false
+          containers:
+            - name: audit
+              image: registry.example.com/team/oncelog:VERSION
+              command: [/oncelog, group, audit, billing, --since, 25h, --bootstrap, "orders-oncelog:9092"]
