@@ -41,8 +41,9 @@ class Reader:
         }
 
     def start(self, words: str) -> subprocess.Popen[str]:
-        """Starts the page's command that has these words."""
-        line = re.findall(rf"(?m)^(?:\$ |(?=\())(.*{words}.*)$", PAGE.read_text())[0]
+        """Starts a whole command, or the page's command that has these words."""
+        is_whole = words.startswith("oncelog ")
+        line = words if is_whole else re.findall(rf"(?m)^(?:\$ |(?=\())(.*{words}.*)$", PAGE.read_text())[0]
         line = line.replace("docker compose logs oncelog", f"cat {self.broker.log}")
         return subprocess.Popen(
             ["bash", "-c", f"exec 2>&1; {line}"],
@@ -143,13 +144,13 @@ def storm(reader: Reader) -> None:
 
 
 def markers(reader: Reader) -> None:
-    reader.reads("fault fail-markers", "is number")
+    reader.reads("oncelog fault fail-markers", "is number")
     reader.is_alerted("OncelogMarkersStuck")
     reader.is_alerted("OncelogMarkerWritesRetrying")
     same("markers: the tile warns", reader.looks("markers")["Marker retries"]["color"], "red")
     reader.reads("txn blocked", "Prepare(Commit|Abort)")
-    reader.reads("healthcheck", "too full for markers")
-    reader.reads("fault lift", "1 lifted")
+    reader.reads("oncelog healthcheck", "too full for markers")
+    reader.reads("oncelog fault lift", "1 lifted")
     reader.awaits("oncelog_transaction_marker_oldest_pending_seconds < 1")
 
 

@@ -218,18 +218,12 @@ for (const { label, current } of board.templating.list) document.querySelector('
 async function drawAll(panels) {
   const main = document.querySelector('main');
   main.replaceChildren();
-  for (const { title, collapsed, gridPos } of panels.filter(({ type }) => type === 'row')) {
-    main.append(placed(node('div', collapsed ? 'row folded' : 'row', title), gridPos));
+  for (const { title, gridPos } of panels.filter(({ type }) => type === 'row')) {
+    main.append(placed(node('div', 'row', title), gridPos));
   }
   await Promise.all(panels.filter(({ type }) => type !== 'row').map(draw));
   main.style.height = `${Math.max(...panels.map(({ gridPos }) => gridPos.y + gridPos.h)) * CELL.height}px`;
 }
 
-const folded = board.panels.filter(({ collapsed }) => collapsed);
-/** Shows the dashboard as it opens. The folded rows are its last ones. */
-window.fold = () => {
-  folded.forEach((row, index) => { row.gridPos.y = folded[0].gridPos.y + index; });
-  return drawAll(board.panels);
-};
-await drawAll(board.panels.flatMap((panel) => [{ ...panel, collapsed: false }, ...(panel.panels ?? [])]));
-window.drawn = { wrong, empty, tiles, tables, legends, canFold: folded.length > 0 };
+await drawAll(board.panels.flatMap((panel) => [panel, ...(panel.panels ?? [])]));
+window.drawn = { wrong, empty, tiles, tables, legends };

@@ -52,20 +52,9 @@ try {
     const words = new URLSearchParams({ board: name, from: to - seconds, to, step, rate });
     await page.goto(`http://127.0.0.1:${server.address().port}/?${words}`);
     await page.waitForFunction(() => window.drawn, null, { timeout: 60_000 });
-    const { wrong, empty, tiles, tables, legends, canFold } = await page.evaluate(() => window.drawn);
+    const { wrong, empty, tiles, tables, legends } = await page.evaluate(() => window.drawn);
     found[name] = { wrong: [...wrong, ...errors], empty, tiles, tables, legends };
     await page.screenshot({ path: path.join(out, `${name}.png`), fullPage: true });
-    if (canFold) {
-      await page.evaluate(() => window.fold());
-      // The picture ends above the folded rows.
-      const clip = await page.evaluate(() => ({
-        x: 0,
-        y: 0,
-        width: document.documentElement.scrollWidth,
-        height: Math.floor(document.querySelector('.folded').getBoundingClientRect().top + window.scrollY),
-      }));
-      await page.screenshot({ path: path.join(out, `${name}-folded.png`), fullPage: true, clip });
-    }
     await page.close();
   }
 } finally {
