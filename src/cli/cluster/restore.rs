@@ -43,7 +43,7 @@ pub(crate) struct Restore {
     /// and cluster.bucket is only read
     #[arg(long, value_name = "BUCKET")]
     pub into: Option<String>,
-    /// Do not fence clients; use this only if nothing was lost, for example after `cluster leave` of an earlier release
+    /// Do not fence clients; use this only if nothing was lost
     #[arg(long = "final", conflicts_with_all = ["gap", "changelog"])]
     pub is_final: bool,
     #[command(flatten)]
