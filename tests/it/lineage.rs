@@ -5,9 +5,10 @@ use serde_json::{Value, json};
 use crate::backup::said;
 use crate::broker::TestBroker;
 use crate::commands::ask;
-use crate::process::child::Said;
+use crate::process::child::{Said, eventually};
 use crate::produce_consume::json_lines;
 use crate::raw::batch::Batch;
+use crate::raw::data::Isolation;
 use crate::raw::txn::Member;
 
 /// Writes each key as a record to `to`, in one transaction of the group with the same name, which has read `from` up to `end`.
@@ -96,6 +97,21 @@ fn what_is_deleted_or_older_than_the_history_has_its_own_word() {
     );
     run(&broker, "topic delete-records __transactions --before 1");
     check(&broker, "group audit invoices", 3, &["0-1 not on record: it is older than the history"]);
+}
+
+#[test]
+fn input_that_is_compacted_away_is_not_called_processed() {
+    let broker = TestBroker::with(|config| config.topics.compaction_check_interval_ms = 5);
+    let mut client = broker.connect();
+    assert_eq!(["prices", "offers"].map(|topic| client.create_topic(topic, 1)), [0; 2]);
+    for key in ["key-a", "key-b", "key-c", "key-c"] {
+        assert_eq!(client.produce("prices", 0, None, &keyed(Batch::plain(1), key)).code, 0);
+    }
+    process(&broker, ("prices", "offers"), &["key-a"], 1, true);
+    assert_eq!(client.set_topic("prices", &[("cleanup.policy", "compact"), ("max.compaction.lag.ms", "1")]), 0);
+    eventually("compaction", || (client.read_all("prices", 0, Isolation::ReadCommitted).len() == 3).then_some(()));
+    process(&broker, ("prices", "offers"), &["key-b", "key-c"], 4, true);
+    check(&broker, "group audit offers", 3, &["0 once", "1-3 unverified: its records are deleted or compacted away"]);
 }
 
 #[test]

@@ -211,10 +211,10 @@ impl Audit {
     }
 
     fn judge_missing(&self, case: &Case<'_>, lack: Lack, is_read: bool) -> Reason {
-        let is_gone = matches!(lack, Lack::Deleted | Lack::Compacted);
         let is_repeated = || self.is_repeated(case.suspects.as_ref(), self.habits.distinct());
-        let is_settled = case.suspects.is_none() || is_read || is_gone && is_repeated();
-        if is_settled && self.scope.declared.is_none() && lack != Lack::Denied {
+        let is_settled = case.suspects.is_none() || is_read || lack == Lack::Deleted && is_repeated();
+        // An entry says what was deleted before its decision, but not what was compacted away.
+        if is_settled && self.scope.declared.is_none() && !matches!(lack, Lack::Denied | Lack::Compacted) {
             Reason::ByOffsets(lack)
         } else {
             Reason::LacksInput(lack)
