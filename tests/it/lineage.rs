@@ -100,6 +100,15 @@ fn what_is_deleted_or_older_than_the_history_has_its_own_word() {
 }
 
 #[test]
+fn a_deleted_topic_may_have_had_input_waiting() {
+    let broker = pipeline();
+    assert_eq!(broker.connect().delete_topic("orders"), 0);
+    let said = ask(broker.address(), "group audit invoices");
+    assert!(said.code == Some(3) && said.stdout.contains("unverified: its topic is deleted"), "{said:?}");
+    check(&broker, "group audit invoices --since 2999-01-01T00:00", 0, &[]);
+}
+
+#[test]
 fn input_that_is_compacted_away_is_not_called_processed() {
     let broker = TestBroker::with(|config| config.topics.compaction_check_interval_ms = 5);
     let mut client = broker.connect();

@@ -84,6 +84,8 @@ struct Lane {
     moved_back_from: Offset,
     ledger: Ledger,
     gone: Vec<Gone>,
+    /// Whether its topic was not found at the end of the audit.
+    is_lost: bool,
 }
 
 /// The input of a commit in one partition.
@@ -351,6 +353,7 @@ impl Audit {
             moved_back_from: 0,
             ledger: Ledger::default(),
             gone: Vec::new(),
+            is_lost: false,
         };
         (id, self.lanes.entry(id).or_insert_with(fresh))
     }

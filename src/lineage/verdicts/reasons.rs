@@ -111,6 +111,7 @@ pub(super) enum Reason {
     StartAfterAbort,
     MaybeMarkers,
     MaybeAgain,
+    TopicLost,
     MovedBack(Arc<Mover>),
     TwoResults,
     Reset(Arc<Mover>),
@@ -140,7 +141,8 @@ impl Reason {
             | Self::MaybeJumped
             | Self::StartAfterAbort
             | Self::MaybeMarkers
-            | Self::MaybeAgain => Verdict::Unverified,
+            | Self::MaybeAgain
+            | Self::TopicLost => Verdict::Unverified,
             Self::MovedBack(_) | Self::TwoResults => Verdict::Again,
             Self::Reset(_) | Self::Expired => Verdict::Skipped,
             Self::Aborted(_) | Self::Unanswered(_) => Verdict::NoResult,
@@ -186,6 +188,7 @@ impl Reason {
             Self::MaybeAgain => {
                 "the offset has passed it twice, and no result shows how often it was processed".to_owned()
             }
+            Self::TopicLost => "its topic is deleted or hidden from you, and input may have waited here".to_owned(),
             Self::MovedBack(mover) => format!("moved back by {mover}"),
             Self::TwoResults => format!("two results in one topic have its {}", mark()),
             Self::Reset(mover) => format!("passed by {mover}"),

@@ -228,10 +228,12 @@ impl Audit {
             (if self.has_plain_commits { Reason::PlainCommit } else { Reason::Unrecorded }, true)
         };
         self.has_waiting = !is_at_end;
+        self.lanes.values_mut().for_each(|lane| lane.is_lost = is_at_end);
         let mut reads = Vec::new();
         for Bounds { source, log, committed } in all {
             let ids = SortedMap::from([(source.topic.clone(), source.topic_id.clone())]);
             let (id, lane) = self.lane(&source.topic, &ids, source.partition);
+            lane.is_lost = false;
             let mut plan = Plan { id, lane, reads: &mut reads, counts: true };
             let is_compared = is_at_end || plan.lane.is_plain || !is_on_record;
             if let Some(committed) = committed.filter(|offset| is_compared && Some(*offset) > plan.lane.last) {
