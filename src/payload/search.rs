@@ -44,12 +44,16 @@ impl FromStr for Condition {
         let refused = |why: &str| Err(format!("{why}write FIELD=VALUE, such as customer.id=42 or items.0.sku=A1"));
         let Some((path, value)) = text.split_once('=').filter(|(path, _)| !path.is_empty()) else { return refused("") };
         let quoted = serde_json::from_str::<String>(path);
+        let is_foreign =
+            path.starts_with(['.', '/']) || path.starts_with("$.") || path.contains(['[', '*']) || path.contains("->");
         // Another tool's notation would find nothing, which reads as "there is no such record".
         if path.trim() != path || value.starts_with(' ') {
             refused("leave out the blanks around the =, and ")
         } else if path.ends_with(['!', '<', '>', '~']) || value.starts_with(['=', '~']) {
             refused("only = compares, and a value that begins with = or ~ needs double quotes: ")
-        } else if quoted.is_err() && (path.starts_with('.') || path.starts_with("$.") || path.contains(['[', '*'])) {
+        } else if value.len() > 1 && value.starts_with('\'') && value.ends_with('\'') {
+            refused("leave out the single quotes, or put double quotes around them: ")
+        } else if quoted.is_err() && is_foreign {
             refused("a path has only names, numbers and dots, unless it is in double quotes: ")
         } else {
             Ok(Self { path: quoted.unwrap_or_else(|_| path.to_owned()), value: value.to_owned() })

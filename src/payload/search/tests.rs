@@ -91,8 +91,8 @@ fn fields_are_compared_exactly_and_what_cannot_be_read_is_told() {
 
 #[test]
 fn another_notation_is_refused_with_ours() {
-    for text in ["id", "id = 7", "id= 7", "id==7", "id!=8", "id>=7", "id=~7", ".id=7", "$.id=7", "a[0].b=1", "a.*.b=1"]
-    {
+    let paths = [".id=7", "$.id=7", "a[0].b=1", "a.*.b=1", "/a/b=1", "a->b=1"];
+    for text in ["id", "id = 7", "id= 7", "id==7", "id!=8", "id>=7", "id=~7", "id='7'"].into_iter().chain(paths) {
         assert!(text.parse::<Condition>().unwrap_err().contains("such as customer.id=42"), "{text}");
     }
 }
