@@ -7,6 +7,7 @@ use std::sync::{Arc, LazyLock};
 
 use jsonschema::json::{self, NodeIdentity, SerdeJson};
 use jsonschema::{Draft, JsonType, Keyword, PatternOptions, Retrieve, Uri, ValidationError, Validator};
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use regex_lite::{Captures, Regex};
 use serde_json::value::RawValue;
 use serde_json::{Map, Number, Value};
@@ -27,6 +28,9 @@ const COUNTER: &str = "$ counted";
 /// Each takes about 700 bytes.
 const MAX_COMPILED: usize = 32_768;
 const TOO_ENTANGLED: &str = "its references lead to the same schemas on too many paths";
+
+const NOT_IN_URI: &AsciiSet =
+    &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'[').add(b']').add(b'^').add(b'{').add(b'|').add(b'}');
 
 /// A schema together with those that it refers to.
 pub(crate) struct Documents {
@@ -50,11 +54,11 @@ impl Documents {
         let mut read = |text: &str| {
             memchr::memchr_iter(b'{', text.as_bytes()).try_for_each(|_| parts.add(0))?;
             let mut schema = serde_json::from_str(text).map_err(|error| error.to_string())?;
-            respell_patterns(&mut schema, &mut patterns);
+            prepare(&mut schema, &mut patterns);
             Ok::<Value, String>(schema)
         };
         let root = read(text)?;
-        let known = references.iter().map(|it| Ok((it.name.trim_start_matches("./").to_owned(), read(&it.text)?)));
+        let known = references.iter().map(|it| Ok((as_uri(it.name.trim_start_matches("./")), read(&it.text)?)));
         let known = References(known.collect::<Result<_, String>>()?);
         let share = PATTERN_BYTES / patterns.len().max(2);
         let compiled = Arc::new(AtomicUsize::new(0));
@@ -140,9 +144,9 @@ static PATTERN_PARTS: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"(?s)\\[dswDSW]-|\\[pPu]\{[^}]*\}|\\.|(\))?\{(?:\d+,)?(\d+),?\}|[{}]").expect("the pattern is valid")
 });
 
-/// Escapes what JavaScript takes literally without its flag `u`, and the library would refuse or misread.
-/// Also adds [`COUNTER`] to each schema that has others within it.
-fn respell_patterns(schema: &mut Value, all: &mut SortedSet<String>) {
+/// Escapes what the library would refuse or misread: in references, and what JavaScript's patterns take literally without
+/// the flag `u`. Also adds [`COUNTER`] to each schema that has others within it.
+fn prepare(schema: &mut Value, all: &mut SortedSet<String>) {
     let mut respell = |pattern: &str| {
         let respelled = PATTERN_PARTS.replace_all(pattern, |part: &Captures<'_>| match &part[0] {
             sign @ (r"\<" | r"\>") => sign.replace('\\', ""),
@@ -154,10 +158,15 @@ fn respell_patterns(schema: &mut Value, all: &mut SortedSet<String>) {
         respelled.into_owned()
     };
     let Value::Object(keys) = schema else {
-        return schema.as_array_mut().into_iter().flatten().for_each(|inner| respell_patterns(inner, all));
+        return schema.as_array_mut().into_iter().flatten().for_each(|inner| prepare(inner, all));
     };
     if let Some(Value::String(pattern)) = keys.get_mut("pattern") {
         *pattern = respell(pattern);
+    }
+    for keyword in ["$ref", "$id"] {
+        if let Some(Value::String(name)) = keys.get_mut(keyword) {
+            *name = as_uri(name);
+        }
     }
     if let Some(Value::Object(rules)) = keys.get_mut("patternProperties") {
         *rules = std::mem::take(rules).into_iter().map(|(pattern, rule)| (respell(&pattern), rule)).collect();
@@ -167,22 +176,27 @@ fn respell_patterns(schema: &mut Value, all: &mut SortedSet<String>) {
         match (keyword.as_str(), inner) {
             ("const" | "enum" | "default" | "examples" | "dependentRequired" | "$vocabulary", _) => {}
             ("definitions" | "$defs", Value::Object(named)) => {
-                named.values_mut().for_each(|inner| respell_patterns(inner, all));
+                named.values_mut().for_each(|inner| prepare(inner, all));
             }
             ("properties" | "patternProperties" | "dependencies" | "dependentSchemas", Value::Object(named)) => {
                 parts += named.len();
-                named.values_mut().for_each(|inner| respell_patterns(inner, all));
+                named.values_mut().for_each(|inner| prepare(inner, all));
             }
             (_, inner) => {
                 parts += usize::from(inner.is_object());
                 parts += inner.as_array().into_iter().flatten().filter(|it| it.is_object()).count();
-                respell_patterns(inner, all);
+                prepare(inner, all);
             }
         }
     }
     if parts > 0 {
         keys.insert(COUNTER.to_owned(), Value::from(parts));
     }
+}
+
+/// Generators write names such as `Page<Order>` into a reference as they are.
+fn as_uri(name: &str) -> String {
+    utf8_percent_encode(name, NOT_IN_URI).to_string()
 }
 
 /// A count after a group multiplies what may be the whole pattern, and any other count adds to it.
