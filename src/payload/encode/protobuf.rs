@@ -7,7 +7,7 @@ use prost_reflect::{DynamicMessage, MessageDescriptor};
 use super::misfit;
 use crate::json::decimal;
 use crate::node::Tokens;
-use crate::protobuf::{File, Survey, message_types, read_path, show};
+use crate::protobuf::{File, Survey, given_twice, message_types, read_path, show};
 
 /// From here on, a double lacks some whole numbers.
 const INEXACT: f64 = 9_007_199_254_740_992.0;
@@ -57,6 +57,9 @@ fn message(kind: &MessageDescriptor, json: &str) -> Result<Vec<u8>, String> {
     let message =
         DynamicMessage::deserialize(kind.clone(), serde_path_to_error::Deserializer::new(&mut source, &mut track));
     let body = message.map_err(|error| misfit(track.path().to_string().trim_matches('.'), &error))?.encode_to_vec();
+    if let Some(field) = given_twice(kind, json) {
+        return Err(format!("the field {} is given twice, also as {}", field.name(), field.json_name()));
+    }
     // Its JSON has been counted, and these bytes are what a reader counts.
     crate::limits::count_anew();
     let survey = Survey::of(kind, &body).map_err(|flaw| flaw.to_string())?;

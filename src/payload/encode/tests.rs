@@ -128,6 +128,7 @@ fn protobuf_is_encoded_as_it_is_decoded_or_refused_by_name() {
             (r#"{"state":"LOST"}"#, Err("state must fit the schema: unrecognized enum value 'LOST'")),
             (r#"{"items":{"2":{"sizes":[-3]}}}"#, Err("items.2.sizes[0] must fit")),
             (r#"{"card":"","token":""}"#, Err("multiple fields provided for oneof 'pay'")),
+            (r#"{"order_id":1,"orderId":2}"#, Err("order_id is given twice")),
             (r#"{"id":1}"#, Err("unrecognized field name 'id'")),
         ],
     );

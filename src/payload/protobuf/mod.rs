@@ -4,15 +4,17 @@ mod schema;
 mod survey;
 
 use prost::encoding::decode_varint;
-use prost_reflect::{DynamicMessage, MessageDescriptor, SerializeOptions};
+use prost_reflect::{DynamicMessage, FieldDescriptor, MessageDescriptor, SerializeOptions};
 use serde_json::value::RawValue;
+
+use oncelog_engine::SortedSet;
 
 pub(crate) use schema::{File, parse};
 pub(crate) use survey::Survey;
 
 use crate::json::{Writer, Written};
 use crate::limits::{Flaw, MAX_DEPTH};
-use crate::node::Node;
+use crate::node::{Field, Node};
 
 /// A field that cannot be absent is shown with its default.
 const SHOWN: SerializeOptions =
@@ -63,9 +65,7 @@ fn tidy(kind: Option<&MessageDescriptor>, json: &RawValue, out: &mut Writer) -> 
     match Node::read(json.get()).map_err(|_| Flaw::Mismatch)? {
         Node::List(items) => out.list(&items, &mut |out, item| tidy(Some(kind), item, out)),
         Node::Object(mut fields) => {
-            let url = fields.first().filter(|(name, _)| name == "@type" && kind.full_name() == survey::ANY);
-            let packed = url.and_then(|(_, url)| survey::packed_in(kind, url.get().trim_matches('"').as_bytes()));
-            let kind = packed.as_ref().unwrap_or(kind);
+            let kind = unpacked(kind, &fields);
             if kind.is_map_entry() {
                 fields.sort_by(|one, other| one.0.cmp(&other.0));
             }
@@ -79,6 +79,30 @@ fn tidy(kind: Option<&MessageDescriptor>, json: &RawValue, out: &mut Writer) -> 
         }
         Node::Null | Node::Bool | Node::Number(_) | Node::Text(_) => out.plain(json),
     }
+}
+
+/// Returns the message that an object stands for, which an `Any` names itself.
+fn unpacked(kind: &MessageDescriptor, fields: &[Field<'_>]) -> MessageDescriptor {
+    let url = fields.iter().find(|(name, _)| name == "@type" && kind.full_name() == survey::ANY);
+    let packed = url.and_then(|(_, url)| survey::packed_in(kind, url.get().trim_matches('"').as_bytes()));
+    packed.unwrap_or_else(|| kind.clone())
+}
+
+/// Finds a field that valid JSON gives under both of its names. The library would keep only the last value.
+pub(crate) fn given_twice(kind: &MessageDescriptor, json: &str) -> Option<FieldDescriptor> {
+    let fields = match Node::read(json).ok()? {
+        Node::List(items) => return items.iter().find_map(|item| given_twice(kind, item.get())),
+        Node::Object(fields) => fields,
+        Node::Null | Node::Bool | Node::Number(_) | Node::Text(_) => return None,
+    };
+    let kind = unpacked(kind, &fields);
+    let mut numbers = SortedSet::new();
+    fields.iter().find_map(|(name, value)| {
+        let named = || kind.get_field_by_json_name(name).or_else(|| kind.get_field_by_name(name));
+        let field = if kind.is_map_entry() { kind.map_entry_value_field() } else { named()? };
+        let is_again = !kind.is_map_entry() && !numbers.insert(field.number());
+        if is_again { Some(field) } else { given_twice(field.kind().as_message()?, value.get()) }
+    })
 }
 
 /// Reads the path of the message among those of its file. An empty path stands for the first one.
