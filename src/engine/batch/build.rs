@@ -1,9 +1,9 @@
 //! Encodes uncompressed record batches.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{BufMut, Bytes};
 
 use super::thin::push_zigzag;
-use super::{HEADER_BYTES, LENGTH_PREFIX_BYTES, TRANSACTIONAL};
+use super::{CHECKSUMMED_FROM, HEADER_BYTES, LENGTH_PREFIX_BYTES, TRANSACTIONAL};
 
 #[derive(Debug, Clone, Default)]
 pub struct Record {
@@ -23,63 +23,61 @@ impl From<String> for Record {
 }
 
 #[derive(Debug, Clone)]
-pub struct Batch {
+pub struct Batch<Records = Vec<Record>> {
     /// The producer id, epoch and base sequence. All are -1 for a plain producer.
     pub producer: (i64, i16, i32),
     pub transactional: bool,
     /// The timestamp of the records that have none, in Unix milliseconds.
     pub wall_ms: i64,
-    pub records: Vec<Record>,
+    pub records: Records,
 }
 
-impl Batch {
+impl<Records: AsRef<[Record]>> Batch<Records> {
     /// Returns `None` if the records are too large for one batch.
     pub fn encode(&self) -> Option<Bytes> {
-        let mut timestamps = self.records.iter().map(|record| record.timestamp_ms.unwrap_or(self.wall_ms));
+        let records = self.records.as_ref();
+        let mut timestamps = records.iter().map(|record| record.timestamp_ms.unwrap_or(self.wall_ms));
         let first_ms = timestamps.next().unwrap_or(self.wall_ms);
-        let records = self.records(first_ms)?;
-        let count = i32::try_from(self.records.len()).ok()?;
+        let count = i32::try_from(records.len()).ok()?;
         let (id, epoch, sequence) = self.producer;
-        let mut checked = BytesMut::new();
-        checked.put_i16(if self.transactional { TRANSACTIONAL } else { 0 });
-        checked.put_i32(count.saturating_sub(1));
-        checked.put_i64(first_ms);
-        checked.put_i64(timestamps.fold(first_ms, i64::max));
-        checked.put_i64(id);
-        checked.put_i16(epoch);
-        checked.put_i32(sequence);
-        checked.put_i32(count);
-        checked.put_slice(&records);
-        // The leader epoch, magic and CRC take 9 bytes between the length and the checksummed part.
-        let length = i32::try_from(checked.len().saturating_add(9)).ok()?;
-        let mut batch = BytesMut::new();
-        batch.put_i64(0);
-        batch.put_i32(length);
-        batch.put_i32(-1);
-        batch.put_i8(2);
-        batch.put_u32(crc32c::crc32c(&checked));
-        batch.put_slice(&checked);
-        Some(batch.freeze())
+        let mut batch = vec![0; CHECKSUMMED_FROM];
+        batch.put_i16(if self.transactional { TRANSACTIONAL } else { 0 });
+        batch.put_i32(count.saturating_sub(1));
+        batch.put_i64(first_ms);
+        batch.put_i64(timestamps.fold(first_ms, i64::max));
+        batch.put_i64(id);
+        batch.put_i16(epoch);
+        batch.put_i32(sequence);
+        batch.put_i32(count);
+        put_records(&mut batch, records, first_ms, self.wall_ms)?;
+        let length = i32::try_from(batch.len().saturating_sub(LENGTH_PREFIX_BYTES)).ok()?;
+        let (mut front, checked) = batch.split_at_mut_checked(CHECKSUMMED_FROM)?;
+        front.put_i64(0);
+        front.put_i32(length);
+        front.put_i32(-1);
+        front.put_i8(2);
+        front.put_u32(crc32c::crc32c(checked));
+        Some(batch.into())
     }
+}
 
-    fn records(&self, first_ms: i64) -> Option<Vec<u8>> {
-        let mut all = Vec::new();
-        for (delta, Record { key, value, headers, timestamp_ms }) in (0..).zip(&self.records) {
-            let mut record = Vec::new();
-            record.put_i8(0);
-            push_zigzag(&mut record, timestamp_ms.unwrap_or(self.wall_ms).checked_sub(first_ms)?);
-            push_zigzag(&mut record, delta);
-            put_field(&mut record, key.as_deref())?;
+fn put_records(batch: &mut Vec<u8>, records: &[Record], first_ms: i64, wall_ms: i64) -> Option<()> {
+    let mut record = Vec::new();
+    for (delta, Record { key, value, headers, timestamp_ms }) in (0..).zip(records) {
+        record.clear();
+        record.push(0);
+        push_zigzag(&mut record, timestamp_ms.unwrap_or(wall_ms).checked_sub(first_ms)?);
+        push_zigzag(&mut record, delta);
+        put_field(&mut record, key.as_deref())?;
+        put_field(&mut record, value.as_deref())?;
+        push_zigzag(&mut record, i32::try_from(headers.len()).ok()?.into());
+        for (name, value) in headers {
+            put_field(&mut record, Some(name))?;
             put_field(&mut record, value.as_deref())?;
-            push_zigzag(&mut record, i32::try_from(headers.len()).ok()?.into());
-            for (name, value) in headers {
-                put_field(&mut record, Some(name))?;
-                put_field(&mut record, value.as_deref())?;
-            }
-            put_field(&mut all, Some(&record))?;
         }
-        Some(all)
+        put_field(batch, Some(&record))?;
     }
+    Some(())
 }
 
 fn put_field(out: &mut Vec<u8>, bytes: Option<&[u8]>) -> Option<()> {
@@ -88,4 +86,4 @@ fn put_field(out: &mut Vec<u8>, bytes: Option<&[u8]>) -> Option<()> {
     Some(())
 }
 
-const _: () = assert!(LENGTH_PREFIX_BYTES + 9 + 40 == HEADER_BYTES);
+const _: () = assert!(CHECKSUMMED_FROM + 40 == HEADER_BYTES);
