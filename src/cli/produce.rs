@@ -4,7 +4,7 @@ mod input;
 mod schemas;
 mod source;
 
-use std::sync::mpsc::RecvTimeoutError;
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use clap::Args;
@@ -14,7 +14,7 @@ use oncelog_client::codes::{
     CLUSTER_AUTHORIZATION_FAILED, INVALID_PRODUCER_EPOCH, INVALID_RECORD, MESSAGE_TOO_LARGE,
     NOT_ENOUGH_REPLICAS_AFTER_APPEND, PRODUCER_FENCED, RECORD_LIST_TOO_LARGE, REQUEST_TIMED_OUT,
 };
-use oncelog_client::{ClientError, PartitionName, Producer, Record, Setting, partition_for};
+use oncelog_client::{ClientError, Producer, Record, Setting, partition_for};
 use oncelog_clock::Clock;
 use oncelog_config::{ConfigError, Flags};
 
@@ -24,7 +24,7 @@ use super::names::TopicName;
 use super::streaming::{Interrupt, retrying};
 use super::table::escape;
 use super::values;
-use input::{Addressed, Format, Input, Target};
+use input::{Addressed, Format, Input, Target, memory_bytes};
 use schemas::{SchemaArgs, Schemas};
 
 use oncelog_engine::SortedMap;
@@ -32,6 +32,8 @@ use oncelog_engine::catalog::ISOLATION_CONFIG;
 
 /// How often a wait for input looks for a signal.
 const SIGNAL_CHECK: Duration = Duration::from_millis(100);
+/// Topics take batches of a little more than this by default.
+const BATCH_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 // The broker holds the response to a commit for up to 25 s while its markers are slow.
@@ -106,7 +108,7 @@ impl Produce {
         };
         let producer = producer.map_err(|failure| self.explain(&failure))?;
         let keyless = partition_for(&now_ms.to_be_bytes(), partitions);
-        Ok(Writer { args: self, producer, target, keyless, written: 0, in_doubt: 0 })
+        Ok(Writer { args: self, producer, target, keyless, written: 0, in_doubt: SortedMap::new() })
     }
 
     fn explain(&self, failure: &ClientError) -> String {
@@ -134,8 +136,8 @@ struct Writer<'a> {
     keyless: i32,
     /// The records that the broker has acknowledged.
     written: usize,
-    /// The records of a failed batch that the broker may have stored.
-    in_doubt: usize,
+    /// For each partition, the records of a failed batch that the broker may have stored.
+    in_doubt: SortedMap<i32, usize>,
 }
 
 impl Writer<'_> {
@@ -146,63 +148,68 @@ impl Writer<'_> {
         let input = input::spawn(self.args.format.clone(), self.target, schemas)?;
         loop {
             // The runtime has no other task, so this may block.
-            let next = input.recv_timeout(SIGNAL_CHECK);
+            let Input { records, end, .. } = input.take(SIGNAL_CHECK);
             // Ctrl-C also ends the program that writes the input. That end must not commit the transaction.
             if interrupt.has_come() {
                 return Err("interrupted".to_owned());
             }
-            match next {
-                Ok(Input::Records(records)) => self.write(records).await.map_err(|why| self.args.explain(&why))?,
-                Ok(Input::End(result)) => return result,
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return Err("standard input is no longer read".to_owned()),
+            self.write(records).await.map_err(|why| self.args.explain(&why))?;
+            if let Some(result) = end {
+                return if interrupt.has_come() { Err("interrupted".to_owned()) } else { result };
             }
         }
     }
 
     async fn write(&mut self, records: Vec<Addressed>) -> Result<(), ClientError> {
-        let mut batches: SortedMap<i32, Vec<Record>> = SortedMap::new();
+        let mut by_partition: SortedMap<i32, Vec<Record>> = SortedMap::new();
         for Addressed { record, partition } in records {
             let by_key =
                 || record.key.as_deref().map_or(self.keyless, |key| partition_for(key, self.target.partitions));
-            batches.entry(partition.or(self.args.partition).unwrap_or_else(by_key)).or_default().push(record);
+            by_partition.entry(partition.or(self.args.partition).unwrap_or_else(by_key)).or_default().push(record);
         }
-        for (index, batch) in batches {
-            let part = PartitionName::new(&self.args.topic, index);
-            let mut unsent = vec![batch.as_slice()];
-            while let Some(records) = unsent.pop() {
-                match self.send(&part, records).await {
-                    // The topic's limit applies to a batch, so its halves may fit.
-                    Err(failure) if is_too_large(&failure) && records.len() > 1 => {
-                        let (first, second) = records.split_at(records.len() / 2);
-                        unsent.extend([second, first]);
-                    }
-                    sent => sent?,
-                }
-            }
+        let mut unsent: Vec<Unsent<'_>> = by_partition.iter().map(|(index, all)| (*index, batches(all))).collect();
+        while !unsent.is_empty() {
+            retrying(self.args.broker.timeout, async || self.send_next(&mut unsent).await).await?;
         }
         Ok(())
     }
 
-    async fn send(&mut self, part: &PartitionName, records: &[Record]) -> Result<(), ClientError> {
-        retrying(self.args.broker.timeout, async || {
-            let sent = self.producer.send(part, records.to_vec()).await;
-            if let Err(failure) = &sent
-                && matches!(failure.code(), None | Some(REQUEST_TIMED_OUT | NOT_ENOUGH_REPLICAS_AFTER_APPEND))
-            {
-                self.in_doubt = records.len();
+    /// Sends the next batch of each partition, and takes off those that are stored.
+    async fn send_next(&mut self, unsent: &mut Vec<Unsent<'_>>) -> Result<(), ClientError> {
+        let next: Vec<_> =
+            unsent.iter().map(|(index, left)| (*index, left.front().copied().unwrap_or_default())).collect();
+        let results = self.producer.send_each(&self.args.topic, &next).await.inspect_err(|failure| {
+            let doubtful = next.iter().filter(|_| may_be_stored(failure));
+            self.in_doubt.extend(doubtful.map(|(index, records)| (*index, records.len())));
+        })?;
+        let mut failures = Vec::new();
+        for (((index, left), (_, records)), result) in unsent.iter_mut().zip(next).zip(results) {
+            match result {
+                Ok(()) => {
+                    left.pop_front();
+                    self.written += records.len();
+                    self.in_doubt.remove(index);
+                }
+                // The topic's limit applies to a batch, so its halves may fit.
+                Err(failure) if is_too_large(&failure) && records.len() > 1 => {
+                    let (first, second) = records.split_at(records.len() / 2);
+                    left.pop_front();
+                    left.push_front(second);
+                    left.push_front(first);
+                }
+                Err(failure) => {
+                    self.in_doubt.extend(may_be_stored(&failure).then_some((*index, records.len())));
+                    failures.push(failure);
+                }
             }
-            sent
-        })
-        .await?;
-        self.written += records.len();
-        self.in_doubt = 0;
-        Ok(())
+        }
+        unsent.retain(|(_, left)| !left.is_empty());
+        failures.into_iter().min_by_key(ClientError::may_pass).map_or(Ok(()), Err)
     }
 
     /// Says what a run without a transaction has written.
     fn report(&self, copied: Result<(), String>) -> Result<String, String> {
-        match (copied, self.in_doubt) {
+        match (copied, self.in_doubt.values().sum::<usize>()) {
             (Ok(()), _) => Ok(format!("{}\n", self.summary("wrote"))),
             (Err(why), 0) => Err(format!("{why}; {}", self.summary("wrote"))),
             (Err(why), more) => Err(format!("{why}; {}, and perhaps {more} more", self.summary("wrote"))),
@@ -239,6 +246,14 @@ impl Writer<'_> {
     }
 }
 
+/// A partition, and its batches that are not stored yet.
+type Unsent<'a> = (i32, VecDeque<&'a [Record]>);
+
+fn batches(records: &[Record]) -> VecDeque<&[Record]> {
+    let bytes: usize = records.iter().map(memory_bytes).sum();
+    records.chunks(records.len().div_ceil(bytes.div_ceil(BATCH_BYTES))).collect()
+}
+
 /// The usual advice for an error code may be to try again, which would write the records twice.
 fn commit_in_doubt(failure: &ClientError) -> String {
     let cause = failure.name().unwrap_or_else(|| failure.to_string());
@@ -255,6 +270,10 @@ fn retention_ms(settings: &[Setting]) -> Option<i64> {
 
 fn is_fenced(failure: &ClientError) -> bool {
     matches!(failure.code(), Some(INVALID_PRODUCER_EPOCH | PRODUCER_FENCED))
+}
+
+fn may_be_stored(failure: &ClientError) -> bool {
+    matches!(failure.code(), None | Some(REQUEST_TIMED_OUT | NOT_ENOUGH_REPLICAS_AFTER_APPEND))
 }
 
 fn is_too_large(failure: &ClientError) -> bool {

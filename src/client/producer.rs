@@ -1,4 +1,6 @@
-//! A producer: plain, idempotent or transactional. One batch is in flight at a time.
+//! A producer: plain, idempotent or transactional. One request is in flight at a time.
+
+use std::ops::RangeInclusive;
 
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -21,6 +23,7 @@ use super::{ClientError, Cluster, Membership, PartitionName};
 
 /// The code used when a response omits the requested partition.
 const UNKNOWN_SERVER_ERROR: i16 = -1;
+const PRODUCE_VERSIONS: RangeInclusive<i16> = 3..=9;
 
 pub struct Producer {
     cluster: Cluster,
@@ -79,10 +82,54 @@ impl Producer {
     /// Sends one batch and returns its base offset. A transactional producer first adds the partition to its
     /// transaction.
     pub async fn send(&mut self, part: &PartitionName, values: Vec<impl Into<Record>>) -> Result<i64, ClientError> {
-        if self.id.is_some() && !self.added.contains(part) {
-            self.add(part).await?;
-        }
+        self.add_once(part).await?;
         self.send_unannounced(part, values).await
+    }
+
+    /// Sends a batch to each of these partitions, in one request for each leader, and returns their results. It retries
+    /// nothing. A batch without an `Ok` keeps its sequence, so it is safe to send again.
+    pub async fn send_each(
+        &mut self,
+        topic: &str,
+        batches: &[(i32, &[Record])],
+    ) -> Result<Vec<Result<(), ClientError>>, ClientError> {
+        let answered = self.deliver_each(topic, batches).await;
+        let mut results = Vec::new();
+        for (index, records) in batches {
+            let part = PartitionName::new(topic, *index);
+            let code = answered.as_ref().ok().and_then(|codes| codes.get(index).copied());
+            let result = ClientError::check_code("Produce", code.unwrap_or(UNKNOWN_SERVER_ERROR), None);
+            match result {
+                Ok(()) => self.skip(&part, i32::try_from(records.len()).unwrap_or(0)),
+                Err(_) => self.cluster.forget(&Recipient::Leader(part)),
+            }
+            results.push(result);
+        }
+        answered.map(|_| results)
+    }
+
+    /// Returns the error code of each partition.
+    async fn deliver_each(
+        &mut self,
+        topic: &str,
+        batches: &[(i32, &[Record])],
+    ) -> Result<SortedMap<i32, i16>, ClientError> {
+        let mut by_leader: SortedMap<i32, Vec<PartitionProduceData>> = SortedMap::new();
+        for (index, records) in batches {
+            let part = PartitionName::new(topic, *index);
+            self.add_once(&part).await?;
+            let data = self.encode(&part, records)?;
+            by_leader.entry(self.cluster.find(&Recipient::Leader(part)).await?).or_default().push(data);
+        }
+        let mut codes = SortedMap::new();
+        for (leader, data) in by_leader {
+            let request = self.request(topic, data);
+            let response = self.cluster.call_node(leader, PRODUCE_VERSIONS, &request).await?;
+            self.cluster.mute(leader, response.throttle_time_ms);
+            let partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
+            codes.extend(partitions.map(|partition| (partition.index, partition.error_code)));
+        }
+        Ok(codes)
     }
 
     /// Sends one batch without AddPartitionsToTxn. The demo calls this to imitate a faulty producer.
@@ -91,18 +138,18 @@ impl Producer {
         part: &PartitionName,
         values: Vec<impl Into<Record>>,
     ) -> Result<i64, ClientError> {
-        let batch = self.batch(part, values);
-        let count = i32::try_from(batch.records.len()).unwrap_or(0);
-        let offset = self.deliver(part, &batch).await?;
-        self.skip(part, count);
+        let records: Vec<Record> = values.into_iter().map(Into::into).collect();
+        let offset = self.deliver(part, self.encode(part, &records)?).await?;
+        self.skip(part, i32::try_from(records.len()).unwrap_or(0));
         Ok(offset)
     }
 
     /// Sends the same batch twice, like a producer that lost the first response. Returns both base offsets.
     pub async fn send_twice(&mut self, part: &PartitionName, values: Vec<String>) -> Result<(i64, i64), ClientError> {
-        let batch = self.batch(part, values.clone());
-        let first = self.send(part, values).await?;
-        Ok((first, self.deliver(part, &batch).await?))
+        let records: Vec<Record> = values.into_iter().map(Into::into).collect();
+        let again = self.encode(part, &records)?;
+        let first = self.send(part, records).await?;
+        Ok((first, self.deliver(part, again).await?))
     }
 
     pub(super) fn cluster(&mut self) -> &mut Cluster {
@@ -120,37 +167,40 @@ impl Producer {
         *next = next.wrapping_add(by) & i32::MAX;
     }
 
-    fn batch(&self, part: &PartitionName, values: Vec<impl Into<Record>>) -> Batch {
+    /// Makes the partition's next batch.
+    fn encode(&self, part: &PartitionName, records: &[Record]) -> Result<PartitionProduceData, ClientError> {
         let oncelog_engine::Producer { id, epoch } = self.identity;
         let sequence = if id < 0 { -1 } else { self.sequences.get(part).copied().unwrap_or(0) };
-        let transactional = self.id.is_some();
         let wall_ms = self.clock.now().wall_ms;
-        Batch {
-            producer: (id, epoch, sequence),
-            transactional,
-            wall_ms,
-            records: values.into_iter().map(Into::into).collect(),
-        }
+        let batch = Batch { producer: (id, epoch, sequence), transactional: self.id.is_some(), wall_ms, records };
+        let bytes = batch.encode().ok_or_else(|| ClientError::protocol("Produce", "the batch is too large"))?;
+        Ok(PartitionProduceData::default().with_index(part.index).with_records(Some(bytes)))
     }
 
-    async fn deliver(&mut self, part: &PartitionName, batch: &Batch) -> Result<i64, ClientError> {
-        let bytes = batch.encode().ok_or_else(|| ClientError::protocol("Produce", "the batch is too large"))?;
-        let data = PartitionProduceData::default().with_index(part.index).with_records(Some(bytes));
-        let topic = TopicProduceData::default().with_name(text(&part.topic).into()).with_partition_data(vec![data]);
-        let request = ProduceRequest::default()
+    fn request(&self, topic: &str, data: Vec<PartitionProduceData>) -> ProduceRequest {
+        let topic = TopicProduceData::default().with_name(text(topic).into()).with_partition_data(data);
+        ProduceRequest::default()
             .with_transactional_id(self.id.as_deref().map(|id| text(id).into()))
             .with_acks(-1)
             .with_timeout_ms(10_000)
-            .with_topic_data(vec![topic]);
+            .with_topic_data(vec![topic])
+    }
+
+    async fn deliver(&mut self, part: &PartitionName, data: PartitionProduceData) -> Result<i64, ClientError> {
+        let request = self.request(&part.topic, vec![data]);
         fn answer(response: &ProduceResponse) -> Option<&PartitionProduceResponse> {
             response.responses.first()?.partition_responses.first()
         }
         let code = |response: &ProduceResponse| answer(response).map_or(UNKNOWN_SERVER_ERROR, |it| it.error_code);
         let recipient = Recipient::Leader(part.clone());
-        let response = self.cluster.call_with_retry(&recipient, 3..=9, &request, code).await?;
+        let response = self.cluster.call_with_retry(&recipient, PRODUCE_VERSIONS, &request, code).await?;
         let leader = self.cluster.find(&recipient).await?;
         self.cluster.mute(leader, response.throttle_time_ms);
         Ok(answer(&response).map_or(-1, |partition| partition.base_offset))
+    }
+
+    async fn add_once(&mut self, part: &PartitionName) -> Result<(), ClientError> {
+        if self.id.is_none() || self.added.contains(part) { Ok(()) } else { self.add(part).await }
     }
 
     async fn add(&mut self, part: &PartitionName) -> Result<(), ClientError> {

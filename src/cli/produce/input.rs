@@ -1,11 +1,13 @@
 //! Turns standard input into records, on a thread of its own so that a signal can end the wait for them.
 
 use std::io;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::Arc;
+use std::time::Duration;
 
 use clap::Args;
 use clap::builder::{NonEmptyStringValueParser, TypedValueParser};
 use memchr::memmem;
+use parking_lot::{Condvar, Mutex};
 
 use oncelog_client::Record;
 use oncelog_payload::json_line::State;
@@ -17,7 +19,9 @@ use crate::cli::table::warn;
 use crate::cli::values;
 
 /// Records are passed on when they take this much memory, or earlier if no further one has arrived.
-const CHUNK_BYTES: usize = 512 << 10;
+const CHUNK_BYTES: usize = 128 << 10;
+/// So much may wait for one request. A broker takes requests of at least 2 MiB unless its records are limited too.
+const WAITING_BYTES: usize = 2 << 20;
 /// The encoders recurse.
 const STACK_BYTES: usize = 8 << 20;
 
@@ -63,35 +67,64 @@ pub(super) struct Addressed {
     pub(super) partition: Option<i32>,
 }
 
-pub(super) enum Input {
-    Records(Vec<Addressed>),
-    /// The input has ended, or a line cannot be used. All earlier records have been passed on.
-    End(Result<(), String>),
+/// The records that wait to be written.
+#[derive(Default)]
+pub(super) struct Input {
+    pub(super) records: Vec<Addressed>,
+    bytes: usize,
+    /// The input has ended after these records, or a line cannot be used.
+    pub(super) end: Option<Result<(), String>>,
 }
 
-/// Starts the thread. It reads only one chunk ahead, which bounds the memory.
-pub(super) fn spawn(format: Format, target: Target, schemas: Schemas) -> Result<Receiver<Input>, String> {
-    let (sender, receiver) = sync_channel(0);
-    let reader = Reader { format, target, schemas, sender, chunk: Vec::new(), left_out: Vec::new() };
+/// Records gather here while a request is under way, so a slow broker gets large batches and a slow input small ones.
+#[derive(Default)]
+pub(super) struct Waiting {
+    input: Mutex<Input>,
+    changed: Condvar,
+}
+
+impl Waiting {
+    /// Returns all that waits, which is nothing if the time runs out first.
+    pub(super) fn take(&self, timeout: Duration) -> Input {
+        let mut input = self.input.lock();
+        self.changed.wait_while_for(&mut input, |input| input.records.is_empty() && input.end.is_none(), timeout);
+        self.changed.notify_one();
+        std::mem::take(&mut input)
+    }
+
+    fn add(&self, chunk: &mut Input) {
+        let mut input = self.input.lock();
+        self.changed.wait_while(&mut input, |input| input.bytes > 0 && input.bytes + chunk.bytes > WAITING_BYTES);
+        input.records.append(&mut chunk.records);
+        input.bytes += std::mem::take(&mut chunk.bytes);
+        input.end = chunk.end.take();
+        self.changed.notify_one();
+    }
+}
+
+/// Starts the thread.
+pub(super) fn spawn(format: Format, target: Target, schemas: Schemas) -> Result<Arc<Waiting>, String> {
+    let waiting = Arc::<Waiting>::default();
+    let chunk = Input::default();
+    let reader = Reader { format, target, schemas, waiting: Arc::clone(&waiting), chunk, left_out: Vec::new() };
     let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(move || reader.run());
-    thread.map(|_| receiver).map_err(|error| format!("the thread that reads standard input cannot start: {error}"))
+    thread.map(|_| waiting).map_err(|error| format!("the thread that reads standard input cannot start: {error}"))
 }
 
 struct Reader {
     format: Format,
     target: Target,
     schemas: Schemas,
-    sender: SyncSender<Input>,
-    chunk: Vec<Addressed>,
+    waiting: Arc<Waiting>,
+    chunk: Input,
     /// The states of the records that were not taken.
     left_out: Vec<State>,
 }
 
 impl Reader {
     fn run(mut self) {
-        let ended = self.read_all();
-        // A send fails only if the command has ended.
-        drop(self.sender.send(Input::Records(self.chunk)).and_then(|()| self.sender.send(Input::End(ended))));
+        self.chunk.end = Some(self.read_all());
+        self.waiting.add(&mut self.chunk);
     }
 
     fn read_all(&mut self) -> Result<(), String> {
@@ -103,24 +136,20 @@ impl Reader {
             Kind::Text
         };
         let mut source = Source::new(io::stdin(), kind);
-        let mut bytes = 0;
         loop {
             let taken = source.next().and_then(|item| item.map(|item| self.take(item)).transpose());
-            let Some(taken_bytes) = taken.map_err(|why| format!("line {}: {why}", source.line))? else { return Ok(()) };
-            bytes += taken_bytes;
-            if bytes >= CHUNK_BYTES || !source.has_more() {
-                bytes = 0;
-                let sent = self.sender.send(Input::Records(std::mem::take(&mut self.chunk)));
-                sent.map_err(|_| "the command has ended")?;
+            let Some(()) = taken.map_err(|why| format!("line {}: {why}", source.line))? else { return Ok(()) };
+            if self.chunk.bytes >= CHUNK_BYTES || !source.has_more() {
+                self.waiting.add(&mut self.chunk);
             }
         }
     }
 
-    /// Adds the item to the chunk, and returns the memory that it takes there.
-    fn take(&mut self, item: Item) -> Result<usize, String> {
+    /// Adds the item to the chunk.
+    fn take(&mut self, item: Item) -> Result<(), String> {
         let Parsed { mut record, partition, topic, state, decoded } = match item {
             // Editors leave an empty line at the end of a file, and it has neither a key nor a value.
-            Item::Line(line) if line.is_empty() && self.format.key_separator.is_some() => return Ok(0),
+            Item::Line(line) if line.is_empty() && self.format.key_separator.is_some() => return Ok(()),
             Item::Line(line) => Parsed {
                 record: self.split(line)?,
                 partition: None,
@@ -138,7 +167,7 @@ impl Reader {
                 let doubt = if state == State::Unstable { doubt } else { "" };
                 warn(&format!("the records that the input marks as {} are left out{doubt}", state.name()));
             }
-            return Ok(0);
+            return Ok(());
         }
         let headers = self.format.headers.iter();
         record.headers.extend(headers.map(|(name, value)| (name.clone().into(), Some(value.clone().into()))));
@@ -151,17 +180,18 @@ impl Reader {
             return Err(format!("the record is so old that retention could remove it at once: {remedy}"));
         }
         let partition = self.format.keep_partitions.then(|| self.kept(partition)).transpose()?;
-        let bytes = memory_bytes(&record);
-        self.chunk.push(Addressed { record, partition });
-        Ok(bytes)
+        self.chunk.bytes += memory_bytes(&record);
+        self.chunk.records.push(Addressed { record, partition });
+        Ok(())
     }
 
     fn split(&self, mut line: Vec<u8>) -> Result<Record, String> {
         let mut key = self.format.key.clone().map(String::into_bytes);
         if let Some(separator) = &self.format.key_separator {
             let at = memmem::find(&line, separator.as_bytes());
-            key = Some(line.drain(..at.ok_or_else(|| format!("it lacks the key separator {separator:?}"))?).collect());
-            line.drain(..separator.len());
+            let at = at.ok_or_else(|| format!("it lacks the key separator {separator:?}"))?;
+            key = line.get(..at).map(<[u8]>::to_vec);
+            line.drain(..at + separator.len());
         }
         Ok(Record { key, value: Some(line), ..Record::default() })
     }
@@ -178,7 +208,7 @@ impl Reader {
     }
 }
 
-fn memory_bytes(record: &Record) -> usize {
+pub(super) fn memory_bytes(record: &Record) -> usize {
     let length = |field: &Option<Vec<u8>>| field.as_ref().map_or(0, Vec::len);
     let headers = record.headers.iter().map(|header @ (name, value)| size_of_val(header) + name.len() + length(value));
     size_of::<Addressed>() + length(&record.key) + length(&record.value) + headers.sum::<usize>()
