@@ -84,7 +84,7 @@ fn outlives_close(request: &Incoming) -> bool {
 /// Whether a request is short work that gains from sharing a commit or a write with others, or is sent between those.
 fn is_light(api: Api, length: usize) -> bool {
     let writes = [Api::Produce, Api::AddPartitionsToTxn, Api::AddOffsetsToTxn, Api::TxnOffsetCommit, Api::EndTxn];
-    length <= LIGHT_FRAME_BYTES && (writes.contains(&api) || api == Api::Heartbeat)
+    length <= LIGHT_FRAME_BYTES && (writes.contains(&api) || matches!(api, Api::Heartbeat | Api::OffsetCommit))
 }
 
 /// See [`WIDE_READ_AHEAD_BYTES`].

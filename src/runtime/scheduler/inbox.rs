@@ -57,8 +57,8 @@ struct Messages {
     is_urgent: bool,
 }
 
-/// Whether a message belongs to an ordinary transaction and is quick to handle. Some clients send a Heartbeat before each
-/// commit.
+/// Whether a message belongs to an ordinary transaction or commit of offsets, and is quick to handle. Some clients send a
+/// Heartbeat before each commit.
 fn is_light(message: &CoordinatorMessage) -> bool {
     let CoordinatorMessage::Request(_, command) = message else {
         return matches!(
@@ -66,9 +66,11 @@ fn is_light(message: &CoordinatorMessage) -> bool {
             CoordinatorMessage::Sealed(_) | CoordinatorMessage::MarkersWritten(..) | CoordinatorMessage::Confirmed(_)
         );
     };
-    matches!(&**command, Command::EndTxn { .. } | Command::Heartbeat(..) | Command::Confirm | Command::History(_))
-        || matches!(&**command, Command::Add { addition, .. } if addition.parts().len() <= LIGHT_PARTITIONS)
-        || matches!(&**command, Command::StageOffsets(stage) if stage.offsets.len() <= LIGHT_PARTITIONS)
+    let command = if let Command::Audited(_, command) = &**command { &**command } else { &**command };
+    matches!(command, Command::EndTxn { .. } | Command::Heartbeat(..) | Command::Confirm | Command::History(_))
+        || matches!(command, Command::Add { addition, .. } if addition.parts().len() <= LIGHT_PARTITIONS)
+        || matches!(command, Command::StageOffsets(stage) if stage.offsets.len() <= LIGHT_PARTITIONS)
+        || matches!(command, Command::CommitOffsets(commit) if commit.offsets.len() <= LIGHT_PARTITIONS)
 }
 
 fn is_end_txn(message: &CoordinatorMessage) -> bool {

@@ -5,7 +5,7 @@
 //!
 //! | Work | Runs in a round if | Otherwise on | Decided by |
 //! |---|---|---|---|
-//! | Reading a connection's requests | They are small Produce, transaction or Heartbeat requests, and the rounds are not offloaded | The connection's own task | `is_light` in `broker/net/requests.rs`, `Rounds::offer_connection` |
+//! | Reading a connection's requests | They are small Produce, transaction, OffsetCommit or Heartbeat requests, and the rounds are not offloaded | The connection's own task | `is_light` in `broker/net/requests.rs`, `Rounds::offer_connection` |
 //! | A coordinator turn | All messages are light, no timer is due, the commit waits for no disk, and the rounds are neither offloaded nor stalled | `coordinator` | `Inbox::request_turn`, `Inbox::turn_in_round` |
 //! | A turn of a loaded partition | Its messages are light, and the rounds are not stalled | The pool `partitions` | `Partitions::send`, `Partitions::turn_in_round` |
 //! | Opening or deleting a partition, and the markers of a wide transaction | Never | The pool `files` | `Partitions::queue_turn`, `Partitions::send_background` |
