@@ -1,5 +1,6 @@
 //! Reads logs within one memory budget: directly from the page cache, or on a blocking thread from the device.
 
+mod threads;
 mod transfer;
 
 use std::ops::Range;
@@ -22,6 +23,7 @@ use oncelog_store::log::{LogRead, LogReader, ReadMode, ReadOutcome, TimestampOff
 use crate::owners::partition::published::Availability;
 use crate::owners::partition::readable::{ReadFailure, Readable};
 use crate::reading::FetchReader;
+use threads::ReadThreads;
 
 pub use oncelog_store::log::{Delivery, SkippedBytes};
 pub use transfer::{ReadAhead, Selected, Selector, Transfer};
@@ -45,7 +47,7 @@ pub struct Reads {
     /// In a cluster, the half of `memory` that readers may hold while they wait for downloads.
     cold: Option<Arc<Semaphore>>,
     waiting: AtomicUsize,
-    pub(crate) blocking: Arc<Semaphore>,
+    threads: ReadThreads,
     sending: Arc<Semaphore>,
     transfers: Arc<Semaphore>,
     /// Allows one scan of partition sizes at a time, without taking a permit from readers.
@@ -95,7 +97,7 @@ impl Reads {
             memory_bytes,
             cold: None,
             waiting: AtomicUsize::new(0),
-            blocking: Arc::new(Semaphore::new(BLOCKING_READS)),
+            threads: ReadThreads::new(BLOCKING_READS),
             sending: Arc::new(Semaphore::new(SENDING_THREADS)),
             transfers: Arc::new(Semaphore::new(TRANSFERS)),
             sizes: Arc::new(Semaphore::new(1)),
@@ -106,7 +108,7 @@ impl Reads {
     /// Lets this many more readers wait on a thread, because a download takes much longer than a device.
     #[must_use]
     pub(crate) fn with_downloads(self, threads: usize) -> Self {
-        self.blocking.add_permits(threads);
+        self.threads.add(threads);
         Self { cold: Some(Arc::new(Semaphore::new(self.memory_bytes.div_ceil(2)))), ..self }
     }
 
@@ -380,7 +382,7 @@ impl FetchReader {
         self.blocking(readable, ReadAt::batch(offset), move |reader| reader.epoch_at(offset)).await
     }
 
-    /// Runs a read on a blocking thread. If the caller is canceled, the read keeps its permit until it finishes.
+    /// Runs a read on a blocking thread.
     async fn blocking<T: Send + 'static>(
         &self,
         readable: &Readable,
@@ -388,19 +390,8 @@ impl FetchReader {
         work: impl FnOnce(&LogReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, Refusal> {
         let reader = readable.reader()?;
-        let permit = Arc::clone(&self.reads.blocking).acquire_owned().await;
-        let done = crate::waiting::futures::blocking(move || {
-            let done = work(&reader);
-            drop(permit);
-            done
-        });
-        match done.await {
-            Ok(done) => self.checked(readable, at, done).await,
-            Err(error) => {
-                tracing::error!(%error, "a read task failed");
-                Err(Refusal::KafkaStorageError)
-            }
-        }
+        let done = self.reads.threads.run(move || work(&reader)).await;
+        self.checked(readable, at, done.ok_or(Refusal::KafkaStorageError)?).await
     }
 
     /// Like [`check_read`](Self::check_read), and stores new damage before the client hears of it.
@@ -424,13 +415,8 @@ impl FetchReader {
     }
 
     async fn store_damages(&self, router: Arc<Router>) {
-        let permit = Arc::clone(&self.reads.blocking).acquire_owned().await;
-        let stored = crate::waiting::futures::blocking(move || {
-            router.store_damages();
-            drop(permit);
-        });
-        if let Err(error) = stored.await {
-            tracing::error!(%error, "the task that stores damage failed");
+        if self.reads.threads.run(move || router.store_damages()).await.is_none() {
+            tracing::error!("the task that stores damage failed");
         }
     }
 
