@@ -16,7 +16,7 @@ from conformance.lib.checks import until
 # A member learns of a rebalance from a heartbeat, so the default intervals would hide the broker's share of the time.
 CLASSIC_HEARTBEAT_MS = 100
 # In the consumer protocol, librdkafka gives up a heartbeat after one interval, which a busy machine must meet.
-HEARTBEAT_MS = 500
+HEARTBEAT_MS = 1000
 KAFKA_SETTINGS = [f"group.consumer.{least}heartbeat.interval.ms={HEARTBEAT_MS}" for least in ("", "min.")]
 SETTINGS = [f"groups.consumer_heartbeat_interval_ms={HEARTBEAT_MS}"]
 BALANCED_WITHIN_S = 30
