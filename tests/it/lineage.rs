@@ -174,6 +174,7 @@ fn the_history_gives_the_records_of_selected_transactions() {
         let said = records(line);
         assert_eq!((said.code, keys(&said)), (Some(code), expected), "{line}: {said:?}");
     }
+    assert!(records("invoices").stderr.contains("name the broker with --admin"));
     let admin = broker.admin().to_string();
     for (line, count) in
         [("--group ledger", 3), ("--group ledger --committed", 2), ("--topic invoices", 5), ("--numbers 0", 1)]

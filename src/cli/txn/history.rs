@@ -84,7 +84,7 @@ pub(crate) struct History {
     #[arg(long, group = "records", conflicts_with_all = ["summary", "limit"])]
     results: bool,
     /// With --inputs or --results: the bootstrap servers (default: ONCELOG_CLIENT_BOOTSTRAP, or else localhost:9092)
-    #[arg(long, short, value_name = "HOST:PORT,…", requires = "records")]
+    #[arg(long, short, value_name = "HOST:PORT,…")]
     #[arg(value_delimiter = ',', value_parser = values::bootstrap)]
     bootstrap: Vec<HostPort>,
 }
@@ -129,9 +129,12 @@ impl History {
         self.inputs.then_some(Touched::Inputs).or(self.results.then_some(Touched::Results))
     }
 
-    /// Returns `None` unless records are wanted. They come through the Kafka port alone.
+    /// Returns `None` if the list is wanted. Records come through the Kafka port alone.
     pub(crate) fn print_records(&self, txn: &Txn) -> Option<Result<(), String>> {
-        let touched = self.touched()?;
+        let Some(touched) = self.touched() else {
+            let cure = "the list comes from the admin port, so name the broker with --admin; --bootstrap is for --inputs and --results";
+            return (!self.bootstrap.is_empty()).then(|| Err(cure.to_owned()));
+        };
         if txn.admin.is_some() && self.bootstrap.is_empty() {
             return Some(Err("records come through the Kafka port, so name the broker with --bootstrap".to_owned()));
         }
