@@ -11,7 +11,7 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 
 use oncelog_client::codes::{
-    CLUSTER_AUTHORIZATION_FAILED, INVALID_PRODUCER_EPOCH, INVALID_RECORD, MESSAGE_TOO_LARGE,
+    CLUSTER_AUTHORIZATION_FAILED, INVALID_PRODUCER_EPOCH, INVALID_RECORD, KAFKA_STORAGE_ERROR, MESSAGE_TOO_LARGE,
     NOT_ENOUGH_REPLICAS_AFTER_APPEND, PRODUCER_FENCED, RECORD_LIST_TOO_LARGE, REQUEST_TIMED_OUT,
 };
 use oncelog_client::{ClientError, Producer, Record, Setting, partition_for};
@@ -108,7 +108,15 @@ impl Produce {
         };
         let producer = producer.map_err(|failure| self.explain(&failure))?;
         let keyless = partition_for(&now_ms.to_be_bytes(), partitions);
-        Ok(Writer { args: self, producer, target, keyless, written: 0, in_doubt: SortedMap::new() })
+        Ok(Writer {
+            args: self,
+            producer,
+            target,
+            keyless,
+            at_once: usize::MAX,
+            written: 0,
+            in_doubt: SortedMap::new(),
+        })
     }
 
     fn explain(&self, failure: &ClientError) -> String {
@@ -134,6 +142,8 @@ struct Writer<'a> {
     target: Target,
     /// The partition of all records without a key, so that they keep their order.
     keyless: i32,
+    /// The most batches in one request.
+    at_once: usize,
     /// The records that the broker has acknowledged.
     written: usize,
     /// For each partition, the records of a failed batch that the broker may have stored.
@@ -169,15 +179,26 @@ impl Writer<'_> {
         }
         let mut unsent: Vec<Unsent<'_>> = by_partition.iter().map(|(index, all)| (*index, batches(all))).collect();
         while !unsent.is_empty() {
-            retrying(self.args.broker.timeout, async || self.send_next(&mut unsent).await).await?;
+            retrying(self.args.broker.timeout, async || {
+                let count = unsent.len().min(self.at_once);
+                let sent = self.send_next(&mut unsent).await;
+                if count > 1 && sent.as_ref().is_err_and(may_be_too_long) {
+                    self.at_once = count / 2;
+                }
+                sent
+            })
+            .await?;
         }
         Ok(())
     }
 
     /// Sends the next batch of each partition, and takes off those that are stored.
     async fn send_next(&mut self, unsent: &mut Vec<Unsent<'_>>) -> Result<(), ClientError> {
-        let next: Vec<_> =
-            unsent.iter().map(|(index, left)| (*index, left.front().copied().unwrap_or_default())).collect();
+        let next: Vec<_> = unsent
+            .iter()
+            .take(self.at_once)
+            .map(|(index, left)| (*index, left.front().copied().unwrap_or_default()))
+            .collect();
         let results = self.producer.send_each(&self.args.topic, &next).await.inspect_err(|failure| {
             let doubtful = next.iter().filter(|_| may_be_stored(failure));
             self.in_doubt.extend(doubtful.map(|(index, records)| (*index, records.len())));
@@ -274,6 +295,11 @@ fn is_fenced(failure: &ClientError) -> bool {
 
 fn may_be_stored(failure: &ClientError) -> bool {
     matches!(failure.code(), None | Some(REQUEST_TIMED_OUT | NOT_ENOUGH_REPLICAS_AFTER_APPEND))
+}
+
+/// A request over the broker's limit gets this code from oncelog if each batch would fit, and Kafka closes the connection.
+fn may_be_too_long(failure: &ClientError) -> bool {
+    matches!(failure, ClientError::Disconnected { .. }) || failure.code() == Some(KAFKA_STORAGE_ERROR)
 }
 
 fn is_too_large(failure: &ClientError) -> bool {

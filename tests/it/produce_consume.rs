@@ -109,6 +109,21 @@ fn reading_starts_and_stops_where_it_is_told() {
 }
 
 #[test]
+fn the_batches_of_several_partitions_fit_a_small_request_and_fail_apart() {
+    let many: String = (0..300).flat_map(|key| [format!("{key}:"), "x".repeat(999), "\n".to_owned()]).collect();
+    let one_large =
+        format!("{{\"partition\":0,\"value\":\"{}\"}}\n{{\"partition\":1,\"value\":1}}\n", "x".repeat(2000));
+    let steps = [
+        ("topic create t -p 12", "", 0, "topic t is created\n"),
+        ("produce t -K :", &many, 0, "wrote 300 records in topic t\n"),
+        ("consume t", "", 0, &format!("{}\n", "x".repeat(999)).repeat(300)),
+        ("topic create u -p 2 --config max.message.bytes=1000", "", 0, "topic u is created\n"),
+        ("produce u --json --keep-partitions", &one_large, 1, "MESSAGE_TOO_LARGE (10); wrote 1 record in topic u\n"),
+    ];
+    play(&TestBroker::with(|config| config.net.max_request_bytes = 65_536), &steps);
+}
+
+#[test]
 fn a_failure_says_how_many_records_were_written() {
     let (many, large) = (format!("{}\n", "x".repeat(99)).repeat(50), format!("ok\n{}\nnever\n", "x".repeat(2000)));
     let endless = format!("ok\n{}", "x".repeat(17 << 20));

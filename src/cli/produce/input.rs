@@ -20,7 +20,7 @@ use crate::cli::values;
 
 /// Records are passed on when they take this much memory, or earlier if no further one has arrived.
 const CHUNK_BYTES: usize = 128 << 10;
-/// So much may wait for one request. A broker takes requests of at least 2 MiB unless its records are limited too.
+/// So much may wait for one request.
 const WAITING_BYTES: usize = 2 << 20;
 /// The encoders recurse.
 const STACK_BYTES: usize = 8 << 20;
