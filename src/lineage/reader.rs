@@ -69,7 +69,8 @@ impl Reader {
                 Ok(Reached::Compacted) => return Ok(Some((start..end, Lack::Compacted))),
                 Ok(Reached::Gone) => match self.log(wanted.topic, wanted.topic_id, wanted.partition).await? {
                     Some(log) if log.start <= first => {
-                        return Ok(Some((start..end, cut.map_or(Lack::Compacted, |(_, lack)| lack))));
+                        let worse = cut.map(|(_, lack)| lack).filter(|lack| *lack != Lack::Deleted);
+                        return Ok(Some((start..end, worse.unwrap_or(Lack::Compacted))));
                     }
                     log => (log.map_or(Offset::MAX, |log| log.start), Lack::Deleted),
                 },

@@ -105,7 +105,8 @@ fn a_deleted_topic_may_have_had_input_waiting() {
     assert_eq!(broker.connect().delete_topic("orders"), 0);
     let said = ask(broker.address(), "group audit invoices");
     assert!(said.code == Some(3) && said.stdout.contains("unverified: its topic is deleted"), "{said:?}");
-    check(&broker, "group audit invoices --since 2999-01-01T00:00", 0, &[]);
+    assert!(said.stdout.contains("Unverified: an unknown number"), "{said:?}");
+    check(&broker, "group audit invoices --since 2999-01-01T00:00", 3, &["its topic is deleted"]);
 }
 
 #[test]

@@ -42,8 +42,8 @@ impl Lane {
             };
             self.ledger.fill(offsets, true, &reason);
         }
-        // A topic that the group has not read in the audited time is no longer its input.
-        if self.is_lost && self.ledger.0.iter().any(|segment| segment.counts) {
+        // The time of the deletion is not known, and a stuck group reads nothing, so this counts in any audited time.
+        if self.is_lost {
             let end = self.ledger.0.last().map_or(0, |segment| segment.offsets.end);
             self.ledger.fill(end..end + 1, true, &Reason::TopicLost);
         }

@@ -44,6 +44,7 @@ impl Audit {
         let declared = self.scope.declared.as_ref();
         let mut lanes: Vec<_> = self.lanes.into_values().collect();
         lanes.sort_by(|one, other| one.source.topic.cmp(&other.source.topic));
+        let has_lost_topic = lanes.iter().any(|lane| lane.is_lost);
         let mut ranges = Vec::new();
         for mut lane in lanes {
             lane.settle_gone(self.scope.is_whole);
@@ -72,13 +73,13 @@ impl Audit {
             records_without_result: self.totals.inputs_without_result,
             summary: Vec::new(),
         };
-        report.summary = report.sentences(declared.map(ToString::to_string));
+        report.summary = report.sentences(declared.map(ToString::to_string), has_lost_topic);
         report
     }
 }
 
 impl Report {
-    fn sentences(&self, mark: Option<String>) -> Vec<String> {
+    fn sentences(&self, mark: Option<String>, has_lost_topic: bool) -> Vec<String> {
         let mut all = vec![format!(
             "{} committed {}.",
             counted(self.transactions, "transaction"),
@@ -94,8 +95,12 @@ impl Report {
             let rows = || self.ranges.iter().filter(|row| row.verdict == verdict);
             let offsets = |row: &Row| (row.last_offset - row.first_offset + 1).unsigned_abs();
             let count: u64 = rows().map(|row| row.records.unwrap_or_else(|| offsets(row))).sum();
-            let bound = if rows().all(|row| row.records.is_some()) { "" } else { "up to " };
-            all.extend((count > 0).then(|| format!("{predicate}: {bound}{}.", counted(count, "record"))));
+            let amount = match counted(count, "record") {
+                _ if verdict == Verdict::Unverified && has_lost_topic => "an unknown number of records".to_owned(),
+                exact if rows().all(|row| row.records.is_some()) => exact,
+                most => format!("up to {most}"),
+            };
+            all.extend((count > 0).then(|| format!("{predicate}: {amount}.")));
         }
         let lacking = self.records_without_result;
         all.extend(match mark {
