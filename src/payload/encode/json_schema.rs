@@ -29,8 +29,8 @@ const COUNTER: &str = "$ counted";
 const MAX_COMPILED: usize = 32_768;
 const TOO_ENTANGLED: &str = "its references lead to the same schemas on too many paths";
 
-const NOT_IN_URI: &AsciiSet =
-    &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'[').add(b']').add(b'^').add(b'{').add(b'|').add(b'}');
+const BRACKETS: &AsciiSet = &CONTROLS.add(b'<').add(b'>').add(b'[').add(b']').add(b'{').add(b'}');
+const NOT_IN_URI: &AsciiSet = &BRACKETS.add(b' ').add(b'"').add(b'\\').add(b'^').add(b'`').add(b'|');
 
 /// A schema together with those that it refers to.
 pub(crate) struct Documents {

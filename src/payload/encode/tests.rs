@@ -170,7 +170,7 @@ fn json_schema_refuses_by_name() {
         (json!({"type": ["integer", "null"]}), "1.0", "1.5", "x"),
         (json!({"$ref": "./id.json"}), "1", "0", "x"),
         (json!({"$ref": "#/$defs/sm%61ll"}), "9007199254740992", "9007199254740993", "x"),
-        (json!({"$ref": "#/$defs/Page<Größe>"}), "1", "2", "x"),
+        (json!({"$ref": "#/$defs/Page`1<Größe>"}), "1", "2", "x"),
         (json!({"maximum": 1, "exclusiveMaximum": true}), "0", "1", "x"),
         (json!({"multipleOf": 0.01}), "19.99", "0.001", "x"),
         (json!({"enum": [1, {"pattern": "{"}]}), r#"{"pattern":"{"}"#, "2", "x"),
@@ -185,7 +185,7 @@ fn json_schema_refuses_by_name() {
         let mut schema = json!({"properties": {"x": rule}});
         if rule.get("$ref").is_some() {
             schema["$defs"] =
-                json!({"small": {"exclusiveMaximum": 9_007_199_254_740_993_u64}, "Page<Größe>": {"const": 1}});
+                json!({"small": {"exclusiveMaximum": 9_007_199_254_740_993_u64}, "Page`1<Größe>": {"const": 1}});
         }
         let [right, wrong] = [right, wrong].map(|json| format!(r#"{{"x":{json}}}"#));
         let why = format!("the field {field} must fit the schema: ");
