@@ -28,11 +28,20 @@ impl ReadThreads {
         self.permits.add_permits(threads);
     }
 
+    /// Canceled jobs must not pile up while all threads hang on a device.
+    fn queue(&self, job: &Arc<Job>) {
+        let mut waiting = self.waiting.lock();
+        if waiting.len() == waiting.capacity() {
+            waiting.retain(|job| job.strong_count() > 0);
+        }
+        waiting.push_back(Arc::downgrade(job));
+    }
+
     /// Returns `None` if the runtime ends first. Work that has begun goes on if the caller is canceled.
     pub(super) async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         let (done, result) = oneshot::channel();
         let job: Arc<Job> = Arc::new(Mutex::new(Some(Box::new(move || drop(done.send(work()))))));
-        self.waiting.lock().push_back(Arc::downgrade(&job));
+        self.queue(&job);
         let start_thread = async {
             let permit = Arc::clone(&self.permits).acquire_owned().await;
             let waiting = Arc::clone(&self.waiting);
@@ -51,5 +60,34 @@ impl ReadThreads {
             done = result => done.ok(),
             () = start_thread => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use super::*;
+    use crate::waiting::futures::{join_all, unless};
+
+    #[tokio::test]
+    async fn each_job_runs_once_unless_it_is_canceled_while_it_waits() {
+        let threads = ReadThreads::new(0);
+        let ran = Arc::new(Mutex::new(Vec::new()));
+        let run = |number: usize| {
+            let ran = Arc::clone(&ran);
+            threads.run(move || ran.lock().push(number))
+        };
+        for number in 1_000..2_000 {
+            assert_eq!(unless(pin!(run(number)), pin!(std::future::ready(7))).await, Some(7));
+        }
+        assert!(threads.waiting.lock().len() < 100 && Arc::strong_count(&ran) == 1);
+        threads.add(2);
+        assert_eq!(join_all((0..500).map(run).collect()).await, [Some(()); 500]);
+        for number in 500..1_000 {
+            assert_eq!(run(number).await, Some(()));
+        }
+        ran.lock().sort_unstable();
+        assert_eq!(*ran.lock(), Vec::from_iter(0..1_000));
     }
 }
