@@ -96,8 +96,12 @@ def test_application(stage, command_of, name, mishap):  # noqa: F811
         # A program that commits the wrong offset repeats input without an abort or a reset, which only matching shows.
         if "no-plus-one" not in name:
             check(stage, group, not hit, must_verify)
+        if name.startswith("streams"):
+            # Whether its results are still there to be matched depends on when Streams purges them.
+            report = stage.audit(group, "--match", "key")
+            assert stage.findings(report, source) <= hit and (report["exit_code"] or not hit), report
         # The poison record shares its key with another.
-        if "poison" not in name:
+        elif "poison" not in name:
             check_matched(stage, group, source, "key", hit)
         return hit
 
