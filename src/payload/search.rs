@@ -6,12 +6,11 @@ mod tests;
 
 use std::str::FromStr;
 
-use memchr::memchr;
 use memchr::memmem::Finder;
 use serde::de::IgnoredAny;
 
 use super::node::{Tokens, content, is_too_deep};
-use super::text::Text;
+use super::text::{Text, escapes};
 use super::{Framed, Meaning, Part, Shown};
 
 /// A record must match every part. The default matches all records.
@@ -225,6 +224,11 @@ impl Wanted {
         self.text.find_iter(json).any(is_whole)
     }
 
+    fn may_be_escaped_in(&self, json: &[u8]) -> bool {
+        let is_wanted = |character: char| str::from_utf8(self.text.needle()).is_ok_and(|text| text.contains(character));
+        escapes(json).any(|escape| escape.is_none_or(is_wanted))
+    }
+
     fn judge_field(&self, path: &str, shown @ Shown { record, value, .. }: &Shown<'_>) -> Verdict {
         let bytes = match value.as_ref().map(Framed::json) {
             Some(None) => return Verdict::Unsearched(Obstacle::Undecoded),
@@ -236,7 +240,7 @@ impl Wanted {
             return miss(shown, Part::Value);
         } else if is_too_deep(bytes) {
             return Verdict::Unsearched(Obstacle::Unparsed);
-        } else if self.is_verbatim && !self.stands_in(bytes) && memchr(b'\\', bytes).is_none() {
+        } else if self.is_verbatim && !self.stands_in(bytes) && !self.may_be_escaped_in(bytes) {
             return miss(shown, Part::Value);
         }
         let is_protobuf = matches!(value, Some(Framed { meaning: Meaning::Decoded { format: "Protobuf", .. }, .. }));

@@ -4,8 +4,8 @@
 //! punctuation are left out. That punctuation becomes bytes which UTF-8 never has, so it differs from the same
 //! characters within a string.
 
-use memchr::memchr;
 use memchr::memmem::Finder;
+use memchr::{memchr, memchr_iter};
 
 const PUNCTUATION: &[u8] = b"{}[],:\"";
 /// Stands for the first of [`PUNCTUATION`].
@@ -59,14 +59,15 @@ impl Text {
     /// Returns where the first match begins.
     pub(super) fn find(&mut self, bytes: &[u8]) -> Option<usize> {
         self.spelled.clear();
-        self.spelled.extend(bytes.iter().map(u8::to_ascii_lowercase));
+        self.spelled.extend_from_slice(bytes);
+        self.spelled.make_ascii_lowercase();
         if let Some(at) = self.literal.find(&self.spelled) {
             return Some(at);
         }
         let is_ascii = bytes.is_ascii();
-        let has_escape = memchr(b'\\', bytes).is_some();
         let is_there = |word: &Finder<'_>| word.find(&self.spelled).is_some();
         let has_words = self.words.iter().any(|words| !is_ascii || words.iter().all(is_there));
+        let has_escape = escapes(bytes).any(|escape| escape.is_none_or(|character| self.may_need(character)));
         for (context, may_match) in [(Context::Plain, !is_ascii), (Context::BetweenStrings, has_escape || has_words)] {
             if may_match {
                 respell(bytes, context, usize::MAX, &mut self.spelled);
@@ -82,6 +83,14 @@ impl Text {
         }
         let at = respell(&self.spelled, Context::Escaped, self.literal.find(&inner)?, &mut inner);
         Some(respell(bytes, Context::BetweenStrings, at, &mut inner))
+    }
+
+    /// Whether a match could include an escape of this character. A backslash may begin an escape of the inner JSON.
+    fn may_need(&mut self, character: char) -> bool {
+        self.spelled.clear();
+        fold(character, &mut self.spelled);
+        let mut wanted = self.as_json.iter().chain([&self.literal]).flat_map(Finder::needle);
+        character == '\\' || wanted.any(|byte| self.spelled.contains(byte))
     }
 }
 
@@ -136,6 +145,11 @@ fn fold(character: char, out: &mut Vec<u8>) {
 fn multibyte(bytes: &[u8]) -> Option<(char, usize)> {
     let length = bytes.first()?.leading_ones() as usize;
     Some((str::from_utf8(bytes.get(..length)?).ok()?.chars().next()?, length))
+}
+
+/// Gives the character for each backslash that may begin an escape.
+pub(super) fn escapes(bytes: &[u8]) -> impl Iterator<Item = Option<char>> {
+    memchr_iter(b'\\', bytes).map(|at| Some(escaped(bytes.get(at..)?)?.0))
 }
 
 /// Returns the character of the escape with which the bytes begin, and the length of that escape.
