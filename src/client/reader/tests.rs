@@ -21,7 +21,7 @@ fn log(pieces: &[Piece]) -> Bytes {
         match piece {
             Piece::Data(id, values) => {
                 let transactional = *id >= 0;
-                let records = values.iter().map(|value| (*value).to_owned().into()).collect();
+                let records: Vec<_> = values.iter().map(|value| (*value).to_owned().into()).collect();
                 let count = i64::try_from(values.len()).unwrap();
                 let mut batch =
                     Batch { producer: (*id, 0, 0), transactional, wall_ms: 1, records }.encode().unwrap().to_vec();
