@@ -66,6 +66,7 @@ pub struct Source {
 type LaneId = (Mark, i32);
 
 /// One partition of the group's input.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 struct Lane {
     source: Arc<Source>,
     /// The group's last offset on record, even if that was deleted since.
