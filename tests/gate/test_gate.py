@@ -45,6 +45,7 @@ sys.exit(gate.main(sys.argv[1:]))
 FILES = ["src/main.rs", "tests/it/main.rs", "conformance/run", "Cargo.lock", "docs/page.md", "tests/sim/seeds.txt"]
 COMMIT = "git add . && git -c user.name=test -c user.email=test@example.com commit --quiet --allow-empty -m test"
 ALL = "build lint manual suite"
+PROGRAMS = ["bash", "cat", "chmod", "git", "grep", "mkdir", "rm", "sed", "seq", "sleep", "touch"]
 
 
 def tool(name, text):
@@ -106,7 +107,7 @@ class Scene:
     def __init__(self, root):
         self.root, self.clone, self.folder = root, root / "clone", root / "folder"
         # The caller's variables for git and Cargo would lead to the caller's folders.
-        self.env = {"PATH": f"{root}/bin:/usr/bin:/bin", "GATE_FOLDER": str(self.folder), "HOME": str(root)}
+        self.env = {"PATH": f"{root}/bin:{root}/system", "GATE_FOLDER": str(self.folder), "HOME": str(root)}
         self.env |= dict.fromkeys(["FAILING", "STOPPING", "MEANWHILE"], "")
         shutil.copytree(ROOT / ".ci", self.clone / ".ci")
         shutil.copy(ROOT / "README.md", self.clone)
@@ -118,8 +119,10 @@ class Scene:
         (self.clone / ".gitignore").write_text("target\n")
         (root / "bin").mkdir()
         self.folder.mkdir()
-        # The real ones take long to start.
-        self.shell(" && ".join(tool(name, "true") for name in ("java", "node", "dpkg-query")))
+        # Other steps install packages meanwhile, and a changed program on the path cancels every pass.
+        (root / "system").mkdir()
+        for name in PROGRAMS:
+            (root / "system" / name).symlink_to(shutil.which(name))
         self.shell(f"git init --quiet && {COMMIT}")
 
     def shell(self, command):
