@@ -27,11 +27,15 @@ STEADY = {
     "beside-bulk": f"{_ORDERS} -partitions 12 steady",
     "beside-keyed": f"{_ORDERS} -partitions 12 steady",
     "beside-expiry": f"{_ORDERS} -partitions 12 steady",
+    "beside-rolls": f"{_ORDERS} -partitions 12 steady",
+    "beside-first-records": f"{_ORDERS} -partitions 12 steady",
 }
 NEIGHBORS = {
     "beside-bulk": "-rate 30 -partitions 4 flow",
     "beside-keyed": "-rate 20 -partitions 100 flow",
     "beside-expiry": "-rate 30 -partitions 1 -expire flow",
+    "beside-rolls": "-rate 20 -partitions 100 -segment 1048576 flow",
+    "beside-first-records": "-rate 0.4 -partitions 8000 flow",
 }
 # The first segment of 1 GiB is full after 36 s.
 LEAST_SECONDS = {"beside-expiry": 45}

@@ -53,6 +53,7 @@ var (
 	size       = flag.Int("size", 1024, "bytes of a record's value")
 	rate       = flag.Float64("rate", 100, "steady: transactions a second of all producers; flow: MB a second")
 	expire     = flag.Bool("expire", false, "flow: deletes the written records every second")
+	segment    = flag.String("segment", "", "segment.bytes of the topic (default: the broker's)")
 	warm       = flag.Int("warm", 0, "seconds of the same load before the measured time")
 	seconds    = flag.Int("seconds", 10, "the measured time")
 	pid        = flag.Int("pid", 0, "the broker's process, for its CPU time")
@@ -137,7 +138,11 @@ func createTopic(name string, partitions int) {
 	admin := kadm.NewClient(newClient())
 	defer admin.Close()
 	admin.SetTimeoutMillis(600_000)
-	_, err := admin.CreateTopic(ctx, int32(partitions), -1, nil, name)
+	configs := map[string]*string{}
+	if *segment != "" {
+		configs["segment.bytes"] = segment
+	}
+	_, err := admin.CreateTopic(ctx, int32(partitions), -1, configs, name)
 	if !errors.Is(err, kerr.TopicAlreadyExists) {
 		check(err)
 	}
