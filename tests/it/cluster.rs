@@ -34,6 +34,7 @@ const LOCAL: &[(&str, &[&str])] = &[
             "repair::",
             "restored::",
             "verify::a_backup",
+            "history::a_reader_from_beyond_a_backup",
             "history::a_restore",
             "compaction::no_segment_is_replaced_during_a_backup",
             "compaction::the_latest_committed_value_stays",
