@@ -15,7 +15,8 @@ const ABORT_EVERY: i32 = 50;
 
 pub(crate) fn run(program: &Path, transactions: i32) {
     heading(&format!("the audit of {PRODUCERS} producers, which abort one transaction in {ABORT_EVERY} and repeat it"));
-    let topics = format!("create_topics=orders:{PRODUCERS},invoices:{PRODUCERS}");
+    // The raw client's timestamps are older than the default retention.
+    let topics = format!("create_topics=orders:{PRODUCERS}:1:retention.ms=-1,invoices:{PRODUCERS}:1:retention.ms=-1");
     let server = Server::of(program, &["durability=relaxed", &topics]);
     let mut done = 0;
     for each in [transactions / 10 / PRODUCERS, transactions / PRODUCERS] {
