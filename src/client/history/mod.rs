@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tokio::task::JoinHandle;
 
 use oncelog_engine::SortedMap;
 use oncelog_engine::batch::Header;
@@ -54,8 +55,15 @@ pub struct HistoryReader {
     /// Whether the reader has come to its position by reading.
     has_read: bool,
     fetched_end: i64,
-    undecoded: VecDeque<Bytes>,
     records: VecDeque<(i64, Record)>,
+    /// The fetched batches after `records`. Decoding is half of an audit's work, so another thread does it meanwhile.
+    decoding: Option<JoinHandle<Result<Decoded, ClientError>>>,
+}
+
+struct Decoded {
+    records: VecDeque<(i64, Record)>,
+    /// The batches after those records.
+    rest: VecDeque<Bytes>,
 }
 
 /// A restore gives new numbers to the entries that still waited at the backup, and they come before its gap. A reader that has
@@ -88,8 +96,8 @@ impl HistoryReader {
             timeline: Timeline::Present,
             has_read: false,
             fetched_end: first,
-            undecoded: VecDeque::new(),
             records: VecDeque::new(),
+            decoding: None,
         })
     }
 
@@ -107,8 +115,8 @@ impl HistoryReader {
         self.fetched_end = number;
         self.timeline = Timeline::Present;
         self.has_read = false;
-        self.undecoded.clear();
         self.records.clear();
+        self.decoding = None;
     }
 
     /// Continues an earlier reader. If a restore has lost the number before this one, the next record is that restore's gap.
@@ -146,7 +154,7 @@ impl HistoryReader {
     pub async fn poll(&mut self, cluster: &mut Cluster, end: i64) -> Result<Option<(i64, Record)>, HistoryError> {
         while self.position < end {
             if self.records.is_empty() {
-                self.decode()?;
+                self.take_decoded().await?;
             }
             let number = match self.records.front().map(|(number, _)| *number) {
                 Some(number) => end.min(number),
@@ -197,24 +205,24 @@ impl HistoryReader {
         let Some(read) = read.filter(|read| read.next > read.from) else { return Ok(false) };
         self.fetched_end = read.next;
         let has_records = |batch: &Bytes| Header::read(batch).is_some_and(|header| header.count > 0);
-        self.undecoded.extend(read.batches.into_iter().filter(has_records));
+        self.start_decoding(read.batches.into_iter().filter(has_records).collect());
         Ok(true)
     }
 
-    fn decode(&mut self) -> Result<(), ClientError> {
-        let mut bytes = 0;
-        while bytes < AHEAD_BYTES
-            && let Some(batch) = self.undecoded.pop_front()
-        {
-            for record in decompress(&batch, usize::MAX)?.records() {
-                let record = record?;
-                if record.offset >= self.position {
-                    let value = record.value.unwrap_or_default();
-                    bytes += value.len();
-                    self.records.push_back((record.offset, Record::read(value)));
-                }
-            }
-        }
+    fn start_decoding(&mut self, batches: VecDeque<Bytes>) {
+        let from = self.position;
+        self.decoding = (!batches.is_empty()).then(|| tokio::task::spawn_blocking(move || decode(batches, from)));
+    }
+
+    /// Leaves `records` empty only if no fetched record is left.
+    async fn take_decoded(&mut self) -> Result<(), ClientError> {
+        let Some(decoding) = &mut self.decoding else { return Ok(()) };
+        let ended = decoding.await;
+        self.decoding = None;
+        let Decoded { records, rest } =
+            ended.map_err(|stopped| ClientError::protocol("Fetch", stopped.to_string()))??;
+        self.records = records;
+        self.start_decoding(rest);
         Ok(())
     }
 
@@ -234,6 +242,24 @@ impl HistoryReader {
         self.has_read = false;
         Ok((unused.used_in(skipped.clone()) > 0).then_some((skipped.start, Record::Gap(Gap::Repair))))
     }
+}
+
+fn decode(mut rest: VecDeque<Bytes>, from: i64) -> Result<Decoded, ClientError> {
+    let mut records = VecDeque::new();
+    let mut bytes = 0;
+    while bytes < AHEAD_BYTES
+        && let Some(batch) = rest.pop_front()
+    {
+        for record in decompress(&batch, usize::MAX)?.records() {
+            let record = record?;
+            if record.offset >= from {
+                let value = record.value.unwrap_or_default();
+                bytes += value.len();
+                records.push_back((record.offset, Record::read(value)));
+            }
+        }
+    }
+    Ok(Decoded { records, rest })
 }
 
 /// Takes the failure of a request for the history's topic.
