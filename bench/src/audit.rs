@@ -13,7 +13,7 @@ const PRODUCERS: i32 = 16;
 const ORDERS_PER_BATCH: usize = 100;
 const ABORT_EVERY: i32 = 50;
 
-pub(crate) fn run(program: &Path, transactions: i32) {
+pub(crate) fn run(program: &Path, transactions: i32, records: i32) {
     heading(&format!("the audit of {PRODUCERS} producers, which abort one transaction in {ABORT_EVERY} and repeat it"));
     // The raw client's timestamps are older than the default retention.
     let topics = format!("create_topics=orders:{PRODUCERS}:1:retention.ms=-1,invoices:{PRODUCERS}:1:retention.ms=-1");
@@ -23,7 +23,7 @@ pub(crate) fn run(program: &Path, transactions: i32) {
         std::thread::scope(|scope| {
             for partition in 0..PRODUCERS {
                 let server = &server;
-                scope.spawn(move || process(server, partition, done..each));
+                scope.spawn(move || process(server, partition, done..each, records));
             }
         });
         done = each;
@@ -53,23 +53,26 @@ fn measure(program: &Path, server: &Server, line: &str) -> (f64, u64) {
     (began.elapsed().as_secs_f64(), said.lines().last().unwrap().parse::<u64>().unwrap() >> 10)
 }
 
-fn process(server: &Server, partition: i32, orders: Range<i32>) {
+fn process(server: &Server, partition: i32, transactions: Range<i32>, records: i32) {
     let id = format!("billing-{partition}");
     let mut client = server.connect().named(Some("billing"));
     let owner = client.patient_owner(&id);
     let record = |order: i32| (Some(format!("order-{partition}-{order}").into_bytes()), Some(vec![b'v'; 100]));
-    for some in orders.clone().collect::<Vec<_>>().chunks(ORDERS_PER_BATCH) {
+    let orders = transactions.start * records..transactions.end * records;
+    for some in orders.collect::<Vec<_>>().chunks(ORDERS_PER_BATCH) {
         let batch = Batch { records: some.iter().copied().map(record).collect(), ..Batch::plain(0) };
         assert_eq!(client.produce("orders", partition, None, &batch).code, 0, "Produce");
     }
-    let tries = orders
-        .flat_map(|order| (order % ABORT_EVERY == 1).then_some((order, false)).into_iter().chain([(order, true)]));
-    for (sequence, (order, commits)) in (0..).zip(tries) {
+    let tries = transactions
+        .flat_map(|number| (number % ABORT_EVERY == 1).then_some((number, false)).into_iter().chain([(number, true)]));
+    for (done, (number, commits)) in (0..).zip(tries) {
+        let orders = number * records..(number + 1) * records;
         assert_eq!(client.add_partitions(&id, owner, &[("invoices", partition)]), [0], "AddPartitionsToTxn");
-        let batch = Batch { records: vec![record(order)], ..Batch::transactional(owner, sequence, 0) };
+        let batch =
+            Batch { records: orders.clone().map(record).collect(), ..Batch::transactional(owner, done * records, 0) };
         assert_eq!(client.produce("invoices", partition, Some(&id), &batch).code, 0, "Produce");
         assert_eq!(client.add_offsets(&id, owner, "billing"), 0, "AddOffsetsToTxn");
-        let offset = ("orders", partition, i64::from(order) + 1);
+        let offset = ("orders", partition, i64::from(orders.end));
         assert_eq!(client.txn_offset_commit(&id, owner, "billing", &Member::default(), offset), 0, "TxnOffsetCommit");
         client.end_txn_surely(&id, owner, commits);
     }

@@ -57,6 +57,7 @@ fn main() {
     let connections = number(&mut words, "--connections", connections);
     let minutes = number(&mut words, "--minutes", 30);
     let transactions = number(&mut words, "--transactions", 1_000_000);
+    let records = number(&mut words, "--records", 1);
     let groups = number(&mut words, "--groups", 1_000);
     let scale = scale::Scale { partitions: fill.partitions, groups, connections: connections as usize };
     let before = option::<PathBuf>(&mut words, "--before").map(|old| old.canonicalize().expect("the older program"));
@@ -88,7 +89,7 @@ fn main() {
         Some(Mode::Compaction) => return compaction::run(&program, gigabytes, time),
         Some(Mode::Growth) => return growth::run(&program, only.as_deref()),
         Some(Mode::Isolation) => return isolation::run(&program, before.as_deref(), rounds),
-        Some(Mode::Audit) => return audit::run(&program, transactions),
+        Some(Mode::Audit) => return audit::run(&program, transactions, records),
         Some(Mode::History) => return history::run(&program, time),
         Some(Mode::Scrub) => return scrub::run(&program, gigabytes, time),
         Some(Mode::Abuse) => return abuse::run(&program, connections, time),
