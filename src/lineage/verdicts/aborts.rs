@@ -43,7 +43,11 @@ pub(super) struct Naming<'a> {
 #[derive(Default)]
 pub(super) struct Aborts {
     all: SortedMap<i64, Abort>,
-    slots: SortedMap<Mark, Slot>,
+    #[expect(
+        clippy::disallowed_types,
+        reason = "it is never iterated, and a sorted map took a tenth of an audit's time"
+    )]
+    slots: std::collections::HashMap<Mark, Slot>,
     weight: usize,
     pub(super) last: Option<i64>,
     /// The last one that has made room for others.
