@@ -157,8 +157,8 @@ async fn fill(
         let wanted = Wanted { topic, topic_id, partition: *partition, offsets: first..offsets.end, writer: None };
         let mut seen: Vec<Seen> = Vec::new();
         let mut missing = reader
-            .read(&wanted, upcoming(), &mut |_, record| {
-                seen.push(Seen::of(record, declared.as_ref()));
+            .read_marks(&wanted, upcoming(), declared.as_ref(), &mut |marks| {
+                seen.push(marks);
                 if *extent == Extent::All { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
             })
             .await?;
@@ -183,11 +183,11 @@ async fn fill(
     for wanted in Wanted::written(entry) {
         let topic = Mark::of(wanted.topic);
         let missing = reader
-            .read(&wanted, upcoming(), &mut |_, record| {
+            .read_marks(&wanted, upcoming(), declared.as_ref(), &mut |seen| {
                 if results.outputs.len() >= most {
                     return ControlFlow::Break(());
                 }
-                results.outputs.push(Output { topic, seen: Seen::of(record, declared.as_ref()) });
+                results.outputs.push(Output { topic, seen });
                 ControlFlow::Continue(())
             })
             .await?;

@@ -3,6 +3,7 @@
 //!
 //! It is a Kafka client, so it has its user's rights. It must not know the broker's state, and changes nothing.
 
+mod ahead;
 mod audit;
 pub mod marks;
 mod reader;

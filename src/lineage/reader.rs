@@ -12,13 +12,16 @@ use oncelog_engine::batch::{Header, RecordsError};
 use oncelog_engine::history::Entry;
 use oncelog_engine::{Offset, SortedMap};
 
-use crate::marks::{Lack, Mark};
+use crate::ahead::{Limits, MarksAhead};
+use crate::marks::{Lack, Mark, Matching, Seen};
 
 /// The memory of a record that an audit keeps, with its share of the indexes.
 const RECORD_BYTES: usize = 160;
 
 pub(crate) type Missing = Option<(Range<Offset>, Lack)>;
 pub(crate) type Visit<'a> = dyn FnMut(&Header, &StoredRecord<'_>) -> ControlFlow<()> + 'a;
+/// Gets a batch and the offsets that are left, and takes those that it has visited off them.
+type VisitBatch<'a> = dyn FnMut(&Header, &Bytes, &mut Range<Offset>) -> Result<ControlFlow<()>, RecordsError> + 'a;
 
 pub struct Reader {
     pub(crate) cluster: Cluster,
@@ -28,6 +31,7 @@ pub struct Reader {
     pub(crate) max_records: usize,
     /// For each topic id and partition, the offset below which nothing can be read, so that it is not asked for again.
     unreadable: SortedMap<(Mark, i32), (Offset, Lack)>,
+    ahead: MarksAhead,
 }
 
 impl Reader {
@@ -39,6 +43,7 @@ impl Reader {
             max_batch_bytes: memory_bytes / 2,
             max_records: memory_bytes / 4 / RECORD_BYTES,
             unreadable: SortedMap::new(),
+            ahead: MarksAhead::default(),
         }
     }
 
@@ -46,8 +51,55 @@ impl Reader {
     pub(crate) async fn read<'a>(
         &mut self,
         wanted: &Wanted<'_>,
-        mut upcoming: impl Iterator<Item = Wanted<'a>>,
+        upcoming: impl Iterator<Item = Wanted<'a>>,
         visit: &mut Visit<'_>,
+    ) -> Result<Missing, ClientError> {
+        let max_bytes = self.max_batch_bytes;
+        let mut visit_batch = |header: &Header, batch: &Bytes, left: &mut Range<Offset>| {
+            for record in Contents::of(batch, max_bytes)?.records() {
+                let record = record?;
+                if !left.contains(&record.offset) {
+                    continue;
+                }
+                if visit(header, &record).is_break() {
+                    return Ok(ControlFlow::Break(()));
+                }
+                left.start = record.offset + 1;
+            }
+            Ok(ControlFlow::Continue(()))
+        };
+        self.read_batches(wanted, upcoming, &mut visit_batch).await
+    }
+
+    /// Works like [`Self::read`] for the marks of the records. `declared` must be the same in all calls.
+    pub(crate) async fn read_marks<'a>(
+        &mut self,
+        wanted: &Wanted<'_>,
+        upcoming: impl Iterator<Item = Wanted<'a>>,
+        declared: Option<&Matching>,
+        visit: &mut dyn FnMut(Seen) -> ControlFlow<()>,
+    ) -> Result<Missing, ClientError> {
+        let key = (Mark::of(wanted.topic_id), wanted.partition);
+        let limits = Limits { batch_bytes: self.max_batch_bytes, records: self.max_records };
+        let mut ahead = std::mem::take(&mut self.ahead);
+        let mut visit_batch = |header: &Header, batch: &Bytes, left: &mut Range<Offset>| {
+            let offsets = left.start.max(header.base_offset)..left.end.min(header.next_offset());
+            ahead.visit(key, batch, offsets, declared, limits, &mut |seen| {
+                visit(seen)?;
+                left.start = seen.offset + 1;
+                ControlFlow::Continue(())
+            })
+        };
+        let missing = self.read_batches(wanted, upcoming, &mut visit_batch).await;
+        self.ahead = ahead;
+        missing
+    }
+
+    async fn read_batches<'a>(
+        &mut self,
+        wanted: &Wanted<'_>,
+        mut upcoming: impl Iterator<Item = Wanted<'a>>,
+        visit: &mut VisitBatch<'_>,
     ) -> Result<Missing, ClientError> {
         let key = (Mark::of(wanted.topic_id), wanted.partition);
         let Range { start, end } = wanted.offsets;
@@ -87,27 +139,13 @@ impl Reader {
         &mut self,
         left: &mut Wanted<'_>,
         upcoming: impl Iterator<Item = Wanted<'a>>,
-        visit: &mut Visit<'_>,
+        visit: &mut VisitBatch<'_>,
     ) -> Result<Reached, ClientError> {
         let wanted = left.clone();
-        let max_bytes = self.max_batch_bytes;
         let mut failure = None;
-        let mut visit_batch = |batch: &Bytes| {
-            let header = Header::read(batch).ok_or(RecordsError::Record)?;
-            for record in Contents::of(batch, max_bytes)?.records() {
-                let record = record?;
-                if !left.offsets.contains(&record.offset) {
-                    continue;
-                }
-                if visit(&header, &record).is_break() {
-                    return Ok(ControlFlow::Break(()));
-                }
-                left.offsets.start = record.offset + 1;
-            }
-            Ok(ControlFlow::Continue(()))
-        };
         let mut take = |batch: &Bytes| {
-            visit_batch(batch).unwrap_or_else(|error: RecordsError| {
+            let header = Header::read(batch).ok_or(RecordsError::Record);
+            header.and_then(|header| visit(&header, batch, &mut left.offsets)).unwrap_or_else(|error| {
                 failure = Some(error).filter(|error| !matches!(error, RecordsError::OverBudget));
                 ControlFlow::Break(())
             })
