@@ -83,7 +83,7 @@ mod tests {
             let key = Some(number.to_string().into_bytes());
             Record { key, value: None, headers: Vec::new(), timestamp_ms: None }
         };
-        let records = (0..records).map(record).collect();
+        let records: Vec<Record> = (0..records).map(record).collect();
         Batch { producer: (-1, -1, -1), transactional: false, wall_ms: 0, records }.encode().unwrap().to_vec()
     }
 
