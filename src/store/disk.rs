@@ -13,8 +13,8 @@ use parking_lot::Mutex;
 
 use oncelog_engine::known_bugs::{Bug, is_in};
 
-use super::Sizes;
 use super::reclaim::Reclaimer;
+use super::{Sizes, StoreError};
 
 /// What a large append still needs in order to be durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -308,11 +308,16 @@ pub fn replace_file(disk: &dyn Disk, path: &Path, content: &[u8]) -> Result<(), 
     let mut name = path.file_name().unwrap_or_default().to_os_string();
     name.push(TEMPORARY_SUFFIX);
     let temporary = path.with_file_name(name);
-    let file = disk.create(&temporary).map_err(ReplaceError::Write)?;
-    file.write_at(&[IoSlice::new(content)], 0).map_err(ReplaceError::Write)?;
-    file.sync_data().map_err(ReplaceError::Sync)?;
+    write_file(disk, &temporary, content)?;
     disk.rename(&temporary, path).map_err(ReplaceError::Write)?;
     disk.sync_dir(path.parent().unwrap_or(Path::new(""))).map_err(ReplaceError::Sync)
+}
+
+/// Writes a small file and flushes it. Its name is durable only after a flush of the directory.
+pub(crate) fn write_file(disk: &dyn Disk, path: &Path, content: &[u8]) -> Result<(), ReplaceError> {
+    let file = disk.create(path).map_err(ReplaceError::Write)?;
+    file.write_at(&[IoSlice::new(content)], 0).map_err(ReplaceError::Write)?;
+    file.sync_data().map_err(ReplaceError::Sync)
 }
 
 /// Files with this suffix are unfinished and can be deleted after a crash.
@@ -325,4 +330,13 @@ pub enum ReplaceError {
     Write(io::Error),
     #[error("{0}")]
     Sync(io::Error),
+}
+
+impl ReplaceError {
+    pub fn of_file(&self, name: &str) -> StoreError {
+        match self {
+            Self::Write(error) => StoreError::from_write(name, error),
+            Self::Sync(error) => StoreError::from_sync(name, error),
+        }
+    }
 }

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use oncelog_engine::log::loss::LossNote;
 
 use super::StoreError;
-use super::disk::{Disk, ReplaceError, TEMPORARY_SUFFIX, read_file, replace_file};
+use super::disk::{Disk, TEMPORARY_SUFFIX, read_file, replace_file};
 use super::names::{LOSS_NOTES, RESTORED, is_loss_note};
 
 /// Whether restored or moved data has all that clients were told.
@@ -46,10 +46,7 @@ pub fn path_of(note: &LossNote) -> PathBuf {
 /// Stores a note durably, in the place of one with its number.
 pub fn put_note(disk: &dyn Disk, note: &LossNote) -> Result<(), StoreError> {
     create_dir(disk, LOSS_NOTES)?;
-    replace_file(disk, &path_of(note), &note.encode()).map_err(|error| match error {
-        ReplaceError::Write(error) => StoreError::from_write(LOSS_NOTES, &error),
-        ReplaceError::Sync(error) => StoreError::from_sync(LOSS_NOTES, &error),
-    })
+    replace_file(disk, &path_of(note), &note.encode()).map_err(|error| error.of_file(LOSS_NOTES))
 }
 
 /// Returns the notes, oldest first. A damaged one counts as that of an unknown loss.

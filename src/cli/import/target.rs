@@ -14,7 +14,7 @@ use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::log::segments::partition_dir;
 use oncelog_engine::{Offset, PartitionId, SortedMap, TopicId};
 use oncelog_store::dir_lock::{self, DirLock};
-use oncelog_store::disk::{Disk, ReplaceError, TEMPORARY_SUFFIX, read_file, replace_file};
+use oncelog_store::disk::{Disk, TEMPORARY_SUFFIX, read_file, replace_file};
 use oncelog_store::log::{DirOwner, delete_dir, dir_owner};
 use oncelog_store::meta::{CoordinatorStore, Meta, WalFile};
 use oncelog_store::names::{IMPORT_UNFINISHED, META, UNUSED};
@@ -262,10 +262,6 @@ fn random_id() -> TopicId {
 }
 
 fn note(disk: &dyn Disk, source_id: &str, wall_ms: i64) -> Result<(), StoreError> {
-    replace_file(disk, Path::new(IMPORT_UNFINISHED), format!("{wall_ms}\n{source_id}").as_bytes()).map_err(|error| {
-        match error {
-            ReplaceError::Write(error) => StoreError::from_write(IMPORT_UNFINISHED, &error),
-            ReplaceError::Sync(error) => StoreError::from_sync(IMPORT_UNFINISHED, &error),
-        }
-    })
+    replace_file(disk, Path::new(IMPORT_UNFINISHED), format!("{wall_ms}\n{source_id}").as_bytes())
+        .map_err(|error| error.of_file(IMPORT_UNFINISHED))
 }

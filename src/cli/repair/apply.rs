@@ -64,9 +64,6 @@ fn list_unfinished(disk: &dyn Disk, dirs: SortedSet<&PathBuf>) -> Result<(), Sto
         }
         disk.sync_dir(Path::new("")).map_err(ReplaceError::Sync)
     };
-    match if dirs.is_empty() { remove() } else { replace_file(disk, path, lines.as_bytes()) } {
-        Ok(()) => Ok(()),
-        Err(ReplaceError::Write(error)) => Err(StoreError::from_write(REPAIR_UNFINISHED, &error)),
-        Err(ReplaceError::Sync(error)) => Err(StoreError::from_sync(REPAIR_UNFINISHED, &error)),
-    }
+    let stored = if dirs.is_empty() { remove() } else { replace_file(disk, path, lines.as_bytes()) };
+    stored.map_err(|error| error.of_file(REPAIR_UNFINISHED))
 }

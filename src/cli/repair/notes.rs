@@ -2,7 +2,7 @@
 
 use oncelog_store::StoreError;
 use oncelog_store::damage_notes::{self, DamageNote, DamageNotes, ReadAt, ReadKind};
-use oncelog_store::disk::{Disk, ReplaceError};
+use oncelog_store::disk::Disk;
 use oncelog_store::error::Damage;
 use oncelog_store::log::repair::MendKind;
 use oncelog_store::names::DAMAGE_DIR;
@@ -13,10 +13,7 @@ use super::plan::{DamagedLog, Plan};
 pub(super) fn update(disk: &dyn Disk, plan: &Plan<'_>) -> Result<(), StoreError> {
     let left = plan.logs.iter().filter(|log| !log.plan.is_complete(plan.losses));
     let notes: DamageNotes = left.map(|log| (log.id, vec![note(log)])).collect();
-    damage_notes::write(disk, &notes).map_err(|error| match error {
-        ReplaceError::Write(error) => StoreError::from_write(DAMAGE_DIR, &error),
-        ReplaceError::Sync(error) => StoreError::from_sync(DAMAGE_DIR, &error),
-    })
+    damage_notes::write(disk, &notes).map_err(|error| error.of_file(DAMAGE_DIR))
 }
 
 /// The broker reads on from the first lost offset, because the places before it may have been put right.

@@ -18,14 +18,14 @@ use oncelog_engine::log::{Incarnations, LeaderEpochs, SegmentSettings, SegmentSt
 use oncelog_engine::{Offset, SortedSet, TopicId};
 
 use crate::StoreError;
-use crate::disk::{Disk, Flush, TEMPORARY_SUFFIX, read_file};
+use crate::disk::{Disk, Flush, TEMPORARY_SUFFIX, read_file, write_file};
 use crate::log::compaction::{PROGRESS_FILE, SwapGate, SwapRemains, read_progress};
 use crate::log::continuity::check_sealed;
 use crate::log::prefetch::prefetch_for_opening;
 use crate::log::reached::store_reached;
 use crate::log::reader::Hints;
 use crate::log::recover::{ScanOutcome, recover};
-use crate::log::recovery_point::{replace, write_epochs};
+use crate::log::recovery_point::replace;
 use crate::log::replay::{Replay, replay};
 use crate::log::restore_gaps::{parse_gap, recorded_gaps};
 use crate::log::retention::remove_saved_bytes;
@@ -123,11 +123,13 @@ impl Log {
             Err(error) => return Err(StoreError::from_write(&path_text(dir), &error)),
         }
         let segment = Arc::new(Segment::create(&location, 0)?);
-        replace(&location, METADATA_FILE, partition_metadata(topic).as_bytes())?;
         let mut epochs = LeaderEpochs::default();
         epochs.record(leader_epoch, 0);
-        write_epochs(&location, &epochs.to_text())?;
-        location.sync_dir()?;
+        let epochs_path = dir.join(EPOCHS_FILE);
+        write_file(&*location.disk, &epochs_path, epochs.to_text().as_bytes())
+            .map_err(|error| error.of_file(&path_text(&epochs_path)))?;
+        // This file comes last, because a creation is repeated while it is missing. Its flush covers all three names.
+        replace(&location, METADATA_FILE, partition_metadata(topic).as_bytes())?;
         sync_parent(&*location.disk, dir)?;
         let found = LogFiles { location, segments: vec![segment], next_offset: 0 };
         Ok(Self::assemble(found, epochs, Some(SegmentStats::empty(0, 0)), settings))

@@ -6,7 +6,7 @@ use oncelog_engine::log::OffsetEntry;
 use oncelog_engine::log::segments::{FileKind, parse_file_name};
 
 use crate::StoreError;
-use crate::disk::{ReplaceError, replace_file};
+use crate::disk::replace_file;
 use crate::log::open::EPOCHS_FILE;
 use crate::log::segment::{LogDir, Segment, path_text, remove_if_there};
 use crate::log::{FileState, KeepSnapshots, Log, RecoveryPoint};
@@ -28,7 +28,7 @@ impl Log {
         self.flush_indexes(at)?;
         self.write_counts()?;
         if self.epochs_file == FileState::Changed {
-            write_epochs(&self.shared.location, &self.shared.epochs.read().to_text())?;
+            replace(&self.shared.location, EPOCHS_FILE, self.shared.epochs.read().to_text().as_bytes())?;
             self.epochs_file = FileState::Durable;
         }
         let location = &self.shared.location;
@@ -89,16 +89,9 @@ impl Log {
     }
 }
 
-pub(super) fn write_epochs(location: &LogDir, text: &str) -> Result<(), StoreError> {
-    replace(location, EPOCHS_FILE, text.as_bytes())
-}
-
 pub(super) fn replace(location: &LogDir, name: &str, content: &[u8]) -> Result<(), StoreError> {
     let path = location.dir.join(name);
-    replace_file(&*location.disk, &path, content).map_err(|error| match error {
-        ReplaceError::Write(error) => StoreError::from_write(&path_text(&path), &error),
-        ReplaceError::Sync(error) => StoreError::from_sync(&path_text(&path), &error),
-    })
+    replace_file(&*location.disk, &path, content).map_err(|error| error.of_file(&path_text(&path)))
 }
 
 /// Returns the offsets of the stored snapshots, newest first.
