@@ -41,6 +41,8 @@ const PARTITION_THREADS: usize = 16;
 const BYTES_PER_THREAD: i64 = 16 << 20;
 /// Opening a partition keeps a core busy in the kernel, so more threads than this would crowd out commits.
 const FILE_THREADS: usize = 3;
+/// With 16 threads in place of these, the p99 of the load `beside-rolls` is twice as high.
+const ROLL_THREADS: usize = 4;
 /// The polling interval of the disk space thread when a test controls the clock.
 const MANUAL_CLOCK_POLL: Duration = Duration::from_millis(50);
 
@@ -74,10 +76,12 @@ impl Threads {
             let router = Arc::clone(router);
             thread(name, move || router.partitions.run_pool(pool, &router, threads)).map(|thread| (pool, thread))
         };
-        // They end in this order, because opening a partition may leave a turn to the other pool.
+        // They end in this order, because each may leave a turn to the last one.
         let mut pools = vec![run_pool("files", Pool::Files, FILE_THREADS)?];
         if config.cluster.is_enabled {
             pools.push(run_pool("cold-logs", Pool::Cold, transfers(config).download_threads)?);
+        } else {
+            pools.push(run_pool("rolls", Pool::Rolls, ROLL_THREADS)?);
         }
         pools.push(run_pool("partitions", Pool::Turns, threads)?);
         let (sweeps, messages) = channel();

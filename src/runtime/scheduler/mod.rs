@@ -10,6 +10,7 @@
 //! | A turn of a loaded partition | Its messages are light, and the rounds are not stalled | The pool `partitions` | `Partitions::send`, `Partitions::turn_in_round` |
 //! | Opening or deleting a partition, and the markers of a wide transaction | Never | The pool `files` | `Partitions::queue_turn`, `Partitions::send_background` |
 //! | Opening a partition that must download first | Never | The pool `cold-logs` | `Partitions::run` |
+//! | A turn that starts a new segment, on a single node | Never | The pool `rolls` | `Partitions::run` |
 //! | Flushing a large append in its own file | Never | The pool that ran the turn, or `partitions` after a round | `Partitions::sync` |
 //! | Writing and flushing the journal | Never | `journal` | [`journal_writer::run`] |
 //!

@@ -3,6 +3,8 @@
 //! An owner has no thread of its own, so idle partitions cost only a little memory. A partition with messages is queued
 //! once: for the next round if the turn is light, and otherwise for a pool thread, which passes it all that have arrived.
 
+mod slot;
+
 use std::ffi::{OsStr, OsString};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -40,86 +42,11 @@ use crate::scheduler::rounds::Urgency;
 use crate::scheduler::router::Router;
 use crate::scheduler::uploads::Uploads;
 use crate::waiting::work_queue::WorkQueue;
+use slot::Scheduled;
+pub use slot::Slot;
 
 /// Markers that recovery could not write yet, each with its decision id.
 pub type MarkerBacklog = Vec<(u64, MarkerRequest)>;
-
-/// A partition and its mailbox.
-pub struct Slot {
-    pub shared: Arc<SharedPartition>,
-    /// The directory, which a recreated topic reuses. It is in lower case, because the volume may ignore case.
-    dir: OsString,
-    mailbox: Mutex<Mailbox>,
-    lifecycle: Mutex<Lifecycle>,
-}
-
-impl Slot {
-    fn take_messages(&self) -> Vec<PartitionMessage> {
-        let mut mailbox = self.mailbox.lock();
-        mailbox.is_in_turn = true;
-        std::mem::take(&mut mailbox.messages)
-    }
-
-    /// Whether its next turn needs the log.
-    fn would_open(&self) -> bool {
-        let messages = &self.mailbox.lock().messages;
-        !messages.iter().any(|message| matches!(message, PartitionMessage::Drop))
-            && !messages.iter().all(|message| matches!(message, PartitionMessage::Configure(_)))
-    }
-
-    /// Takes the first messages, as far as they are light together.
-    fn take_light(&self) -> Vec<PartitionMessage> {
-        let mut mailbox = self.mailbox.lock();
-        let mut bytes = 0_usize;
-        mailbox.is_in_turn = true;
-        let is_too_much = |message: &PartitionMessage| {
-            bytes = bytes.saturating_add(message.light_bytes().unwrap_or(usize::MAX));
-            bytes > LIGHT_BYTES
-        };
-        match mailbox.messages.iter().position(is_too_much) {
-            Some(count) => mailbox.messages.drain(..count).collect(),
-            None => std::mem::take(&mut mailbox.messages),
-        }
-    }
-
-    /// Returns unhandled messages to the front of the mailbox.
-    fn put_back(&self, messages: Vec<PartitionMessage>) {
-        let mut mailbox = self.mailbox.lock();
-        let later = std::mem::replace(&mut mailbox.messages, messages);
-        mailbox.messages.extend(later);
-        mailbox.is_in_turn = false;
-    }
-
-    /// Ends a turn. The slot stays scheduled if messages have arrived meanwhile.
-    fn release(&self) -> Scheduled {
-        let mut mailbox = self.mailbox.lock();
-        mailbox.is_in_turn = false;
-        if mailbox.messages.is_empty() {
-            mailbox.scheduled = Scheduled::No;
-        }
-        mailbox.scheduled
-    }
-
-    /// Adds a message and marks the slot as scheduled. Returns whether it was scheduled before.
-    #[inline]
-    fn enqueue(&self, message: PartitionMessage) -> Scheduled {
-        let mut mailbox = self.mailbox.lock();
-        mailbox.push(message);
-        std::mem::replace(&mut mailbox.scheduled, Scheduled::Yes)
-    }
-
-    /// Adds a message that may wait. Returns whether the caller must queue [`Work::Background`].
-    fn enqueue_background(&self, message: PartitionMessage) -> bool {
-        let mut mailbox = self.mailbox.lock();
-        mailbox.push(message);
-        mailbox.change(Scheduled::No, Scheduled::Background)
-    }
-
-    /// Returns whether the caller of [`Work::Background`] still has to run the turn.
-    fn claim_background(&self) -> bool {
-        self.mailbox.lock().change(Scheduled::Background, Scheduled::Yes)
-    }
-}
 
 #[derive(Debug, Clone, Copy)]
 pub enum Pool {
@@ -129,6 +56,9 @@ pub enum Pool {
     Files,
     /// In cluster mode, opens the partitions that have to download for that. No other partition waits for them.
     Cold,
+    /// On a single node, starts new segments. The partitions of a topic often fill at the same moment, and on all threads
+    /// of [`Pool::Turns`] their flushes would delay those of the journal.
+    Rolls,
 }
 
 enum Work {
@@ -136,43 +66,6 @@ enum Work {
     /// A turn, unless another message has taken it over by then.
     Background(Arc<Slot>),
     Flush(Arc<Slot>, Box<PendingFlush>),
-}
-
-#[derive(Default)]
-struct Mailbox {
-    messages: Vec<PartitionMessage>,
-    scheduled: Scheduled,
-    /// Whether a thread has taken messages that it may not have handled yet.
-    is_in_turn: bool,
-}
-
-#[derive(Default, Clone, Copy, PartialEq, Eq)]
-enum Scheduled {
-    #[default]
-    No,
-    /// The turn waits in [`Pool::Files`], and the sender of any other message takes it over.
-    Background,
-    Yes,
-}
-
-impl Mailbox {
-    #[inline]
-    fn push(&mut self, message: PartitionMessage) {
-        // A turn takes the list, and a round's messages should fit into the next one without growing it.
-        if self.messages.capacity() == 0 {
-            self.messages = Vec::with_capacity(8);
-        }
-        self.messages.push(message);
-    }
-
-    /// Returns whether the state was `from`.
-    fn change(&mut self, from: Scheduled, to: Scheduled) -> bool {
-        let is_changed = self.scheduled == from;
-        if is_changed {
-            self.scheduled = to;
-        }
-        is_changed
-    }
 }
 
 /// All partitions of the broker. The methods form four groups: adding and removing partitions, inspecting them, running
@@ -185,6 +78,7 @@ pub struct Partitions {
     /// See [`Pool::Files`].
     file_work: WorkQueue<Work>,
     cold_work: WorkQueue<Work>,
+    roll_work: WorkQueue<Work>,
     /// The flushes that wait for the bucket, in cluster mode.
     uploads: Uploads<(Arc<Slot>, Box<PendingFlush>)>,
     /// The number of partitions that are flushing, or delivering the messages that a flush released.
@@ -206,6 +100,7 @@ impl Partitions {
             work: WorkQueue::default(),
             file_work: WorkQueue::default(),
             cold_work: WorkQueue::default(),
+            roll_work: WorkQueue::default(),
             uploads: Uploads::default(),
             flushing: AtomicUsize::new(0),
             damages: Damages::default(),
@@ -480,6 +375,7 @@ impl Partitions {
             Pool::Turns => &self.work,
             Pool::Files => &self.file_work,
             Pool::Cold => &self.cold_work,
+            Pool::Rolls => &self.roll_work,
         }
     }
 
@@ -541,8 +437,12 @@ impl Partitions {
             Work::Background(_) => return Ok(()),
             Work::Flush(slot, flush) => return self.sync(&slot, *flush, router),
         };
-        let is_cold = !matches!(pool, Pool::Cold) && self.is_cold(&slot);
-        if is_cold && self.cold_work.push_if_open(Work::Turn(Arc::clone(&slot))) {
+        let other = match pool {
+            Pool::Turns | Pool::Files if self.is_cold(&slot) => Some(Pool::Cold),
+            Pool::Turns if !self.commits().is_replicated() && slot.would_roll(self.clock.now()) => Some(Pool::Rolls),
+            Pool::Turns | Pool::Files | Pool::Cold | Pool::Rolls => None,
+        };
+        if other.is_some_and(|other| self.queue(other).push_if_open(Work::Turn(Arc::clone(&slot)))) {
             return Ok(());
         }
         self.turn_and_sync(&slot, router)

@@ -87,11 +87,17 @@ impl Log {
 
     /// Whether `bytes` that end with this batch can be appended without opening, reading, creating or flushing a file.
     pub fn can_append_inline(&self, last: Option<&Header>, bytes: u64, now_ms: i64) -> bool {
-        self.stats.filter(|stats| !self.is_overdue(stats) && self.active.is_open()).is_some_and(|stats| match last {
+        self.stats.is_some() && self.active.is_open() && !self.would_roll(last, bytes, now_ms)
+    }
+
+    /// Whether `bytes` that end with this batch are known to start a new segment.
+    pub fn would_roll(&self, last: Option<&Header>, bytes: u64, now_ms: i64) -> bool {
+        self.stats.is_some_and(|stats| match last {
+            _ if self.is_overdue(&stats) => true,
             Some(last) => {
-                !stats.must_roll(&Header { base_offset: self.next_offset, ..*last }, bytes, &self.settings, now_ms)
+                stats.must_roll(&Header { base_offset: self.next_offset, ..*last }, bytes, &self.settings, now_ms)
             }
-            None => stats.bytes.saturating_add(bytes) <= u64::from(self.settings.segment_bytes),
+            None => stats.bytes.saturating_add(bytes) > u64::from(self.settings.segment_bytes),
         })
     }
 

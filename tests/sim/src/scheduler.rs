@@ -257,7 +257,7 @@ pub fn run(seed: u64) -> u64 {
         tasks.push(Task { alarm: Alarm::ringing(), future: Some(Box::pin(served)) });
     }
     let mut all = vec![Thread::Rounds, Thread::Coordinator, Thread::Journal, Thread::Settler];
-    all.extend([Pool::Turns, Pool::Files].map(Thread::Pool));
+    all.extend([Pool::Turns, Pool::Files, Pool::Rolls].map(Thread::Pool));
     all.extend((0..tasks.len()).map(Thread::Task));
     // Some threads get many more turns than others, as on a busy machine or with a slow disk.
     let lots: Vec<Thread> = all.iter().flat_map(|thread| vec![*thread; dice.pick(&[1, 3, 20])]).collect();

@@ -189,13 +189,16 @@ impl PartitionOwner {
         let Some(bytes) = messages.iter().map(PartitionMessage::light_bytes).sum::<Option<usize>>() else {
             return false;
         };
-        let last = messages.iter().rev().find_map(|message| {
-            if let PartitionMessage::Append(append) = message { Some(&append.header) } else { None }
-        });
         bytes == 0
             || bytes <= LIGHT_BYTES
                 && !self.is_point_due()
-                && self.log.can_append_inline(last, bytes as u64, now.wall_ms)
+                && self.log.can_append_inline(last_header(messages), bytes as u64, now.wall_ms)
+    }
+
+    /// Whether a turn with these messages would start a new segment.
+    pub(crate) fn would_roll(&self, messages: &[PartitionMessage], now: Now) -> bool {
+        let bytes: usize = messages.iter().filter_map(PartitionMessage::light_bytes).sum();
+        bytes > 0 && self.log.would_roll(last_header(messages), bytes as u64, now.wall_ms)
     }
 
     fn handle(
@@ -516,6 +519,13 @@ impl PartitionOwner {
         let oldest = oldest.map(|open| OldestOpen { producer: open.producer, started_wall_ms: open.started_wall_ms });
         Published::open(self.engine.log_start(), log_end, last_stable, oldest).visible_in(&self.log.reader())
     }
+}
+
+fn last_header(messages: &[PartitionMessage]) -> Option<&Header> {
+    messages
+        .iter()
+        .rev()
+        .find_map(|message| if let PartitionMessage::Append(append) = message { Some(&append.header) } else { None })
 }
 
 pub(super) fn seal_report(seal: Sealed, state: SealState) -> Outgoing {
