@@ -240,7 +240,8 @@ fn start(harness: &mut Harness, clock: &Clock) -> (Arc<Broker>, Coordinator) {
 /// Plays one seed, and panics at a violation. Returns the number of steps.
 pub fn run(seed: u64) -> u64 {
     let mut dice = Dice::new(seed);
-    let options = HarnessOptions { journal_bytes: dice.pick(&[0, 96 << 10, 1 << 20, 1 << 20]), ..small_options() };
+    let journal_bytes = dice.pick(&[0, 96 << 10, 1 << 20, 1 << 20]);
+    let options = HarnessOptions { journal_bytes, segment_bytes: dice.pick(&[1_500, 1 << 20]), ..small_options() };
     let mut harness = Harness::on(options, Db::Simulated { mount, wal: None });
     let parts = harness.topic("t", PARTITIONS);
     let clock = Clock::manual(harness.now.wall_ms);
