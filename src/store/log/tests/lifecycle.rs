@@ -20,6 +20,13 @@ fn a_new_log_is_durable_and_looks_like_kafkas() {
 }
 
 #[test]
+fn a_new_log_needs_four_flushes() {
+    let disk = MemDisk::default();
+    disk.faults().add(Rule { after: 4, ..Rule::once(Operation::Sync, "", DiskFault::Io) });
+    Log::create(Arc::new(disk), Path::new(DIR), TOPIC, 1, SETTINGS).unwrap();
+}
+
+#[test]
 fn an_interrupted_creation_is_completed() {
     for seed in seeds(50) {
         let disk = MemDisk::default();
