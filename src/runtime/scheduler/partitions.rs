@@ -496,33 +496,34 @@ impl Partitions {
         Ok(flush)
     }
 
-    /// Flushes a partition's log, and repeats while more was written meanwhile. An upload frees the thread, and comes back as
-    /// [`Work::Flush`].
-    fn sync(&self, slot: &Arc<Slot>, first: PendingFlush, router: &Router) -> Result<(), StoreError> {
-        let mut next = Some(first);
-        while let Some(flush) = next {
-            let (flush, is_sent) = match flush.route() {
-                FlushRoute::Sync => (flush, false),
-                FlushRoute::Sent => (flush, true),
-                FlushRoute::Upload(file) => {
-                    match self.uploads.offer(file, (Arc::clone(slot), Box::new(flush)), self.clock.mono_ms()) {
-                        Some((_, flush)) => (*flush, false),
-                        None => return Ok(()),
-                    }
+    /// Flushes a partition's log once. An upload frees the thread, and comes back as [`Work::Flush`].
+    fn sync(&self, slot: &Arc<Slot>, flush: PendingFlush, router: &Router) -> Result<(), StoreError> {
+        let (flush, is_sent) = match flush.route() {
+            FlushRoute::Sync => (flush, false),
+            FlushRoute::Sent => (flush, true),
+            FlushRoute::Upload(file) => {
+                match self.uploads.offer(file, (Arc::clone(slot), Box::new(flush)), self.clock.mono_ms()) {
+                    Some((_, flush)) => (*flush, false),
+                    None => return Ok(()),
                 }
-            };
-            let run = || self.commits().timed(SyncedFile::Log, || flush.job.run());
-            match if is_sent { Ok(()) } else { self.commits().flushing_logs.during(&self.clock, run) } {
-                Ok(()) => {}
-                // The topic was deleted during the flush, so its data no longer matters.
-                Err(_) if slot.shared.published().availability == Availability::Gone => {}
-                Err(error) => return Err(error),
             }
-            let mut outbox = Vec::new();
-            next = self.commits().flushed(&slot.shared, &flush, &mut outbox);
-            router.deliver_all(outbox);
+        };
+        let run = || self.commits().timed(SyncedFile::Log, || flush.job.run());
+        match if is_sent { Ok(()) } else { self.commits().flushing_logs.during(&self.clock, run) } {
+            Ok(()) => {}
+            // The topic was deleted during the flush, so its data no longer matters.
+            Err(_) if slot.shared.published().availability == Availability::Gone => {}
+            Err(error) => return Err(error),
         }
-        self.flushing.fetch_sub(1, Ordering::SeqCst);
+        let mut outbox = Vec::new();
+        let next = self.commits().flushed(&slot.shared, &flush, &mut outbox);
+        router.deliver_all(outbox);
+        if let Some(next) = next {
+            // A busy partition always has a next flush, so it must not keep this thread from the others.
+            self.work.push(Work::Flush(Arc::clone(slot), Box::new(next)));
+        } else {
+            self.flushing.fetch_sub(1, Ordering::SeqCst);
+        }
         Ok(())
     }
 

@@ -25,6 +25,7 @@ use oncelog_runtime::scheduler::partitions::Pool;
 use oncelog_runtime::scheduler::rounds::{Placement, Runner, set_offloaded};
 use oncelog_runtime::scheduler::router::{Router, RouterParts};
 use oncelog_runtime::scheduler::stalls::StallWatch;
+use oncelog_store::faults::{DiskFaults, Operation};
 use oncelog_store::journal::Frame;
 use oncelog_store::mem_disk::PowerCut;
 
@@ -103,6 +104,7 @@ enum Thread {
 
 struct Threads<'a> {
     router: &'a Router,
+    faults: DiskFaults,
     runner: Runner<'a>,
     writer: JournalWriter<'a>,
     rounds: RoundsThread,
@@ -120,7 +122,7 @@ impl Threads<'_> {
             Thread::Coordinator => self.step_coordinator(),
             Thread::Journal => self.step_journal(),
             Thread::Settler => self.step_settler(),
-            Thread::Pool(pool) => self.router.partitions.work_once(pool, self.router).unwrap(),
+            Thread::Pool(pool) => self.step_pool(pool),
             Thread::Task(index) => self.step_task(index),
         }
     }
@@ -208,6 +210,16 @@ impl Threads<'_> {
         true
     }
 
+    fn step_pool(&mut self, pool: Pool) -> bool {
+        self.faults.start_recording();
+        let has_worked = self.router.partitions.work_once(pool, self.router).unwrap();
+        // A thread that goes on flushing would never be free while its partition is busy.
+        if let [.., (Operation::Sync, first), (Operation::Sync, second)] = &self.faults.recorded()[..] {
+            assert_ne!(first, second, "one job of {pool:?} has flushed a log twice");
+        }
+        has_worked
+    }
+
     fn step_task(&mut self, index: usize) -> bool {
         let Task { alarm, future } = &mut self.tasks[index];
         let Some(waker) = alarm.take() else { return false };
@@ -264,6 +276,7 @@ pub fn run(seed: u64) -> u64 {
     let lots: Vec<Thread> = all.iter().flat_map(|thread| vec![*thread; dice.pick(&[1, 3, 20])]).collect();
     let mut threads = Threads {
         router,
+        faults: harness.disk.faults().clone(),
         runner: Runner::new(router, &clock),
         writer: JournalWriter::new(router, &clock),
         rounds: RoundsThread::Look,
