@@ -34,6 +34,8 @@ use oncelog_engine::catalog::ISOLATION_CONFIG;
 const SIGNAL_CHECK: Duration = Duration::from_millis(100);
 /// Topics take batches of a little more than this by default.
 const BATCH_BYTES: usize = 1 << 20;
+/// The broker may have to create the files of each partition in a request, all within one timeout.
+const BATCHES_PER_REQUEST: usize = 128;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 // The broker holds the response to a commit for up to 25 s while its markers are slow.
@@ -113,7 +115,7 @@ impl Produce {
             producer,
             target,
             keyless,
-            at_once: usize::MAX,
+            at_once: BATCHES_PER_REQUEST,
             written: 0,
             in_doubt: SortedMap::new(),
         })
@@ -178,6 +180,8 @@ impl Writer<'_> {
             by_partition.entry(partition.or(self.args.partition).unwrap_or_else(by_key)).or_default().push(record);
         }
         let mut unsent: Vec<Unsent<'_>> = by_partition.iter().map(|(index, all)| (*index, batches(all))).collect();
+        // The failure that has lowered it may have had another cause, such as a restart of the broker.
+        self.at_once = BATCHES_PER_REQUEST.min(self.at_once * 2);
         while !unsent.is_empty() {
             retrying(self.args.broker.timeout, async || {
                 let count = unsent.len().min(self.at_once);

@@ -123,6 +123,42 @@ fn the_batches_of_several_partitions_fit_a_small_request_and_fail_apart() {
     play(&TestBroker::with(|config| config.net.max_request_bytes = 65_536), &steps);
 }
 
+const PRODUCE_REQUESTS: &str = "oncelog_requests_total{api=\"Produce\"}";
+
+fn one_for_each(partitions: usize, value: &str) -> String {
+    (0..partitions).map(|partition| json!({"partition": partition, "value": value}).to_string() + "\n").collect()
+}
+
+#[test]
+fn a_request_names_at_most_128_partitions() {
+    let broker = TestBroker::start();
+    told(&broker, "topic create t -p 129");
+    play(
+        &broker,
+        &[("produce t --json --keep-partitions", &one_for_each(129, ""), 0, "wrote 129 records in topic t\n")],
+    );
+    assert!(series(&broker, PRODUCE_REQUESTS) >= 2.0);
+}
+
+#[test]
+fn requests_grow_again_after_one_was_too_large() {
+    let broker = TestBroker::with(|config| config.net.max_request_bytes = 65_536);
+    told(&broker, "topic create t -p 4");
+    let mut producer = start(&broker, "produce t --json --keep-partitions", "");
+    let mut records = 0;
+    let mut requests_for = |value: &str| {
+        let before = series(&broker, PRODUCE_REQUESTS);
+        producer.stdin.as_mut().unwrap().write_all(one_for_each(4, value).as_bytes()).unwrap();
+        records += 4;
+        told(&broker, &format!("consume t --follow --max-records {records}"));
+        series(&broker, PRODUCE_REQUESTS) - before
+    };
+    // The first try of four batches fails, unless the command has read them apart.
+    eventually("a request that is too large", || (requests_for(&"x".repeat(40_000)) > 4.0).then_some(()));
+    eventually("one request for all partitions", || (requests_for("") < 2.0).then_some(()));
+    assert_eq!(finish(producer).0, 0);
+}
+
 #[test]
 fn a_failure_says_how_many_records_were_written() {
     let (many, large) = (format!("{}\n", "x".repeat(99)).repeat(50), format!("ok\n{}\nnever\n", "x".repeat(2000)));
