@@ -68,7 +68,10 @@ impl Text {
         let is_there = |word: &Finder<'_>| word.find(&self.spelled).is_some();
         let has_words = self.words.iter().any(|words| !is_ascii || words.iter().all(is_there));
         let has_escape = escapes(bytes).any(|escape| escape.is_none_or(|character| self.may_need(character)));
-        for (context, may_match) in [(Context::Plain, !is_ascii), (Context::BetweenStrings, has_escape || has_words)] {
+        let has_multibyte = !is_ascii && multibytes(bytes).any(|character| self.may_need(character));
+        for (context, may_match) in
+            [(Context::Plain, has_multibyte), (Context::BetweenStrings, has_escape || has_words)]
+        {
             if may_match {
                 respell(bytes, context, usize::MAX, &mut self.spelled);
                 if let Some(at) = self.as_json.iter().chain([&self.literal]).find_map(|it| it.find(&self.spelled)) {
@@ -85,7 +88,7 @@ impl Text {
         Some(respell(bytes, Context::BetweenStrings, at, &mut inner))
     }
 
-    /// Whether a match could include an escape of this character. A backslash may begin an escape of the inner JSON.
+    /// Whether a match could include this character. A backslash may begin an escape of the inner JSON.
     fn may_need(&mut self, character: char) -> bool {
         self.spelled.clear();
         fold(character, &mut self.spelled);
@@ -145,6 +148,12 @@ fn fold(character: char, out: &mut Vec<u8>) {
 fn multibyte(bytes: &[u8]) -> Option<(char, usize)> {
     let length = bytes.first()?.leading_ones() as usize;
     Some((str::from_utf8(bytes.get(..length)?).ok()?.chars().next()?, length))
+}
+
+/// Gives the characters that are not ASCII.
+fn multibytes(bytes: &[u8]) -> impl Iterator<Item = char> {
+    let starts = bytes.iter().enumerate().filter(|(_, byte)| **byte >= 0xc0);
+    starts.filter_map(|(at, _)| Some(multibyte(bytes.get(at..)?)?.0))
 }
 
 /// Gives the character for each backslash that may begin an escape.
