@@ -187,7 +187,8 @@ STEPS = [
     Step("sim-build", LANDING, CORES, "cargo sim-test --list > /dev/null", TOOLS, always=True, makes=(SIMULATOR,)),
     Step("docs", FULL, CORES, DOCS, TOOLS),
     Step("fuzz", FULL, CORES, "tests/fuzz/run", ignores=PAGES),
-    Step("dist", FULL, 1, PACKAGE, TOOLS, always=True, makes=(DIST,)),
+    # It mostly links on one core, for long. With a higher load, no other build could start meanwhile.
+    Step("dist", FULL, ALONE - CORES, PACKAGE, TOOLS, always=True, makes=(DIST,)),
     Step("release", SOAK, CORES, "cargo run --locked --release -- config", TOOLS, always=True, makes=(RELEASE,)),
     Step("short-tests", QUICK, CORES, SHORT_TESTS, TESTS, part_of="tests"),
     Step("tests", LANDING, 1.5, f"{THREADS} {README_TEST}", TESTS, always=True),
