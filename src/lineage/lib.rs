@@ -1,4 +1,4 @@
-//! Relates inputs to their results: [`audit`] does so for all input of a group, and [`trace`] for one record through all
+//! Relates inputs to their results: [`audit()`] does so for all input of a group, and [`trace`] for one record through all
 //! services. [`touched`] gives the records of chosen transactions. The commands and the console share it.
 //!
 //! It is a Kafka client, so it has its user's rights. It must not know the broker's state, and changes nothing.

@@ -1,7 +1,7 @@
 //! The file system interface of the store. Tests and the simulator replace it with a simulated disk.
 //!
 //! Paths are relative to the data directory. Methods return the system's errors. The caller converts them to a
-//! [`StoreError`](crate::StoreError), because the meaning depends on whether it wrote, flushed or read.
+//! [`StoreError`], because the meaning depends on whether it wrote, flushed or read.
 
 use std::io::{self, IoSlice};
 use std::ops::Range;

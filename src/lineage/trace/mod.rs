@@ -1,4 +1,4 @@
-//! Follows one record through all services: [`forward`] to what became of it, and [`back`] to where it came from.
+//! Follows one record through all services: [`forward()`] to what became of it, and [`back()`] to where it came from.
 //!
 //! The history relates ranges. `narrow.rs` picks from a range the records that belong to one record.
 
