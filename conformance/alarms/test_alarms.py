@@ -194,7 +194,8 @@ def test_a_bad_day_raises_no_alert_that_needs_nobody(frameworks, program, databa
     guide = Guide(database)
     # The demo has a broker of its own, so that its alerts excuse none of the guide's programs.
     demo = ObservedBroker([program], WORK / "demo")
-    secured = ObservedBroker([program, "--config", WORK / "secured.toml"], WORK / "secured")
+    open_metrics = ["admin.open_metrics=true"]
+    secured = ObservedBroker([program, "--config", WORK / "secured.toml"], WORK / "secured", open_metrics)
     # The two timeouts that the suite causes may be minutes of rule time apart.
     expected = {guide.server: {"OncelogTimeoutAborts"}, demo: OF_THE_DEMO, secured: set()}
     targets = [server.admin_address for server in expected]
