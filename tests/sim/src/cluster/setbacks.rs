@@ -101,6 +101,11 @@ struct Setback<'a> {
 }
 
 impl Cluster {
+    pub(crate) fn has_root_after(&mut self, now: Now) -> bool {
+        let last = self.leader().writer.replicated_state().counts().last_checkpoint;
+        last.is_some_and(|last| last.is_root && last.wall_ms > now.wall_ms)
+    }
+
     /// Returns `None` if a fault prevents it, or if there is no checkpoint, before which no client is served.
     pub(crate) fn copy_database(&mut self, harness: &mut Harness) -> Option<DatabaseCopy> {
         let writer = Arc::clone(&self.leader().writer);

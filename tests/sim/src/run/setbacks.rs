@@ -57,6 +57,10 @@ impl Run {
         if setbacks.database.is_none() && setbacks.dice.once_in(setbacks.database_rate) {
             setbacks.database = cluster.borrow_mut().copy_database(&mut self.harness).map(|copy| (copy, known()));
         } else if setbacks.bucket.is_none() && setbacks.dice.once_in(setbacks.bucket_rate) {
+            // A restore takes no time here, so its checkpoint can be a millisecond ahead and would pass for newer than the copy.
+            if cluster.borrow_mut().has_root_after(self.harness.now) {
+                return;
+            }
             setbacks.bucket = cluster.borrow_mut().copy_bucket(&mut self.harness).map(|copy| (copy, known()));
             // A restore chooses a state by its time, so no later checkpoint may have the time of the copy.
             self.advance(1);
