@@ -175,6 +175,7 @@ services:
       - 127.0.0.1:${ONCELOG_SECURE_CONSOLE_PORT:-9647}:9645
     volumes:
       - secure:/var/lib/oncelog
+      - secure-backup:/backup
       - metrics-token:/run/metrics:ro
     read_only: true
     cap_drop: [ALL]
@@ -343,6 +344,7 @@ volumes:
   data:
   backup:
   secure:
+  secure-backup:
   metrics-token:
   postgres:
   seaweedfs:
