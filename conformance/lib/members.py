@@ -156,6 +156,8 @@ class Cluster:
         until("a follower is warm", lambda: len(self._warm_nodes()) > 1, TIMEOUT_S, POLL_S)
         through = max(self.followers(), key=Member.is_ready)
         command = [self.program, "cluster", "handover", "--admin", through.admin_address]
+        if through.credentials():
+            command += ["--token-file", str(through.data / "admin.token")]
         environment = {name: value for name, value in os.environ.items() if not name.startswith("ONCELOG_")}
         asking = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         return Change(self, self._leader, asking)
