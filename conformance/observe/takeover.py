@@ -122,9 +122,12 @@ def follow(program: str, members: list[ObservedBroker], screen: Screen) -> None:
 
     def shows(what: str, running: list[ObservedBroker], former: ObservedBroker | None) -> ObservedBroker:
         leader = screen.settles(running, topics, former)
-        with contextlib.suppress(CheckFailed):
+        # A second look could fall between the old leader's last rates and the first commits of the groups that rejoin.
+        try:
             until("every panel has data", lambda: not screen.empty(), TIMEOUT_S / 2)
-        passed(f"{what}: the panels show the members, their roles and the load, and none is empty", screen.empty())
+        except CheckFailed:
+            raise CheckFailed(f"{what}: these panels stay empty: {screen.empty()}") from None
+        passed(f"{what}: the panels show the members, their roles and the load, and none is empty")
         return leader
 
     first = shows("three brokers", members, None)
