@@ -50,7 +50,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends busybox-static 
 # Metadata shared by all images.
 FROM scratch AS frame
 ARG REVISION=unknown
-ARG VERSION=0.7.0
+ARG VERSION=0.8.0-dev
 ARG CREATED=unknown
 # The URL of the source repository.
 ARG SOURCE=unknown

@@ -57,7 +57,8 @@ const ROUNDS: &[Scenario] = &[
 /// The long ones stand first, so that the others run beside them.
 const FAILURES: &[Scenario] = &[
     ("bucket-away", bucket::away),
-    ("old-release", rolling::from_old_release),
+    ("old-release", rolling::from_format_1),
+    ("format-2-release", rolling::from_format_2),
     ("latest-release", rolling::from_latest_release),
     ("mixed-settings", rolling::mixed_settings),
     ("old-primary-runs-on", half_dead::old_primary_runs_on),
@@ -121,16 +122,24 @@ const SAMPLE: [&str; 13] = [
 ];
 
 /// A short run plays these only if they are named, because they take minutes.
-const SLOW: [&str; 6] =
-    ["partitions", "renewed-secrets", "old-release", "latest-release", "mixed-settings", "old-primary-runs-on"];
+const SLOW: [&str; 7] = [
+    "partitions",
+    "renewed-secrets",
+    "old-release",
+    "format-2-release",
+    "latest-release",
+    "mixed-settings",
+    "old-primary-runs-on",
+];
 
 struct Options {
     broker: PathBuf,
     dir: PathBuf,
     /// A file system that a scenario may fill.
     small_volume: Option<PathBuf>,
-    /// The releases from which the cluster is upgraded: one that writes format 1, and the latest.
+    /// The releases from which the cluster is upgraded: one that writes format 1, one that writes format 2, and the latest.
     old_release: Option<PathBuf>,
+    format_2_release: Option<PathBuf>,
     latest_release: Option<PathBuf>,
     /// What is missing for network namespaces, if anything.
     no_namespaces: Option<String>,
@@ -149,6 +158,7 @@ fn parse() -> Result<Options, lexopt::Error> {
         dir: PathBuf::new(),
         small_volume: None,
         old_release: None,
+        format_2_release: None,
         latest_release: None,
         no_namespaces: None,
         is_short: false,
@@ -165,6 +175,7 @@ fn parse() -> Result<Options, lexopt::Error> {
             Long("dir") => options.dir = words.value()?.into(),
             Long("small-volume") => options.small_volume = Some(words.value()?.into()),
             Long("before") => options.old_release = Some(words.value()?.into()),
+            Long("format-2") => options.format_2_release = Some(words.value()?.into()),
             Long("latest") => options.latest_release = Some(words.value()?.into()),
             Long("no-namespaces") => options.no_namespaces = Some(words.value()?.string()?),
             Long("short") => options.is_short = true,
@@ -190,6 +201,7 @@ impl Options {
         match name {
             "full-cache" if self.small_volume.is_none() => Some("only root may mount a small volume"),
             "old-release" if self.old_release.is_none() => Some("--before names no earlier release"),
+            "format-2-release" if self.format_2_release.is_none() => Some("--format-2 names no earlier release"),
             "latest-release" if self.latest_release.is_none() => Some("--latest names no earlier release"),
             "partitions" => self.no_namespaces.as_deref(),
             _ => None,

@@ -101,7 +101,7 @@ fn there_and_back(cluster: &mut Cluster<'_>, load: &mut Load, earlier: &Path) {
     cluster.say("rolled back");
 }
 
-/// From the latest release to this one, back, and on again with empty disks and into the newest format.
+/// From the latest release to this one, back, and on again with empty disks.
 pub(super) fn from_latest_release(cluster: &mut Cluster<'_>) {
     let latest = cluster.options.latest_release.clone().unwrap();
     let present = cluster.options.broker.clone();
@@ -112,14 +112,8 @@ pub(super) fn from_latest_release(cluster: &mut Cluster<'_>) {
         node.destroy();
         node.process.set_program(&present);
     };
-    assert_eq!(set_declared_retention(cluster, "-1"), "60000");
-    roll(cluster, &mut load, &replace, &|cluster| assert_says(&cluster.nodes[0].output(UPGRADE, 1), "format"));
-    assert!(cluster.nodes.iter().any(|node| node.logged("run `oncelog cluster upgrade`") > 0));
-    assert_eq!(set_declared_retention(cluster, "-1"), "60000", "the earlier format keeps the earlier behavior");
-    load.burst(Duration::from_millis(300));
-    assert_says(&cluster.nodes[0].output(UPGRADE, 0), "now writes format 3");
-    roll(cluster, &mut load, &Node::destroy, &|_| {});
-    assert_eq!(set_declared_retention(cluster, "-1"), "-1");
+    roll(cluster, &mut load, &replace, &|_| {});
+    assert_says(&cluster.nodes[0].output(UPGRADE, 0), "know no newer one");
     bulk.check();
     cluster.say(&format!("upgraded again: {}", load.finish()));
     bulk.is_restored = true;
@@ -138,13 +132,22 @@ fn set_declared_retention(cluster: &mut Cluster<'_>, value: &str) -> String {
     before
 }
 
-/// This release does not join a cluster of an old release, but takes over its bucket in format 1 once that has stopped.
-pub(super) fn from_old_release(cluster: &mut Cluster<'_>) {
-    let old = cluster.options.old_release.clone().unwrap();
+pub(super) fn from_format_1(cluster: &mut Cluster<'_>) {
+    from_old_release(cluster, &cluster.options.old_release.clone().unwrap());
+}
+
+pub(super) fn from_format_2(cluster: &mut Cluster<'_>) {
+    from_old_release(cluster, &cluster.options.format_2_release.clone().unwrap());
+}
+
+/// This release does not join a cluster of an old release, but takes over its bucket once that has stopped.
+fn from_old_release(cluster: &mut Cluster<'_>, old: &Path) {
     let present = cluster.options.broker.clone();
-    let (mut load, mut bulk) = start_with(cluster, &old);
+    let (mut load, mut bulk) = start_with(cluster, old);
     load.work();
-    let in_format_1 = Moment::take(cluster);
+    let in_old_format = Moment::take(cluster);
+    assert_eq!(set_declared_retention(cluster, "-1"), "60000");
+    let begun_by_old = cluster.pairs.begin();
     for node in ALL {
         cluster.nodes[node].process.terminate().unwrap();
         cluster.nodes[node].process.set_program(&present);
@@ -155,7 +158,9 @@ pub(super) fn from_old_release(cluster: &mut Cluster<'_>) {
             assert!(!cluster.nodes[node].is_ready());
         }
     }
-    cluster.await_three();
+    assert_eq!(set_declared_retention(cluster, "-1"), "60000", "the earlier format keeps the earlier behavior");
+    cluster.pairs.commit(&begun_by_old);
+    assert!(cluster.nodes.iter().any(|node| node.logged("run `oncelog cluster upgrade`") > 0));
     let open = cluster.pairs.begin();
     load.burst(Duration::from_millis(300));
     assert_says(&cluster.nodes[0].output(UPGRADE, 0), "now writes format 3");
@@ -163,10 +168,11 @@ pub(super) fn from_old_release(cluster: &mut Cluster<'_>) {
     let in_format_3 = Moment::take(cluster);
     // Each broker starts from the bucket alone.
     roll(cluster, &mut load, &Node::destroy, &|_| {});
+    assert_eq!(set_declared_retention(cluster, "-1"), "-1");
     bulk.check();
     cluster.say(&format!("upgraded to format 3: {}", load.finish()));
     bulk.is_restored = true;
-    for moment in [in_format_3, in_format_1] {
+    for moment in [in_format_3, in_old_format] {
         moment.restore(cluster);
         bulk.check();
     }

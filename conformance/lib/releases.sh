@@ -3,7 +3,7 @@
 
 # The commit of each release, the oldest first.
 # shellcheck disable=SC2034 # the suites read it
-releases=(9c61245 f61b0f4 940f3371 28152cad 50d0214a f6c8fa7d 04c20755)
+releases=(9c61245 f61b0f4 940f3371 28152cad 50d0214a f6c8fa7d 04c20755 5043a04d)
 
 # earlier_release COMMIT: prints the path of that commit's program.
 earlier_release() {

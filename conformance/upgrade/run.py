@@ -26,6 +26,8 @@ WRITERS = 4
 # The minimum number of transactions per writer before the broker is stopped.
 TRANSACTIONS = 30
 REFUSAL = "start the newer release that wrote it"
+# These releases write the present format, so they must open what this build has written.
+OF_PRESENT_FORMAT = ("0.7.0",)
 
 
 def command(
@@ -35,6 +37,10 @@ def command(
     if done.returncode:
         raise CheckFailed(f"{program} {words[0]} ended with {done.returncode}: {done.stdout}{done.stderr}")
     return done.stdout
+
+
+def version(program: pathlib.Path) -> str:
+    return command(program, "--version").split()[1]
 
 
 def is_first_release(program: pathlib.Path) -> bool:
@@ -130,8 +136,12 @@ class Run:
         self.opens_whole(new, "old killed, new opens")
         for how in (signal.SIGKILL, signal.SIGTERM):
             self.stop_under_load(how)
-            print(f"pass new ends by {how.name}, old refuses: {self.broker.refuses(old)}", flush=True)
-            self.opens_whole(new, "new opens after that")
+            if version(old) in OF_PRESENT_FORMAT:
+                self.opens_whole(old, f"new ends by {how.name}, old opens")
+                self.restart(new)
+            else:
+                print(f"pass new ends by {how.name}, old refuses: {self.broker.refuses(old)}", flush=True)
+                self.opens_whole(new, "new opens after that")
 
     def restart(self, program: pathlib.Path) -> None:
         self.broker.shut_down()
@@ -249,7 +259,7 @@ def main() -> int:
     legs.append(functools.partial(Run.through_cluster, servers=variables_in(given.servers)))
     if not is_first_release(old):
         legs.append(Run.backups)
-    if command(old, "--version").split()[1] == "0.4.0":
+    if version(old) == "0.4.0":
         legs.append(Run.gaps)
     if not all(play(leg, old, new) for leg in legs):
         return 1

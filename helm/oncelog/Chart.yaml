@@ -2,8 +2,8 @@ apiVersion: v2
 name: oncelog
 description: A Kafka-protocol broker in one binary, built for exactly-once transactions
 type: application
-version: 0.7.0
-appVersion: 0.7.0
+version: 0.8.0-dev
+appVersion: 0.8.0-dev
 # The suffix lets versions like 1.31.2-gke.100 match.
 kubeVersion: ">=1.28.0-0"
 keywords: [kafka, transactions, exactly-once, streaming, broker]
@@ -13,4 +13,4 @@ annotations:
   artifacthub.io/category: streaming-messaging
   artifacthub.io/images: |
     - name: oncelog
-      image: oncelog:0.7.0
+      image: oncelog:0.8.0-dev

@@ -17,7 +17,7 @@ const VERSION: u8 = 1;
 /// Stands for the version in the row of a broker that is only registered.
 const STOPPED: u8 = 0;
 /// The major and minor version of the release before this one. No older member may run beside this release.
-const PREVIOUS_RELEASE: (u32, u32) = (0, 6);
+const PREVIOUS_RELEASE: (u32, u32) = (0, 7);
 
 /// A member's row. Later releases may add fields at the end.
 #[derive(Debug, Clone, PartialEq, Eq)]
