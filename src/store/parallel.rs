@@ -10,11 +10,16 @@ pub fn map<T: Send, R: Send>(threads: usize, items: Vec<T>, work: impl Fn(T) -> 
     let next = || items.lock().next();
     let run = || std::iter::from_fn(next).map(&work).for_each(|result| results.lock().push(result));
     std::thread::scope(|scope| {
-        for _ in 1..threads {
-            // If a thread cannot start, the others do its share.
-            drop(std::thread::Builder::new().name("recovery".to_owned()).spawn_scoped(scope, run));
-        }
+        let start = |_| std::thread::Builder::new().name("recovery".to_owned()).spawn_scoped(scope, run);
+        let started: Vec<_> = (1..threads).map(start).collect();
         run();
+        for thread in started {
+            match thread {
+                // Dropping a handle detaches its thread, and glibc can crash if that thread ends at the same moment.
+                Ok(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+                Err(error) => tracing::debug!(%error, "a thread could not start, so the others have done its share"),
+            }
+        }
     });
     results.into_inner()
 }
