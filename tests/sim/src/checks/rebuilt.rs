@@ -10,9 +10,12 @@ use oncelog_runtime::harness::Harness;
 use super::recorded::records;
 
 /// Returns how many moves were compared with the offset before them.
-pub fn check(harness: &mut Harness, group: &str) -> usize {
+///
+/// A cluster before format 3 does not record the offsets with which a group starts. If the run began in such a format, they
+/// are therefore unknown, as after a gap: the group may have committed them while the history was off.
+pub fn check(harness: &mut Harness, group: &str, began_in_old_format: bool) -> usize {
     let mut offsets = BTreeMap::new();
-    let mut has_gap = false;
+    let mut has_gap = began_in_old_format;
     let mut compared = 0;
     for record in records(harness) {
         if matches!(record, Record::Gap(_)) {

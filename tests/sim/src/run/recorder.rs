@@ -80,6 +80,7 @@ pub(super) struct Recorder {
     /// One start in so many has the history off.
     off_rate: u64,
     may_lack_space: bool,
+    began_in_old_format: bool,
     damaged: BTreeSet<PartitionId>,
     witness: Witness,
     writer: Option<Writer>,
@@ -154,6 +155,7 @@ impl Run {
             pace: dice.pick(&[2, 10, 60]),
             off_rate: dice.pick(&[0, 0, 0, 4]),
             may_lack_space: is_tight || self.swarm.no_space > 0,
+            began_in_old_format: self.cluster.as_ref().is_some_and(|cluster| cluster.borrow().rates.upgrades > 0),
             damaged: BTreeSet::new(),
             dice,
             witness,
@@ -226,7 +228,9 @@ impl Run {
         let restores = self.restores.totals.restores
             + self.cluster.as_ref().map_or(0, |cluster| cluster.borrow().restores)
             + self.setbacks.as_ref().map_or(0, |setbacks| setbacks.sequels.len() as u64);
-        let Some(Recorder { writer: Some(writer), witness, may_lack_space, damaged, .. }) = &mut self.recorder else {
+        let Some(Recorder { writer: Some(writer), witness, may_lack_space, began_in_old_format, damaged, .. }) =
+            &mut self.recorder
+        else {
             return;
         };
         for _ in 0..1_000 {
@@ -238,7 +242,8 @@ impl Run {
                 self.harness.load(part.expect("P6: there is no history"));
                 self.recorded = recorded::check(&self.harness, &witness.stored(), &reasons);
                 let groups = [mover::GROUP].into_iter().chain(super::GROUPS);
-                self.recorded.rebuilt = groups.map(|group| rebuilt::check(&mut self.harness, group)).sum();
+                let is_old = *began_in_old_format;
+                self.recorded.rebuilt = groups.map(|group| rebuilt::check(&mut self.harness, group, is_old)).sum();
                 return assert_eq!(self.harness.coordinator().waiting_history_bytes(), 0, "P6: the history miscounts");
             }
         }
