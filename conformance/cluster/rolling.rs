@@ -13,6 +13,7 @@ use super::wait;
 
 const DIFFERS: &str = "the members differ in";
 const UPGRADE: &[&str] = &["cluster", "upgrade"];
+const UPGRADED: &str = "now writes format 4";
 const BULK_BATCHES: u32 = 20;
 
 /// A transaction stays open during each restart. `mixed` runs after the first.
@@ -101,7 +102,7 @@ fn there_and_back(cluster: &mut Cluster<'_>, load: &mut Load, earlier: &Path) {
     cluster.say("rolled back");
 }
 
-/// From the latest release to this one, back, and on again with empty disks.
+/// From the latest release to this one, back, and on again with empty disks and into the newest format.
 pub(super) fn from_latest_release(cluster: &mut Cluster<'_>) {
     let latest = cluster.options.latest_release.clone().unwrap();
     let present = cluster.options.broker.clone();
@@ -112,8 +113,13 @@ pub(super) fn from_latest_release(cluster: &mut Cluster<'_>) {
         node.destroy();
         node.process.set_program(&present);
     };
-    roll(cluster, &mut load, &replace, &|_| {});
-    assert_says(&cluster.nodes[0].output(UPGRADE, 0), "know no newer one");
+    assert_eq!(set_declared_retention(cluster, "-1"), "60000");
+    roll(cluster, &mut load, &replace, &|cluster| assert_says(&cluster.nodes[0].output(UPGRADE, 1), "format"));
+    assert!(cluster.nodes.iter().any(|node| node.logged("run `oncelog cluster upgrade`") > 0));
+    assert_eq!(set_declared_retention(cluster, "-1"), "-1", "the rows of the latest release need no upgrade");
+    load.burst(Duration::from_millis(300));
+    assert_says(&cluster.nodes[0].output(UPGRADE, 0), UPGRADED);
+    roll(cluster, &mut load, &Node::destroy, &|_| {});
     bulk.check();
     cluster.say(&format!("upgraded again: {}", load.finish()));
     bulk.is_restored = true;
@@ -163,16 +169,16 @@ fn from_old_release(cluster: &mut Cluster<'_>, old: &Path) {
     assert!(cluster.nodes.iter().any(|node| node.logged("run `oncelog cluster upgrade`") > 0));
     let open = cluster.pairs.begin();
     load.burst(Duration::from_millis(300));
-    assert_says(&cluster.nodes[0].output(UPGRADE, 0), "now writes format 3");
+    assert_says(&cluster.nodes[0].output(UPGRADE, 0), UPGRADED);
     cluster.pairs.commit(&open);
-    let in_format_3 = Moment::take(cluster);
+    let in_newest_format = Moment::take(cluster);
     // Each broker starts from the bucket alone.
     roll(cluster, &mut load, &Node::destroy, &|_| {});
     assert_eq!(set_declared_retention(cluster, "-1"), "-1");
     bulk.check();
-    cluster.say(&format!("upgraded to format 3: {}", load.finish()));
+    cluster.say(&format!("upgraded to the newest format: {}", load.finish()));
     bulk.is_restored = true;
-    for moment in [in_format_3, in_old_format] {
+    for moment in [in_newest_format, in_old_format] {
         moment.restore(cluster);
         bulk.check();
     }

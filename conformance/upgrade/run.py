@@ -27,7 +27,7 @@ WRITERS = 4
 TRANSACTIONS = 30
 REFUSAL = "start the newer release that wrote it"
 # These releases write the present format, so they must open what this build has written.
-OF_PRESENT_FORMAT = ("0.7.0",)
+OF_PRESENT_FORMAT: tuple[str, ...] = ()
 
 
 def command(

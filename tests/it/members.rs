@@ -450,7 +450,7 @@ fn the_admin_port_and_the_console_work_through_a_follower() {
     assert_eq!(request(follower.console, "GET /", &["Host: evil.example"], "").status, 421);
 
     let upgraded = request(follower.admin, "POST /v1/cluster/upgrade", &OPERATOR, "").json();
-    assert_eq!(upgraded, serde_json::json!({ "previous_format": 3, "format": 3 }));
+    assert_eq!(upgraded, serde_json::json!({ "previous_format": 4, "format": 4 }));
     assert_eq!(request(reader.admin, "POST /v1/transactions/a/fence", &OPERATOR, "").status, 403);
     for (body, status) in [(r#"{"producer_epoch": 7}"#, 409), (r#"{"producer_epoch": 0}"#, 200)] {
         assert_eq!(request(follower.admin, "POST /v1/transactions/a/fence", &OPERATOR, body).status, status);

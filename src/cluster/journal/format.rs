@@ -8,18 +8,24 @@ use bytes::Bytes;
 
 use oncelog_engine::fields::{Reader, Writer};
 use oncelog_store::StoreError;
+use oncelog_store::meta::RowFormat;
 
 use crate::services::backend::{Position, Row};
 
 /// One number for frames, manifests, statements and files. A new kind of any of them needs a new format.
-pub const FORMAT: u8 = 3;
+pub const FORMAT: u8 = RowFormat::LATEST.of_cluster();
 
 /// Returns a warning for a cluster that still writes an earlier format.
 pub fn outdated_format(format: u8) -> Option<String> {
+    let lacks = if format < RowFormat::Release070.of_cluster() {
+        "the history lacks resets and takeovers, and each new leader sets the configs of declared topics back to create_topics"
+    } else {
+        "it cannot store all that this release can"
+    };
     (format < FORMAT).then(|| {
         format!(
-            "the cluster writes format {format}, in which the history lacks resets and takeovers, and each new leader sets \
-             the configs of declared topics back to create_topics: run `oncelog cluster upgrade` once you no longer need to go back to the earlier release"
+            "the cluster writes format {format}, in which {lacks}: run `oncelog cluster upgrade` once you no longer need to \
+             go back to the earlier release"
         )
     })
 }

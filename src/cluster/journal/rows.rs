@@ -6,15 +6,22 @@ use oncelog_engine::coordinator::recover::LoadedRows;
 use oncelog_engine::coordinator::rows::Rows;
 use oncelog_engine::log::Incarnations;
 use oncelog_store::StoreError;
-use oncelog_store::meta::{CoordinatorStore, Startup, changes_rules, deletes_topic, encode_commit};
+use oncelog_store::meta::{CoordinatorStore, RowFormat, Startup, changes_rules, deletes_topic, encode_commit};
 
-use crate::journal::format::{Entry, FORMAT};
+use crate::journal::format::Entry;
 use crate::journal::writer::Writer;
 
 pub struct ClusterRows {
     writer: Arc<Writer>,
     written: u64,
     before_deletion_wall_ms: Option<i64>,
+}
+
+impl Writer {
+    /// Whether the cluster's format has these kinds of rows.
+    pub fn can_store(&self, rows: RowFormat) -> bool {
+        self.replicated_state.format() >= rows.of_cluster()
+    }
 }
 
 impl ClusterRows {
@@ -63,8 +70,8 @@ impl CoordinatorStore for ClusterRows {
         self.before_deletion_wall_ms
     }
 
-    fn has_present_format(&self) -> bool {
-        self.writer.replicated_state.format() >= FORMAT
+    fn can_store(&self, rows: RowFormat) -> bool {
+        self.writer.can_store(rows)
     }
 
     fn written(&self) -> u64 {

@@ -3,10 +3,10 @@
 use oncelog_config::{Config, DeclaredTopic};
 use oncelog_engine::catalog::{Catalog, CatalogError, CreateTopic, Creator, Declarations, TopicPlan};
 use oncelog_engine::{Refusal, TopicId, history};
+use oncelog_store::meta::RowFormat;
 
 use crate::audit::Author;
 use crate::broker::Broker;
-use crate::cluster::Leadership;
 use crate::messages::{AccessChange, Command};
 use crate::policy::declared_access;
 
@@ -35,10 +35,7 @@ pub fn planned(broker: &Broker, topics: &[DeclaredTopic]) -> Result<Vec<(TopicId
 
 impl Broker {
     pub fn declarations(&self) -> Declarations {
-        match self.leadership().and_then(Leadership::outdated_format) {
-            Some(_) => Declarations::NotStored,
-            None => Declarations::Stored,
-        }
+        if self.can_store(RowFormat::Release070) { Declarations::Stored } else { Declarations::NotStored }
     }
 
     /// Stores declarations that have been applied.

@@ -1,9 +1,16 @@
-//! The [`Broker`] methods with which the leader of a cluster holds an answer back.
+//! The [`Broker`] methods with which the leader of a cluster holds an answer or a row back.
+
+use oncelog_store::meta::RowFormat;
 
 use crate::broker::Broker;
 use crate::cluster::{Lead, Leadership};
 
 impl Broker {
+    /// Whether these kinds of rows may be stored. In a cluster they wait for `oncelog cluster upgrade`.
+    pub fn can_store(&self, rows: RowFormat) -> bool {
+        self.leadership().is_none_or(|leadership| leadership.writer.can_store(rows))
+    }
+
     /// See [`FetchReader::confirm_lead`](crate::reading::FetchReader::confirm_lead).
     pub async fn confirm_lead(&self) -> bool {
         self.reader.confirm_lead().await

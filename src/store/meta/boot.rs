@@ -15,7 +15,7 @@ use super::failure::write_error;
 use super::journal::BesideJournal;
 use super::recent;
 use super::redo::KnownRows;
-use super::{Erasure, Meta, WalFile, access, copied, schema, sql_error, truncate_wal};
+use super::{Erasure, Meta, RowFormat, WalFile, access, copied, schema, sql_error, truncate_wal};
 use crate::StoreError;
 use crate::cache::{Eviction, drop_cache, fill_cache, reads_same};
 use crate::disk::{Disk, Outsiders};
@@ -288,7 +288,7 @@ fn begin(
     let mut checksum = expected(stored, notes.as_ref(), clean);
     let starts = checksum.change_tables(&transaction, &[SCHEMA, "boot", "start"], || {
         create_tables(&transaction)?;
-        schema::migrate(&transaction)?;
+        schema::migrate(&transaction, RowFormat::LATEST)?;
         let starts = Incarnations::begin(ranges(&transaction)?, before, wall_ms);
         store(&transaction, &starts, &cluster_id)?;
         copied::record_birth(&transaction, starts.current(), file, disk).map(|()| starts)

@@ -9,7 +9,7 @@ use oncelog_engine::{SortedMap, TopicId};
 
 use super::checksum::{Checksum, SCHEMA};
 use super::load::Tables;
-use super::{schema, sql_error};
+use super::{RowFormat, schema, sql_error};
 use crate::StoreError;
 
 const NAME: &str = "declaration";
@@ -23,7 +23,7 @@ pub(super) fn create_tables(db: &Connection, checksum: &mut Checksum) -> rusqlit
         return Ok(());
     }
     checksum.change_tables(db, &[SCHEMA], || db.execute_batch(TABLES))?;
-    schema::migrate(db)
+    schema::migrate(db, RowFormat::Release070)
 }
 
 impl Tables<'_> {

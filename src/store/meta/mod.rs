@@ -32,6 +32,7 @@ pub use inspect::{InspectedMeta, inspect};
 use journal::{BesideJournal, change_tables};
 pub use redo::{CatalogChange, catalog_change, changes_rules, deletes_topic};
 pub use replica::{ClientRules, Replica, Startup, encode_commit};
+pub use schema::RowFormat;
 
 use std::io::IoSlice;
 use std::path::Path;
@@ -95,8 +96,8 @@ pub trait CoordinatorStore: Send {
         None
     }
 
-    /// Whether a commit may have what the last release cannot read. A cluster's may not, until it is upgraded.
-    fn has_present_format(&self) -> bool {
+    /// Whether a commit may have these kinds of rows. A cluster's may not, until it is upgraded to their format.
+    fn can_store(&self, _rows: RowFormat) -> bool {
         true
     }
 
@@ -510,8 +511,8 @@ impl CoordinatorStore for StoreWithReserve {
         self.store.before_deletion_wall_ms()
     }
 
-    fn has_present_format(&self) -> bool {
-        self.store.has_present_format()
+    fn can_store(&self, rows: RowFormat) -> bool {
+        self.store.can_store(rows)
     }
 
     fn written(&self) -> u64 {

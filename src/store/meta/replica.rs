@@ -210,7 +210,23 @@ impl Replica {
 
 #[cfg(test)]
 mod tests {
+    use oncelog_engine::access::DeclaredAccess;
+    use oncelog_engine::coordinator::rows::{RowKey, RowValue};
+
     use super::*;
+
+    /// The release before must still open the checkpoints of a cluster that is not upgraded.
+    #[test]
+    fn a_copy_has_the_format_of_its_newest_table() {
+        let root = tempfile::tempdir().unwrap();
+        let mut replica = Replica::create(root.path()).unwrap();
+        let version = |replica: &Replica| replica.db.pragma_query_value(None, "user_version", |row| row.get(0));
+        assert_eq!(version(&replica), Ok(1));
+        let mut rows = Rows::default();
+        rows.put(RowKey::DeclaredAccess, Some(RowValue::DeclaredAccess(DeclaredAccess::default())));
+        replica.apply(&[encode_commit(1, &rows).unwrap()]).unwrap();
+        assert_eq!(version(&replica), Ok(4));
+    }
 
     #[test]
     fn a_copy_of_a_newer_release_is_no_damage() {

@@ -32,12 +32,49 @@ const FIRST_TABLES: &str = "
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Version(i64);
 
+/// The kinds of rows, by the release that has introduced them. A single node may store all of them. A cluster may store
+/// those of its format, so that it can go back to the release before until `oncelog cluster upgrade` is run.
+///
+/// Ask `can_store` of the coordinator's store or of the `Broker` before a commit has a new kind of row. If that row has a
+/// table of its own, the statement that creates the table must also call [`migrate`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RowFormat {
+    /// Declarations, groups that are on record, and the history's moves and takeovers.
+    Release070,
+    Release080,
+}
+
+impl RowFormat {
+    pub const LATEST: Self = Self::Release080;
+
+    /// The first format of a cluster that has these rows.
+    pub const fn of_cluster(self) -> u8 {
+        match self {
+            Self::Release070 => 3,
+            Self::Release080 => 4,
+        }
+    }
+
+    const fn at_rest(self) -> Version {
+        match self {
+            Self::Release070 => Version(4),
+            Self::Release080 => Version(6),
+        }
+    }
+
+    const fn beside_journal(self) -> Version {
+        match self {
+            Self::Release070 => Version(5),
+            Self::Release080 => Version(7),
+        }
+    }
+}
+
 const EMPTY: Version = Version(0);
-const EARLIER_AT_REST: Version = Version(1);
-const EARLIER_WITHOUT_RECENT: Version = Version(2);
-const EARLIER_BESIDE_JOURNAL: Version = Version(3);
-const AT_REST: Version = Version(4);
-pub(super) const BESIDE_JOURNAL: Version = Version(5);
+const FIRST_AT_REST: Version = Version(1);
+const FIRST_WITHOUT_RECENT: Version = Version(2);
+const FIRST_BESIDE_JOURNAL: Version = Version(3);
+pub(super) const BESIDE_JOURNAL: Version = RowFormat::LATEST.beside_journal();
 
 impl Version {
     pub(super) fn of(db: &Connection) -> rusqlite::Result<Self> {
@@ -45,16 +82,17 @@ impl Version {
     }
 
     pub(super) fn has_journal(self) -> bool {
-        self == EARLIER_WITHOUT_RECENT || self.has_recent()
+        self == FIRST_WITHOUT_RECENT || self.has_recent()
     }
 
     pub(super) fn has_recent(self) -> bool {
-        self == EARLIER_BESIDE_JOURNAL || self == BESIDE_JOURNAL
+        [FIRST_BESIDE_JOURNAL, RowFormat::Release070.beside_journal(), BESIDE_JOURNAL].contains(&self)
     }
 
     /// The format stays, so that the backup of an earlier release's broker remains one that this broker can open.
     pub(super) fn at_rest(self) -> Self {
-        if self < AT_REST { EARLIER_AT_REST } else { AT_REST }
+        let newest_first = [RowFormat::Release080.at_rest(), RowFormat::Release070.at_rest()];
+        newest_first.into_iter().find(|at_rest| *at_rest <= self).unwrap_or(FIRST_AT_REST)
     }
 
     pub(super) fn store(self, db: &Connection) -> rusqlite::Result<()> {
@@ -62,9 +100,10 @@ impl Version {
     }
 }
 
-/// Moves the database to the present format, within the caller's transaction. No row has to change for that.
-pub(super) fn migrate(db: &Connection) -> rusqlite::Result<()> {
-    if Version::of(db)?.has_journal() { BESIDE_JOURNAL } else { AT_REST }.store(db)
+/// Moves the database to at least this format, within the caller's transaction. No row has to change for that.
+pub(super) fn migrate(db: &Connection, format: RowFormat) -> rusqlite::Result<()> {
+    let before = Version::of(db)?;
+    before.max(if before.has_journal() { format.beside_journal() } else { format.at_rest() }).store(db)
 }
 
 fn version(db: &Connection) -> Result<Version, StoreError> {
@@ -104,7 +143,7 @@ pub(super) fn create(db: &mut Connection) -> Result<(), StoreError> {
     let created = db.transaction().and_then(|transaction| {
         transaction.execute_batch(FIRST_TABLES)?;
         transaction.pragma_update(None, "application_id", APPLICATION_ID)?;
-        EARLIER_AT_REST.store(&transaction)?;
+        FIRST_AT_REST.store(&transaction)?;
         transaction.commit()
     });
     created.map_err(|error| sql_error("migration", &error))

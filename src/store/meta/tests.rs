@@ -676,7 +676,7 @@ fn access_tables_that_hit_a_full_disk_are_created_by_a_later_commit() {
     meta.db.pragma_update(None, "max_page_count", 1_000).unwrap();
     meta.commit(&put(access_rows())).unwrap();
     assert_eq!(rows_of(meta.load().unwrap()).len(), 5);
-    assert_eq!(meta.db.query_row("PRAGMA user_version", [], |row| row.get(0)), Ok(4));
+    assert_eq!(meta.db.query_row("PRAGMA user_version", [], |row| row.get(0)), Ok(6));
 }
 
 #[test]
@@ -817,23 +817,29 @@ fn the_version_is_5_exactly_while_a_journal_is_in_use() {
             (version, FILES.map(|name| root.path().join(name).exists()))
         };
         let (mut meta, _) = start(root.path(), 1 << 20).unwrap();
-        assert_eq!(state(&meta), (5, [true; 2]));
+        assert_eq!(state(&meta), (7, [true; 2]));
         meta.commit(&decision(Outcome::Commit)).unwrap();
         end(meta, root.path());
         let counts = "SELECT (SELECT count(*) FROM owed), (SELECT count(*) FROM recent)";
         let db = boot::open_existing(root.path()).unwrap().unwrap();
         assert_eq!(db.query_row(counts, [], |row| Ok([row.get(0)?, row.get(1)?])), Ok([1, 0]));
         drop(db);
-        assert_eq!(state(&open(root.path()).unwrap().0), (4, [false; 2]));
+        assert_eq!(state(&open(root.path()).unwrap().0), (6, [false; 2]));
     }
 }
 
 #[test]
 fn only_a_start_changes_the_format() {
     let version = |db: &Connection| db.query_row("PRAGMA user_version", [], |row| row.get::<_, i64>(0)).unwrap();
-    for (journal_bytes, earlier, is_accepted_as_copy, before_start, after_start) in
-        [(0, 1, false, 1, 4), (0, 1, true, 1, 4), (1 << 20, 3, false, 3, 5), (1 << 20, 3, true, 1, 4)]
-    {
+    for (journal_bytes, earlier, is_accepted_as_copy, before_start, after_start) in [
+        (0, 1, false, 1, 6),
+        (0, 1, true, 1, 6),
+        (1 << 20, 3, false, 3, 7),
+        (1 << 20, 3, true, 1, 6),
+        (0, 4, false, 4, 6),
+        (1 << 20, 5, false, 5, 7),
+        (1 << 20, 5, true, 4, 6),
+    ] {
         let root = tempfile::tempdir().unwrap();
         let (mut meta, _) = start(root.path(), journal_bytes).unwrap();
         meta.commit(&decision(Outcome::Commit)).unwrap();

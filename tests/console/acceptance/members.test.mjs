@@ -36,7 +36,7 @@ scene('the members, through a take-over, a hand-over and an outage of the databa
     await tab.says(ROWS, `Node 1 leader serving ${version} zone-1 localhost:${first.bootstrap.split(':')[1]}`);
     await tab.says(ROWS, new RegExp(`^Node 2 follower warm .* zone-2 localhost:${second.bootstrap.split(':')[1]} nothing [\\d.]+ m?s$`));
     await tab.says('.facts div', /^Written .* through the database, .* straight to the bucket/);
-    await tab.says('.facts div', /^Format 3/);
+    await tab.says('.facts div', /^Format 4/);
     await inspect(tab, 'members', { picture: true });
 
     tab.expectsRefusals = true;

@@ -13,7 +13,7 @@ use oncelog_engine::txn::{Txn, TxnState};
 use oncelog_engine::{Outcome, Producer, TransactionalId};
 use oncelog_runtime::harness::build::HistorySetting;
 use oncelog_store::StoreError;
-use oncelog_store::meta::CoordinatorStore;
+use oncelog_store::meta::{CoordinatorStore, RowFormat};
 
 /// The group whose configs hold the number of the commit.
 const GROUP: &str = "witness";
@@ -135,8 +135,8 @@ impl CoordinatorStore for Watched {
         self.store.before_deletion_wall_ms()
     }
 
-    fn has_present_format(&self) -> bool {
-        self.store.has_present_format()
+    fn can_store(&self, rows: RowFormat) -> bool {
+        self.store.can_store(rows)
     }
 
     fn written(&self) -> u64 {

@@ -6,8 +6,7 @@ use super::Leadership;
 use crate::cluster::Description;
 
 impl Leadership {
-    /// Returns a warning while the cluster writes an older format than this release's. Until the cluster is upgraded,
-    /// the leader must not store a kind of row that the older format lacks.
+    /// Returns a warning while the cluster writes an older format than this release's.
     pub fn outdated_format(&self) -> Option<String> {
         oncelog_cluster::outdated_format(self.writer.replicated_state().format())
     }

@@ -8,6 +8,7 @@ use oncelog_engine::coordinator::moves::OffsetsBefore;
 use oncelog_engine::history::{Client, Entry, FenceCause, Fenced, MoveCause};
 use oncelog_engine::{Now, PartitionId, Producer, ReplyTo, TransactionalId};
 use oncelog_metrics::{FencingReason, PreviousClient};
+use oncelog_store::meta::RowFormat;
 
 use super::{Coordinator, CoordinatorTurn, Effects, Phase, Step};
 use crate::audit::Author;
@@ -54,9 +55,9 @@ impl Coordinator {
         }
     }
 
-    /// The last release takes any record but an entry for a gap, and cannot load the row of a group.
+    /// A release before 0.7.0 takes any record but an entry for a gap, and cannot load the row of a group.
     fn records_all_kinds(&self) -> bool {
-        self.state.recording().is_some() && self.store.has_present_format()
+        self.state.recording().is_some() && self.store.can_store(RowFormat::Release070)
     }
 
     /// Call this before the id's transaction commits.
