@@ -24,7 +24,7 @@ use super::names::TopicName;
 use super::streaming::{Interrupt, retrying};
 use super::table::escape;
 use super::values;
-use input::{Addressed, Format, Input, Target, memory_bytes};
+use input::{Addressed, Expiry, Format, Input, Target, memory_bytes};
 use schemas::{SchemaArgs, Schemas};
 
 use oncelog_engine::SortedMap;
@@ -36,6 +36,8 @@ const SIGNAL_CHECK: Duration = Duration::from_millis(100);
 const BATCH_BYTES: usize = 1 << 20;
 /// The broker may have to create the files of each partition in a request, all within one timeout.
 const BATCHES_PER_REQUEST: usize = 128;
+/// A record of this age counts as new, whatever the retention is.
+const NEW_RECORD_MS: i64 = 60_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 // The broker holds the response to a commit for up to 25 s while its markers are slow.
@@ -101,8 +103,7 @@ impl Produce {
             self.broker.servers.announce();
         }
         let now_ms = Clock::system().now().wall_ms;
-        let target =
-            Target { partitions, expired_before_ms: retention_ms(&settings).map(|ms| now_ms.saturating_sub(ms)) };
+        let target = Target { partitions, expiry: expiry(&settings, now_ms) };
         let timeout_ms = i32::try_from(self.transaction_timeout.as_millis()).unwrap_or(i32::MAX);
         let producer = match &self.transactional_id {
             Some(id) => Producer::transactional(cluster, id, timeout_ms).await,
@@ -284,6 +285,14 @@ fn commit_in_doubt(failure: &ClientError) -> String {
     let cause = failure.name().unwrap_or_else(|| failure.to_string());
     let advice = "check its state with `oncelog txn show` before you repeat the command";
     format!("the commit may or may not have succeeded ({advice}): {cause}")
+}
+
+/// There are no settings if the user may not read them.
+fn expiry(settings: &[Setting], now_ms: i64) -> Expiry {
+    if settings.is_empty() {
+        return Expiry::UnknownBefore(now_ms.saturating_sub(NEW_RECORD_MS));
+    }
+    retention_ms(settings).map_or(Expiry::Never, |ms| Expiry::Before(now_ms.saturating_sub(ms)))
 }
 
 /// Returns the age at which the topic deletes a record, if the producer's timestamp decides that.

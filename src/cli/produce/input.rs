@@ -57,8 +57,35 @@ pub(super) struct Format {
 #[derive(Clone, Copy)]
 pub(super) struct Target {
     pub(super) partitions: i32,
-    /// Retention may remove a record with an earlier timestamp at its next check.
-    pub(super) expired_before_ms: Option<i64>,
+    pub(super) expiry: Expiry,
+}
+
+/// The timestamps, in Unix milliseconds, for which retention may remove a record at its next check.
+#[derive(Clone, Copy)]
+pub(super) enum Expiry {
+    Never,
+    Before(i64),
+    /// The topic's retention cannot be read.
+    UnknownBefore(i64),
+}
+
+impl Expiry {
+    fn check(self, timestamp_ms: i64) -> Result<(), String> {
+        // Retention takes a negative timestamp for none.
+        let is_before = |limit| (0..limit).contains(&timestamp_ms);
+        let why = match self {
+            Self::Before(limit) if is_before(limit) => {
+                "the record is so old that retention could remove it at once: give --new-timestamps, or raise the \
+                 topic's retention.ms first"
+            }
+            Self::UnknownBefore(limit) if is_before(limit) => {
+                "the record is more than a minute old, and the user may not read whether retention would remove it: \
+                 give --new-timestamps, or grant DescribeConfigs on the topic"
+            }
+            Self::Never | Self::Before(_) | Self::UnknownBefore(_) => return Ok(()),
+        };
+        Err(why.to_owned())
+    }
 }
 
 /// A record, and its partition if the input decides that.
@@ -173,12 +200,7 @@ impl Reader {
         record.headers.extend(headers.map(|(name, value)| (name.clone().into(), Some(value.clone().into()))));
         self.schemas.encode(&mut record, topic.as_deref(), decoded)?;
         record.timestamp_ms.take_if(|_| self.format.new_timestamps);
-        // Retention takes a negative timestamp for none.
-        let limit = self.target.expired_before_ms.unwrap_or(0);
-        if record.timestamp_ms.is_some_and(|timestamp| (0..limit).contains(&timestamp)) {
-            let remedy = "give --new-timestamps, or raise the topic's retention.ms first";
-            return Err(format!("the record is so old that retention could remove it at once: {remedy}"));
-        }
+        record.timestamp_ms.map_or(Ok(()), |timestamp| self.target.expiry.check(timestamp))?;
         let partition = self.format.keep_partitions.then(|| self.kept(partition)).transpose()?;
         self.chunk.bytes += memory_bytes(&record);
         self.chunk.records.push(Addressed { record, partition });

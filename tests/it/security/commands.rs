@@ -3,12 +3,16 @@
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use oncelog_clock::Clock;
+use oncelog_config::DeclaredAcl;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::oauth;
+use crate::broker::TestBroker;
 use crate::process::child::{Said, Server, eventually, free_port, run};
 use crate::process::{oncelog, serve};
+use crate::produce_consume::play;
 
 const CA: &str = "--ca-file data/certs/ca.crt";
 const CERT: &str = "--cert-file data/certs/client.crt --key-file data/certs/client.key";
@@ -323,4 +327,19 @@ fn settings_that_would_protect_nothing_are_pointed_out() {
         assert!(text.contains(wanted) && !text.contains("hunter"), "{name}={value}: {text}");
         assert_eq!(said.code == Some(0), is_accepted, "{name}={value}");
     }
+}
+
+#[test]
+fn a_user_who_cannot_read_the_retention_writes_no_old_record() {
+    let broker = TestBroker::with(|config| {
+        config.acl.enabled = true;
+        config.acls = DeclaredAcl::read_all("allow ANONYMOUS Create,Read,Write topic t").unwrap();
+    });
+    let aged = |ms| json!({"value": "v", "timestamp_unix_ms": Clock::system().now().wall_ms - ms}).to_string();
+    let steps = [
+        ("produce t --json", &*aged(30 * 86_400_000), 1, "grant DescribeConfigs on the topic; wrote 0 records"),
+        ("produce t --json --new-timestamps", &aged(30 * 86_400_000), 0, "wrote 1 record in topic t\n"),
+        ("produce t --json", &aged(0), 0, "wrote 1 record in topic t\n"),
+    ];
+    play(&broker, &steps);
 }
