@@ -1,6 +1,7 @@
 //! `oncelog produce`: writes standard input to a topic, on any Kafka broker.
 
 mod input;
+mod keys;
 mod schemas;
 mod source;
 
@@ -13,8 +14,9 @@ use clap::builder::NonEmptyStringValueParser;
 use oncelog_client::codes::{
     CLUSTER_AUTHORIZATION_FAILED, INVALID_PRODUCER_EPOCH, INVALID_RECORD, KAFKA_STORAGE_ERROR, MESSAGE_TOO_LARGE,
     NOT_ENOUGH_REPLICAS_AFTER_APPEND, PRODUCER_FENCED, RECORD_LIST_TOO_LARGE, REQUEST_TIMED_OUT,
+    TOPIC_AUTHORIZATION_FAILED,
 };
-use oncelog_client::{ClientError, Producer, Record, Setting, partition_for};
+use oncelog_client::{ClientError, PartitionName, Producer, Record, Setting, partition_for};
 use oncelog_clock::Clock;
 use oncelog_config::{ConfigError, Flags};
 
@@ -25,6 +27,7 @@ use super::streaming::{Interrupt, retrying};
 use super::table::escape;
 use super::values;
 use input::{Addressed, Expiry, Format, Input, Target, memory_bytes};
+use keys::KeyIndex;
 use schemas::{SchemaArgs, Schemas};
 
 use oncelog_engine::SortedMap;
@@ -53,7 +56,8 @@ pub(crate) struct Produce {
     /// kcat's flags for producing and for being quiet
     #[arg(short = 'P', short_alias = 'q', hide = true)]
     as_in_kcat: bool,
-    /// Write to this partition (default: choose it from the key, as the Java client does)
+    /// Write to this partition (default: a JSON record's own if it goes back to its topic, for a tombstone those that hold
+    /// its key, and else the one that the Java client chooses for the key)
     #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
     /// Write all records in one transaction, which is committed at the end of the input
@@ -103,7 +107,12 @@ impl Produce {
             self.broker.servers.announce();
         }
         let now_ms = Clock::system().now().wall_ms;
-        let target = Target { partitions, expiry: expiry(&settings, now_ms) };
+        let target = Target {
+            topic: self.topic.to_string(),
+            partitions,
+            is_chosen: self.partition.is_some(),
+            expiry: expiry(&settings, now_ms),
+        };
         let timeout_ms = i32::try_from(self.transaction_timeout.as_millis()).unwrap_or(i32::MAX);
         let producer = match &self.transactional_id {
             Some(id) => Producer::transactional(cluster, id, timeout_ms).await,
@@ -116,6 +125,7 @@ impl Produce {
             producer,
             target,
             keyless,
+            keys: KeyIndex::default(),
             at_once: BATCHES_PER_REQUEST,
             written: 0,
             in_doubt: SortedMap::new(),
@@ -145,6 +155,7 @@ struct Writer<'a> {
     target: Target,
     /// The partition of all records without a key, so that they keep their order.
     keyless: i32,
+    keys: KeyIndex,
     /// The most batches in one request.
     at_once: usize,
     /// The records that the broker has acknowledged.
@@ -158,7 +169,7 @@ impl Writer<'_> {
     async fn copy_input(&mut self, schemas: Schemas) -> Result<(), String> {
         let interrupt = Interrupt::default();
         interrupt.catch()?;
-        let input = input::spawn(self.args.format.clone(), self.target, schemas)?;
+        let input = input::spawn(self.args.format.clone(), self.target.clone(), schemas)?;
         loop {
             // The runtime has no other task, so this may block.
             let Input { records, end, .. } = input.take(SIGNAL_CHECK);
@@ -166,20 +177,52 @@ impl Writer<'_> {
             if interrupt.has_come() {
                 return Err("interrupted".to_owned());
             }
-            self.write(records).await.map_err(|why| self.args.explain(&why))?;
+            let by_partition = self.place(records).await?;
+            self.write(by_partition).await.map_err(|why| self.args.explain(&why))?;
             if let Some(result) = end {
                 return if interrupt.has_come() { Err("interrupted".to_owned()) } else { result };
             }
         }
     }
 
-    async fn write(&mut self, records: Vec<Addressed>) -> Result<(), ClientError> {
-        let mut by_partition: SortedMap<i32, Vec<Record>> = SortedMap::new();
-        for Addressed { record, partition } in records {
-            let by_key =
-                || record.key.as_deref().map_or(self.keyless, |key| partition_for(key, self.target.partitions));
-            by_partition.entry(partition.or(self.args.partition).unwrap_or_else(by_key)).or_default().push(record);
+    /// Chooses the partitions of each record.
+    async fn place(&mut self, records: Vec<Addressed>) -> Result<SortedMap<i32, Vec<Record>>, String> {
+        let only = self.args.partition.or((self.target.partitions == 1).then_some(0));
+        let seeks_key = |it: &Addressed| it.partition.or(only).is_none() && is_tombstone(&it.record);
+        let needs_keys = records.iter().any(seeks_key);
+        if needs_keys {
+            self.read_keys().await?;
         }
+        let mut by_partition: SortedMap<i32, Vec<Record>> = SortedMap::new();
+        for addressed in records {
+            let key = addressed.record.key.as_deref();
+            let holding = key.filter(|_| seeks_key(&addressed)).map(|key| self.keys.partitions_of(key));
+            let mut holding = holding.into_iter().flatten();
+            let by_key = || key.map_or(self.keyless, |key| partition_for(key, self.target.partitions));
+            let partition = holding.next().or(only).or(addressed.partition).unwrap_or_else(by_key);
+            if needs_keys {
+                self.keys.add(key, partition);
+            }
+            for other in holding {
+                by_partition.entry(other).or_default().push(addressed.record.clone());
+            }
+            by_partition.entry(partition).or_default().push(addressed.record);
+        }
+        Ok(by_partition)
+    }
+
+    async fn read_keys(&mut self) -> Result<(), String> {
+        let parts: Vec<_> =
+            (0..self.target.partitions).map(|index| PartitionName::new(&self.args.topic, index)).collect();
+        let read = Box::pin(self.keys.catch_up(self.producer.cluster(), &parts, self.args.broker.timeout)).await;
+        read.map_err(|failure| {
+            let is_denied = failure.code() == Some(TOPIC_AUTHORIZATION_FAILED);
+            let cure = if is_denied { "grant Read on the topic, or give --partition" } else { "give --partition" };
+            format!("the partitions that hold a tombstone's key cannot be found ({cure}): {failure}")
+        })
+    }
+
+    async fn write(&mut self, by_partition: SortedMap<i32, Vec<Record>>) -> Result<(), ClientError> {
         let mut unsent: Vec<Unsent<'_>> = by_partition.iter().map(|(index, all)| (*index, batches(all))).collect();
         // The failure that has lowered it may have had another cause, such as a restart of the broker.
         self.at_once = BATCHES_PER_REQUEST.min(self.at_once * 2);
@@ -274,6 +317,10 @@ impl Writer<'_> {
 
 /// A partition, and its batches that are not stored yet.
 type Unsent<'a> = (i32, VecDeque<&'a [Record]>);
+
+fn is_tombstone(record: &Record) -> bool {
+    record.key.is_some() && record.value.is_none()
+}
 
 fn batches(records: &[Record]) -> VecDeque<&[Record]> {
     let bytes: usize = records.iter().map(memory_bytes).sum();

@@ -152,7 +152,7 @@ impl Producer {
         Ok((first, self.deliver(part, again).await?))
     }
 
-    pub(super) fn cluster(&mut self) -> &mut Cluster {
+    pub fn cluster(&mut self) -> &mut Cluster {
         &mut self.cluster
     }
 

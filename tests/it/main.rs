@@ -62,6 +62,7 @@ mod pauses;
 mod process;
 mod produce_consume;
 mod produce_files;
+mod produce_partitions;
 mod quotas;
 mod recovery;
 mod recreated_topics;

@@ -32,7 +32,7 @@ pub(super) struct Format {
     /// Read JSON records, as `oncelog consume --json` and `kcat -J` print them (default: each line is a value)
     #[arg(long, short = 'J', conflicts_with_all = ["key", "key_separator"])]
     json: bool,
-    /// Write each JSON record to the partition that it names
+    /// Write each JSON record to the partition that it names, even if it comes from another topic
     #[arg(long, requires = "json", conflicts_with = "partition")]
     keep_partitions: bool,
     /// Give each JSON record the current time; without this, one older than the topic's retention is refused
@@ -54,9 +54,12 @@ pub(super) struct Format {
 }
 
 /// What is known of the topic.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(super) struct Target {
+    pub(super) topic: String,
     pub(super) partitions: i32,
+    /// Whether `--partition` has chosen one of them for all records.
+    pub(super) is_chosen: bool,
     pub(super) expiry: Expiry,
 }
 
@@ -201,7 +204,9 @@ impl Reader {
         self.schemas.encode(&mut record, topic.as_deref(), decoded)?;
         record.timestamp_ms.take_if(|_| self.format.new_timestamps);
         record.timestamp_ms.map_or(Ok(()), |timestamp| self.target.expiry.check(timestamp))?;
-        let partition = self.format.keep_partitions.then(|| self.kept(partition)).transpose()?;
+        // In another partition, it would be out of order with the other records of its key.
+        let goes_back = partition.is_some() && topic.as_ref() == Some(&self.target.topic) && !self.target.is_chosen;
+        let partition = (self.format.keep_partitions || goes_back).then(|| self.kept(partition)).transpose()?;
         self.chunk.bytes += memory_bytes(&record);
         self.chunk.records.push(Addressed { record, partition });
         Ok(())
