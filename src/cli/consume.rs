@@ -7,8 +7,11 @@ mod tail;
 mod transactions;
 mod whole;
 
+use std::time::Duration;
+
 use clap::Args;
 use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser, StringValueParser, TypedValueParser};
+use tokio::time::{Instant, sleep};
 
 use oncelog_client::codes::OFFSET_OUT_OF_RANGE;
 use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, SESSION_TIMEOUT};
@@ -27,6 +30,8 @@ use whole::WholeReader;
 
 /// The position in a damaged partition that cannot say where `--from` points.
 const NOWHERE: i64 = -1;
+/// How long a search waits for open transactions. A busy topic nearly always has one, which is about to end.
+const OPEN_TRANSACTION_WAIT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "one field per flag")]
@@ -188,6 +193,11 @@ impl Consume {
         }
     }
 
+    /// Whether the output claims to be all the records that match.
+    fn is_search(&self) -> bool {
+        !self.filter().is_empty() && !self.follow && self.group.is_none()
+    }
+
     fn topics(&self) -> SortedSet<&str> {
         self.more_topics.iter().map(String::as_str).chain([&*self.topic]).collect()
     }
@@ -253,9 +263,16 @@ impl Consume {
         };
         // The high watermarks come first, so that records that arrive in between do not look hidden.
         let written = look_up(Isolation::ReadUncommitted, OffsetSpec::End).await?;
-        let ends = look_up(end_isolation, OffsetSpec::End).await?;
-        let mut blocked = ends.clone();
-        blocked.retain(|part, end| written.get(part).is_some_and(|written| *written > *end));
+        let deadline = Instant::now() + OPEN_TRANSACTION_WAIT;
+        let (ends, blocked) = loop {
+            let ends = look_up(end_isolation, OffsetSpec::End).await?;
+            let mut blocked = ends.clone();
+            blocked.retain(|part, end| written.get(part).is_some_and(|written| *written > *end));
+            if blocked.is_empty() || !self.is_search() || Instant::now() >= deadline {
+                break (ends, blocked);
+            }
+            sleep(OPEN_TRANSACTION_WAIT / 40).await;
+        };
         let firsts = look_up(Isolation::ReadUncommitted, OffsetSpec::Start).await?;
         let from = self.tail.map_or(self.start(), Start::Tail);
         let mut starts: Offsets = match from {

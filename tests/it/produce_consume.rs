@@ -482,3 +482,21 @@ fn a_commit_that_waits_for_its_markers_is_not_to_be_repeated() {
     assert_eq!(fault("lift"), Some(0));
     play(&broker, &[("consume t --follow --max-records 1", "", 0, "a\n")]);
 }
+
+#[test]
+fn a_search_fails_while_an_open_transaction_hides_records() {
+    let broker = TestBroker::start();
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    let owner = crate::console::open(&mut client, "other", 1);
+    let incomplete = "the search is incomplete, because an open transaction hides the records of t-0 from offset 0 on";
+    let steps = [
+        ("produce t -K :", "k:paid\n", 0, "wrote 1 record in topic t\n"),
+        ("consume t --key k", "", 1, incomplete),
+        ("consume t --search paid", "", 1, incomplete),
+        ("consume t", "", 0, ""),
+    ];
+    play(&broker, &steps);
+    client.end_txn_surely("other", owner, false);
+    play(&broker, &[("consume t --key k", "", 0, "paid\n")]);
+}

@@ -72,8 +72,8 @@ impl<'a> Printer<'a> {
         if self.group.is_some() {
             interrupt.catch()?;
         }
-        if self.args.follow {
-            self.mention_open_transactions();
+        if let Some(hidden) = self.open_transactions().filter(|_| self.args.follow) {
+            warn(&hidden);
         }
         let printed = self.print_all(&interrupt).await;
         let printed = printed.and(self.output.take().map_or(Ok(()), Output::finish));
@@ -94,7 +94,7 @@ impl<'a> Printer<'a> {
     }
 
     async fn print_all(&mut self, interrupt: &Interrupt) -> Result<(), Stop> {
-        let is_search = !self.args.filter().is_empty() && !self.args.follow && self.group.is_none();
+        let is_search = self.args.is_search();
         let quiet_time = if io::stderr().is_terminal() { QUIET_TIME } else { QUIET_TIME_OF_LOGS };
         let began = Instant::now();
         while self.remaining > 0 && !interrupt.has_come() && !is_output_closed() {
@@ -119,7 +119,13 @@ impl<'a> Printer<'a> {
                 self.print_transactions(open).await?;
                 self.output.iter().for_each(|output| output.progress.erase());
                 self.suggest_tail();
-                self.mention_open_transactions();
+                match self.open_transactions() {
+                    Some(hidden) if is_search && self.damaged.is_empty() => {
+                        return Err(Stop::Incomplete(format!("the search is incomplete, because {hidden}")));
+                    }
+                    Some(hidden) => warn(&hidden),
+                    None => {}
+                }
                 break;
             }
             if unread.is_empty() {
@@ -205,16 +211,17 @@ impl<'a> Printer<'a> {
         }
     }
 
-    fn mention_open_transactions(&self) {
-        let Some((part, offset)) = self.bounds.blocked.first_key_value() else { return };
+    /// Says which records an open transaction hides, if any.
+    fn open_transactions(&self) -> Option<String> {
+        let (part, offset) = self.bounds.blocked.first_key_value()?;
         let others = match self.bounds.blocked.len() {
             1 => String::new(),
             all => format!(" ({all} partitions are blocked)"),
         };
-        warn(&format!(
+        Some(format!(
             "an open transaction hides the records of {}-{} from offset {offset} on{others}; `oncelog txn blocked` names it",
             part.topic, part.index
-        ));
+        ))
     }
 
     /// On a transactional topic the last offset is a marker, so `--from -1` prints nothing.
