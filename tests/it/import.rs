@@ -294,3 +294,14 @@ fn a_copy_that_compaction_has_overtaken_is_begun_again() {
     let values = start(dir).connect().read_all("t", 0, Isolation::ReadCommitted);
     assert!(!values.is_empty() && values.iter().all(|value| value == "kept"), "{values:?}");
 }
+
+#[test]
+fn a_topic_that_the_user_may_not_describe_is_named_and_not_left_out() {
+    let rules = "acls=allow ANONYMOUS Describe,DescribeConfigs cluster;allow ANONYMOUS Read,DescribeConfigs topic t";
+    let source = crate::process::serve(&["acl.enabled=true", rules, "create_topics=t:1,payments:1"]);
+    let dir = TempDir::new().unwrap();
+    assert_says(&import(&source, &dir, &["--verify"]), 1, &["on the topic payments", "--exclude-topic"]);
+    assert_says(&import(&source, &dir, &["--topic", "*"]), 1, &["on the topic payments"]);
+    assert_says(&import(&source, &dir, &["--verify", "--exclude-topic", "payments"]), 0, &[]);
+    assert_says(&import(&source, &dir, &["--verify"]), 1, &["on the topic payments"]);
+}

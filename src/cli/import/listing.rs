@@ -3,7 +3,7 @@
 //! A broker that has just started, or that lags behind its controller, answers Metadata without an error and with less than
 //! there is. So an absence counts only when all brokers of the same cluster agree on it.
 
-use oncelog_client::{Cluster, ListedTopic, Listing, Recipient};
+use oncelog_client::{ClientError, Cluster, ListedTopic, Listing, Recipient};
 use oncelog_engine::SortedMap;
 use oncelog_engine::catalog::{Topic, check_name, is_internal};
 
@@ -56,6 +56,9 @@ pub(super) async fn selected(
         if let Some(name) = topics.keys().chain(theirs.keys()).find(differs) {
             return Err(Failure::Unsure(format!("its brokers disagree on the topic {name}")));
         }
+    }
+    if asked == Asked::AllBrokers && !topics.is_empty() {
+        require_visible(source, &topics, selection).await?;
     }
     Ok(topics)
 }
@@ -112,6 +115,24 @@ pub(super) async fn confirm_deleted(source: &mut Cluster, name: &str) -> Result<
         true => Err(Failure::Unsure(format!("it has the topic {name}, and does not list it"))),
         false => Ok(()),
     }
+}
+
+/// Fails if the source stores a selected topic that it hides from the user. Metadata leaves such a topic out, and only
+/// DescribeLogDirs names it. Returns false if the source does not answer that request for this user.
+pub(super) async fn require_visible(
+    source: &mut Cluster,
+    topics: &Selected,
+    selection: &Selection,
+) -> Result<bool, Failure> {
+    let stored = match source.sizes().await {
+        Err(ClientError::Protocol { .. }) => return Ok(false),
+        stored => stored?,
+    };
+    for name in stored.keys().filter(|name| selection.has_topic(name) && !topics.contains_key(*name)) {
+        let right = format!("Describe on the topic {name}, or give --exclude-topic {name}");
+        source.has_topic(name).await.map_err(Failure::needing(right))?;
+    }
+    Ok(!stored.is_empty())
 }
 
 /// Fails while some groups or transactional ids have no coordinator. No broker lists those, and none reports an error.

@@ -118,6 +118,11 @@ impl Import {
         }
         topics::preflight(source, &topics, &self.selection, &config.broker_levels()).await?;
         State::read(source, &self.selection, config).await?;
+        if !listing::require_visible(source, &topics, &self.selection).await? && self.selection.topics.is_empty() {
+            super::warn(
+                "it is unknown whether the source hides topics from the user, which needs Describe on the cluster to tell",
+            );
+        }
         Ok(id)
     }
 
