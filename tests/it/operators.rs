@@ -328,3 +328,24 @@ fn no_name_forges_a_line_of_the_log() {
     assert!(line.contains("forged") && line.contains("operator=\"ada address=10.0.0.1\""), "{line}");
     assert!(log.lines().all(|line| !line.starts_with("2026-01-01")), "{log}");
 }
+
+#[test]
+fn a_change_of_the_admin_port_ignores_no_parameter() {
+    let broker = TestBroker::with(|config| config.faults.enabled = true);
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    let owner = crate::console::open(&mut client, "a", 1);
+    for (path, body) in [
+        ("transactions/a/abort", r#"{"producerEpoch": 7}"#),
+        ("transactions/a/abort?producer_epoch=7", ""),
+        ("transactions/a/fence", "epoch=7"),
+        ("lost-commits/0/dismiss?dry_run=true", ""),
+        ("cluster/upgrade", r#"{"dry_run": true}"#),
+        ("faults/reset", r#"{"dry_run": true}"#),
+    ] {
+        let line = format!("POST /v1/{path}");
+        let answer = crate::raw::http::request(broker.admin(), &line, &["X-Oncelog-Operator: me"], body);
+        assert_eq!(answer.status, 400, "{path}");
+    }
+    assert_eq!(client.end_txn_retrying("a", owner, true), 0);
+}

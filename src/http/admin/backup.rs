@@ -133,7 +133,7 @@ impl BackupStep {
 /// Executes one step. The beginning and the end are logged with the operator's name.
 async fn execute(site: &Site, name: &str, sent: Sent<'_>) -> ApiResult {
     let Requester { operator, address } = sent.requester;
-    let step = BackupStep::of(name, sent.query()).map_err(ApiError::invalid)?;
+    let step = BackupStep::of(name, sent.query()?).map_err(ApiError::invalid)?;
     let ops = site.ops()?;
     match step {
         BackupStep::Begin => {

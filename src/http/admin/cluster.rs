@@ -19,7 +19,8 @@ pub(super) const ROUTES: &[Route] = &[
     ADMIN.post("/v1/cluster/handover", |site, caller, _, sent| {
         change(Audit::new("handover", "cluster"), caller.needs_on_cluster(Operation::Alter), hand_over(site, sent))
     }),
-    ADMIN.post("/v1/cluster/upgrade", |site, caller, _, _| {
+    ADMIN.post("/v1/cluster/upgrade", |site, caller, _, sent| {
+        sent.no_fields()?;
         change(Audit::new("upgrade", "cluster"), caller.needs_on_cluster(Operation::Alter), upgrade(site))
     }),
 ];
@@ -118,7 +119,7 @@ fn successor(mut query: Query<'_>) -> Result<Option<i32>, String> {
 
 async fn hand_over(site: &Site, sent: Sent<'_>) -> ApiResult {
     let leadership = leadership(site)?;
-    let named = successor(sent.query()).map_err(ApiError::invalid)?;
+    let named = successor(sent.query()?).map_err(ApiError::invalid)?;
     let candidates = leadership.request_handover(named).await.map_err(ApiError::conflict)?;
     site.reply_with(StatusCode::ACCEPTED, Handover { from: leadership.writer.replicated_state().node_id(), candidates })
 }

@@ -116,7 +116,7 @@ async fn verdicts(site: &Site) -> ApiResult {
 
 async fn inject(site: &Site, name: &str, sent: Sent<'_>, caller: &Caller) -> ApiResult {
     active(site)?;
-    let request = FaultRequest::of(name, sent.query()).map_err(ApiError::invalid)?;
+    let request = FaultRequest::of(name, sent.query()?).map_err(ApiError::invalid)?;
     let mut done = site.ops()?.execute_fault(request, sent.requester.clone()).await.map_err(|why| site.refused(why))?;
     if let FaultResponse::Acted(acted) = &mut done {
         caller.redact(&mut acted.transaction);

@@ -63,7 +63,7 @@ fn parameters(mut query: Query<'_>) -> Result<(String, i64), String> {
 
 async fn set(site: &Site, sent: Sent<'_>) -> ApiResult {
     let Requester { operator, address } = sent.requester;
-    let (level, duration_ms) = parameters(sent.query()).map_err(ApiError::invalid)?;
+    let (level, duration_ms) = parameters(sent.query()?).map_err(ApiError::invalid)?;
     log_level()?.change(&level, duration_ms).map_err(|error| match error {
         LevelError::Level | LevelError::Duration | LevelError::Directive(_) => ApiError::invalid(error.to_string()),
         LevelError::Timer(_) | LevelError::Reload(_) => ApiError::unavailable(error.to_string()),

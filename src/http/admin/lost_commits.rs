@@ -15,6 +15,7 @@ use oncelog_runtime::replay::{Found, Replay, ReplayError};
 
 use super::Ops;
 use super::transactions::{named, unavailable};
+use crate::query::Query;
 use crate::routes::{Audit, BOTH, Change, FILTERED, Route, Sent, Site, change, read};
 use crate::v1::{DEFAULT_LIMIT, LostCommit, LostPartition, LostState, Page, Requester};
 use crate::{ApiError, Caller};
@@ -30,8 +31,8 @@ pub(super) const ROUTES: &[Route] = &[
         read(FILTERED, async move { site.reply(site.ops()?.inspect_lost_commit(number, caller).await?) })
     }),
     BOTH.post("/v1/lost-commits/{number}/replay", |site, caller, [name, ..], sent| {
-        let Options { force } = sent.json()?;
-        let mut query = sent.query();
+        let Options { force } = Sent { query: "", ..sent }.json()?;
+        let mut query = Query::of(sent.query);
         let forced = query.parsed("force", "true or false")?.unwrap_or(force);
         query.finish()?;
         remedy(site, caller, name, Remedy::Replay { forced }, sent)

@@ -169,9 +169,9 @@ async fn an_action_for_another_epoch_leaves_the_producer_alone() {
         ("abort", "producer_epoch=7", 400, 0),
         ("abort", r#"{"producer_epoch": 0}"#, 200, 1),
         ("fence", r#"{"producer_epoch": 0}"#, 409, 1),
-        ("fence", "any other text", 200, 2),
-        ("fence", r#"{"producer_epoch": 1, "reason": "stuck"}"#, 409, 2),
-        ("fence", r#"{"producer_epoch": 2, "reason": "stuck"}"#, 200, 3),
+        ("fence", "any other text", 400, 1),
+        ("fence", r#"{"producer_epoch": 1, "reason": "stuck"}"#, 400, 1),
+        ("fence", "", 200, 2),
     ] {
         let headers = OPERATOR.replace("Length: 0", &format!("Length: {}", body.len()));
         let request = format!("POST /v1/transactions/b/{action} HTTP/1.1\r\n{headers}{body}");

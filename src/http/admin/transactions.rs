@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use serde::Deserialize;
-
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::clients::{LastAbort, LastClient, TxnClient};
@@ -43,13 +41,6 @@ pub(super) const ROUTES: &[Route] = &[
     }),
 ];
 
-/// Unlike the console's port, the admin port ignores other fields.
-#[derive(Deserialize)]
-struct ActionBody {
-    producer_epoch: Option<i16>,
-    started_unix_ms: Option<i64>,
-}
-
 async fn describe(site: &Site, id: String, caller: &Caller) -> ApiResult {
     if let Site::Console(console) = site {
         return console.get_transaction(id, caller).await;
@@ -66,16 +57,7 @@ fn act<'a>(
     id: &'a str,
     sent: Sent<'a>,
 ) -> Result<Change<'a>, ApiError> {
-    let text = String::from_utf8_lossy(sent.body);
-    let seen = match site {
-        Site::Console(_) => sent.json()?,
-        // The admin port accepts any body, so only a body that names a field must be valid.
-        Site::Admin(_) if text.contains("producer_epoch") || text.contains("started_unix_ms") => {
-            let ActionBody { producer_epoch, started_unix_ms } = sent.json()?;
-            SeenTxn { producer_epoch, started_unix_ms }
-        }
-        Site::Admin(_) => SeenTxn::default(),
-    };
+    let seen: SeenTxn = sent.json()?;
     let work = async move {
         let acted = site.ops()?.execute_action(action, id.to_owned(), seen, sent.requester.clone(), caller).await;
         let acted = acted.map_err(|why| site.refused(why))?;

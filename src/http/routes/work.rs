@@ -142,11 +142,14 @@ pub(crate) struct Sent<'a> {
 }
 
 impl<'a> Sent<'a> {
-    pub(crate) fn query(self) -> Query<'a> {
-        Query::of(self.query)
+    /// For a change whose parameters are in the query. It refuses any in the body, which it would ignore.
+    pub(crate) fn query(self) -> Result<Query<'a>, ApiError> {
+        Self { query: "", ..self }.no_fields().map(|()| Query::of(self.query))
     }
 
+    /// For a change whose parameters are in the body. It refuses any in the query.
     pub(crate) fn json<T: DeserializeOwned>(self) -> Result<T, ApiError> {
+        Query::of(self.query).finish()?;
         parse_json(self.body)
     }
 
