@@ -26,7 +26,8 @@ pub(crate) struct Redrive {
     /// Process at most N dead-letter records
     #[arg(long, short = 'n', value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     max_records: Option<u64>,
-    /// Skip a dead-letter record if its original is deleted and it holds no copy of it (default: fail)
+    /// Skip a dead-letter record if its original is deleted and it holds no copy of it, or if the group does not read its
+    /// topic (default: fail)
     #[arg(long)]
     skip_lost: bool,
     /// Only count what would be sent back
@@ -54,7 +55,7 @@ impl Redrive {
             Box::pin(plan.run(broker.connect(broker.timeout).await?)).await.map_err(|failure| match failure {
                 RedriveError::NoTopic => format!("{failure}: name the topic with --from"),
                 RedriveError::MissingTopic(_) => format!("{failure}: create it, or name another with --from"),
-                RedriveError::Lost(..) => format!("{failure} (--skip-lost)"),
+                RedriveError::Lost(..) | RedriveError::Foreign(_) => format!("{failure} (--skip-lost)"),
                 RedriveError::Client(_) | RedriveError::Undecided(..) | RedriveError::Unconfirmed(_) => {
                     failure.to_string()
                 }
@@ -69,6 +70,7 @@ impl Redrive {
         let notes = [
             (sent.from_copies, "deleted, and sent from their copies, without headers"),
             (sent.lost, "deleted, and lost, because their dead-letter records have no copies or their topics are gone"),
+            (sent.foreign, "of topics that the group does not read, and not sent"),
             (sent.aborted, "aborted by their producers, and not sent"),
         ];
         let mut lines = vec![match sent.records {

@@ -10,14 +10,14 @@ use bytes::Bytes;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use oncelog_engine::SortedMap;
 use oncelog_engine::batch::contents::StoredRecord;
 use oncelog_engine::group::share::letters::{
     GROUP_HEADER, OFFSET_HEADER, PARTITION_HEADER, REDRIVE_SUFFIX, TOPIC_CONFIG, TOPIC_HEADER, TOPIC_ID_HEADER,
     stand_in_key,
 };
+use oncelog_engine::{SortedMap, SortedSet};
 
-use super::codes::{MESSAGE_TOO_LARGE, OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC_OR_PARTITION};
+use super::codes::{GROUP_ID_NOT_FOUND, MESSAGE_TOO_LARGE, OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC_OR_PARTITION};
 use super::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, PartitionRead, Producer, Record, decompress};
 
 /// Records are sent in batches of about this size.
@@ -59,12 +59,14 @@ pub struct Redriven {
     pub dry_run: bool,
     pub topic: String,
     pub records: u64,
-    /// How many of `records` go to each topic. The letters name them, so a user who may write those chooses them.
+    /// How many of `records` go to each topic.
     pub targets: SortedMap<String, u64>,
     /// How many of `records` were deleted, and are sent from the copies in their letters, without headers.
     pub from_copies: u64,
     /// Letters without a copy whose records are deleted, and those whose partitions are.
     pub lost: u64,
+    /// Letters that name a topic which the group does not read. Anybody who may write letters can forge those.
+    pub foreign: u64,
     /// Letters of records that were aborted. Sending those would show them to `read_committed` consumers.
     pub aborted: u64,
     /// Whether a limit left letters unread.
@@ -84,6 +86,11 @@ pub enum RedriveError {
          topic is gone; skip lost records to continue"
     )]
     Lost(String, i32, i64),
+    #[error(
+        "nothing was sent back: a dead-letter record names the topic {0:?}, which the group does not read; if it should, \
+         start a member first, and else skip lost records to continue"
+    )]
+    Foreign(String),
     #[error(
         "nothing was sent back: offset {2} of {0}-{1} waits for an open transaction; try again when that has ended"
     )]
@@ -113,6 +120,8 @@ struct Run<'a> {
     plan: Redrive<'a>,
     producer: Producer,
     done: Redriven,
+    /// The topics in which the group has start offsets. No other topic is written to.
+    group_topics: SortedSet<String>,
     /// The letters whose records are not sent yet, by the partition of those records.
     letters: SortedMap<PartitionName, Vec<Letter>>,
     letter_bytes: usize,
@@ -143,6 +152,10 @@ impl Redrive<'_> {
             }
             found => found?.parts().collect::<Vec<_>>(),
         };
+        let group_topics = match cluster.start_offsets(self.group).await {
+            Err(failure) if failure.code() == Some(GROUP_ID_NOT_FOUND) => SortedSet::new(),
+            starts => starts?.keys().map(|part| part.topic.to_string()).collect(),
+        };
         // This ends an earlier redrive, so the position that is read next is final.
         let producer = match self.mode {
             Mode::Send => Producer::transactional(cluster, &id, self.timeout_ms).await?,
@@ -154,6 +167,7 @@ impl Redrive<'_> {
             plan: self,
             producer,
             done,
+            group_topics,
             letters,
             letter_bytes: 0,
             letters_in_pass: 0,
@@ -269,6 +283,7 @@ impl Run<'_> {
         let began = Instant::now();
         for (part, letters) in std::mem::take(&mut self.letters) {
             match self.target(&part, &letters).await? {
+                Some(_) if !self.group_topics.contains(&*part.topic) => self.refuse_foreign(&part, letters.len())?,
                 Some(target) => self.send_to(&part, &target, letters).await?,
                 None => letters.iter().try_for_each(|letter| self.lose(&part, letter.offset))?,
             }
@@ -325,10 +340,19 @@ impl Run<'_> {
         Ok(self.flush(part).await?)
     }
 
+    fn may_skip(&self) -> bool {
+        self.plan.skips_lost || self.plan.mode == Mode::Count
+    }
+
     fn lose(&mut self, part: &PartitionName, offset: i64) -> Result<(), RedriveError> {
         self.done.lost += 1;
-        let may_skip = self.plan.skips_lost || self.plan.mode == Mode::Count;
-        if may_skip { Ok(()) } else { Err(RedriveError::Lost(part.topic.to_string(), part.index, offset)) }
+        if self.may_skip() { Ok(()) } else { Err(RedriveError::Lost(part.topic.to_string(), part.index, offset)) }
+    }
+
+    /// Skipping them unasked would lose the letters of a group that was deleted and has not read its topic again.
+    fn refuse_foreign(&mut self, part: &PartitionName, letters: usize) -> Result<(), RedriveError> {
+        self.done.foreign += letters as u64;
+        if self.may_skip() { Ok(()) } else { Err(RedriveError::Foreign(part.topic.to_string())) }
     }
 
     /// Resolves the letters whose records this fetch has or would have. The next letter is the last in `letters`.

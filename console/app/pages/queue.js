@@ -58,6 +58,7 @@ export function Queue({ group, queue }) {
 const Remarks = ({ of }) => html`${Object.entries(of.targets).map(([topic, records]) => html`<p key=${topic}>To <${Raw} text=${topic} />: ${count(records)}</p>`)}
   ${of.from_copies > 0 && html`<p>${counted(of.from_copies, 'record is', 'records are')} deleted from the original topic. The copy in the dead-letter record is sent instead, without headers.</p>`}
   ${of.lost > 0 && html`<p class="bad-text">${counted(of.lost, 'record is', 'records are')} deleted from the original topic and cannot be sent back, because the dead-letter topic has no copy.</p>`}
+  ${of.foreign > 0 && html`<p class="bad-text">${counted(of.foreign, 'record names', 'records name')} a topic that the group does not read, and will be skipped for good.</p>`}
   ${of.aborted > 0 && html`<p>${counted(of.aborted, 'record was', 'records were')} aborted by the producer, and will not be sent.</p>`}
   ${of.has_more && html`<p>There are more dead-letter records than can be sent at once. Repeat this action to send the rest.</p>`}`;
 
@@ -68,10 +69,10 @@ function Redrive({ id, onClose }) {
   const { problem, busy, attempt } = useAttempt();
   const run = (/** @type {object} */ how) => change('POST', `/v1/groups/${encodeURIComponent(id)}/redrive`, how);
   useEffect(() => { attempt(async () => setPlan(await run({ dry_run: true }))); }, []);
-  const counts = plan ? plan.records + plan.lost + plan.aborted : 0;
+  const counts = plan ? plan.records + plan.lost + plan.foreign + plan.aborted : 0;
   const send = (/** @type {Event} */ event) => {
     event.preventDefault();
-    attempt(async () => setSent(await run({ dry_run: false, skip_lost: !!plan?.lost, max_records: counts || null })));
+    attempt(async () => setSent(await run({ dry_run: false, skip_lost: !!(plan?.lost || plan?.foreign), max_records: counts || null })));
   };
   return html`<${Dialog} title="Send dead letters back" onClose=${onClose}><form onSubmit=${send}>
     ${sent ? html`<p role="status"><strong>${counted(sent.records, 'record')} sent back</strong> in one transaction.</p><${Remarks} of=${sent} />` : html`

@@ -10,7 +10,7 @@ use crate::console::fields;
 use crate::hidden_aborts::{self, HIDING};
 use crate::process::child::{eventually, page, run, series};
 use crate::process::{oncelog, serve_among};
-use crate::produce_consume::json_lines;
+use crate::produce_consume::{json_lines, play};
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::sign_in::SignIn;
@@ -218,6 +218,8 @@ fn a_topic_that_is_deleted_or_created_again_never_gives_a_redrive_another_record
         assert_eq!(told_json(&broker, "group redrive g --dry-run")["lost"], 2);
         assert_eq!(client.create_topic_with("t", 1, &[]), 0);
         assert_eq!(client.produce("t", 0, None, &Batch::plain(2).values("innocent", 2)).code, 0);
+        refused(&broker, "group redrive g", &["start a member first"]);
+        assert_eq!(Worker::join(broker.connect(), "b").fetch(2), [(0..=1, 1)]);
         assert_eq!(
             fields(&told_json(&broker, "group redrive g --skip-lost"), "records from_copies lost"),
             json!(counts)
@@ -345,7 +347,7 @@ fn every_aborted_record_that_a_topic_hides_stays_unsent() {
 #[test]
 fn a_redrive_needs_the_rights_that_the_manual_lists() {
     let rules = [
-        "DescribeConfigs group g",
+        "Describe,DescribeConfigs group g",
         "Read topic dlq.t",
         "Read,Write topic t",
         "Read group g.redrive",
@@ -391,4 +393,19 @@ fn a_redrive_needs_the_rights_that_the_manual_lists() {
         let expected = if lacking < rules.len() { "AUTHORIZATION_FAILED" } else { "4 records from dlq.t sent back" };
         assert!((said.stdout.clone() + &said.stderr).contains(expected), "{user}: {said:?}");
     }
+}
+
+#[test]
+fn a_forged_letter_is_not_sent_to_a_topic_that_the_group_does_not_read() {
+    let broker = TestBroker::start();
+    let mut client = with_letters(broker.connect(), &[]);
+    reject_odd(&broker);
+    assert_eq!(client.create_topic("payouts", 1), 0);
+    assert_eq!(client.produce("payouts", 0, None, &Batch::plain(1)).code, 0);
+    let headers = [("topic", "payouts"), ("partition", "0"), ("offset", "0"), ("group", "g")];
+    let headers = headers.map(|(name, value)| format!("-H __dlq.errors.{name}={value}")).join(" ");
+    play(&broker, &[(&format!("produce dlq.t {headers}"), "value-0\n", 0, "wrote 1 record in topic dlq.t\n")]);
+    refused(&broker, "group redrive g", &["\"payouts\", which the group does not read", "--skip-lost"]);
+    assert_eq!(fields(&told_json(&broker, "group redrive g --skip-lost"), "targets foreign"), json!([{"t": 2}, 1]));
+    assert_eq!((read(&broker, "payouts").len(), read(&broker, "t").len()), (1, 6));
 }
