@@ -74,7 +74,9 @@ class Reader:
         self.client, self.topic = client, topic
         self.group = f"{topic.name}-{purpose}-{client.name}"
         if client.name == "console-share":
-            topic.configure(ResourceType.GROUP, self.group, {"share.auto.offset.reset": "earliest"})
+            # Like the other readers, it relies on the topic to hide aborted records.
+            configs = {"share.auto.offset.reset": "earliest", "share.isolation.level": "read_uncommitted"}
+            topic.configure(ResourceType.GROUP, self.group, configs)
         rack = rack if client.can_name_rack else ""
         self.process = Process(self.group, reader_command(client.name, topic.address, topic.name, self.group, rack))
         self.process.start()

@@ -32,6 +32,7 @@ use crate::{cluster, hidden_aborts};
 
 const ACCEPT: i8 = 1;
 const RELEASE: i8 = 2;
+const UNCOMMITTED: (&str, &str) = ("share.isolation.level", "read_uncommitted");
 const GROUP_RESOURCE: i8 = 32;
 const DAY_MS: u32 = 86_400_000;
 const NO_WAIT: i32 = 0;
@@ -313,7 +314,7 @@ fn a_waiting_fetch_is_woken_by_a_change_of_its_groups_configs() {
         ("share.isolation.level", "read_committed", "read_uncommitted", 0..=100),
     ] {
         let broker = TestBroker::start();
-        let mut admin = prepare(broker.connect(), &[(key, before)]);
+        let mut admin = prepare(broker.connect(), &[UNCOMMITTED, (key, before)]);
         let producer = admin.owner("x");
         assert_eq!(admin.add_partitions("x", producer, &[("t", 0)]), [0]);
         assert_eq!(admin.produce("t", 0, Some("x"), &Batch::transactional(producer, 0, 101)).code, 0);
@@ -484,8 +485,18 @@ fn a_topic_that_hides_aborted_records_neither_offers_nor_sends_them() {
 #[test]
 fn aborted_records_that_a_share_group_gets_are_counted() {
     let (broker, _clock) = with_manual_clock();
-    let mut client = prepare(broker.connect().named(Some("worker")), &[]);
+    let mut client = prepare(broker.connect().named(Some("worker")), &[UNCOMMITTED]);
     hidden_aborts::fill(&mut client);
     assert_eq!(Worker::join(client, "a").fetch(100).len(), 4);
     eventually("the count", || (broker.get("topics/t")["aborted_readers"][0]["records"] == 3).then_some(()));
+}
+
+#[test]
+fn a_group_without_configs_gets_no_aborted_job() {
+    let broker = TestBroker::start();
+    let mut client = prepare(broker.connect(), &[]);
+    let owner = crate::console::open(&mut client, "x", 2);
+    client.end_txn_surely("x", owner, false);
+    assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, 0);
+    assert_eq!(Worker::join(broker.connect(), "a").fetch(10), [(3..=3, 1)]);
 }

@@ -202,7 +202,7 @@ const KEYS: [Key; 25] = [
         kind: ConfigType::String,
         doc: "Whether a share group gets aborted and undecided records: read_uncommitted or read_committed.",
         set: |all, text| Isolation::named(text).map(|isolation| all.isolation = isolation),
-        default: |_| "read_uncommitted".to_owned(),
+        default: |_| "read_committed".to_owned(),
     },
     number!("share.partition.max.record.locks" => max_record_locks in 100..=10_000;
         "How far a share group may read beyond its oldest unfinished record, from 100 to 10000 records."),
@@ -276,7 +276,7 @@ impl GroupSettings {
                 .share_heartbeat_interval_ms
                 .unwrap_or(broker.consumer_heartbeat_interval_ms),
             offset_reset: OffsetReset::Latest,
-            isolation: Isolation::ReadUncommitted,
+            isolation: Isolation::ReadCommitted,
             lock_duration_ms: tuning.lock_duration_ms,
             delivery_limit: tuning.delivery_limit,
             max_record_locks: tuning.max_record_locks,

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{ACCEPT, GROUP_RESOURCE, RELEASE, Worker, prepare, with_manual_clock};
+use super::{ACCEPT, GROUP_RESOURCE, RELEASE, UNCOMMITTED, Worker, prepare, with_manual_clock};
 use crate::broker::TestBroker;
 use crate::cluster;
 use crate::commands::{refused, told, told_json};
@@ -279,7 +279,7 @@ fn a_redrive_waits_for_records_that_are_only_in_the_bucket() {
 #[test]
 fn an_aborted_record_is_never_sent_back_as_a_committed_one() {
     let broker = TestBroker::start();
-    let mut client = with_letters(broker.connect(), &[COPIES]);
+    let mut client = with_letters(broker.connect(), &[COPIES, UNCOMMITTED]);
     let owner = client.owner("x");
     assert_eq!(client.add_partitions("x", owner, &[("t", 0)]), [0]);
     assert_eq!(client.produce("t", 0, Some("x"), &Batch::transactional(owner, 0, 1).values("secret", 1)).code, 0);
@@ -333,7 +333,7 @@ fn a_job_that_compaction_has_removed_is_not_taken_for_an_aborted_one() {
 #[test]
 fn every_aborted_record_that_a_topic_hides_stays_unsent() {
     let broker = TestBroker::start();
-    let mut client = with_letters(broker.connect(), &[COPIES]);
+    let mut client = with_letters(broker.connect(), &[COPIES, UNCOMMITTED]);
     let owner = hidden_aborts::write(&mut client, "x", &["secret"; 3], None);
     hidden_aborts::write(&mut client, "open", &["open"], None);
     let mut worker = Worker::join(broker.connect(), "a");
