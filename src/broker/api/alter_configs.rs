@@ -44,7 +44,11 @@ type Outcome = ((), i16, Option<StrBytes>);
 
 /// Applies or only validates the changes that the principal may make. The outcomes keep the order of the request.
 pub(super) async fn change(ctx: &Ctx, call: &Call, changes: Vec<ChangeConfigs>, validate_only: bool) -> Vec<Outcome> {
-    let authorize = |one: &ChangeConfigs| call.rights(ctx).configs(Operation::AlterConfigs, one.kind, &one.name);
+    let authorize = |one: &ChangeConfigs| {
+        let rights = call.rights(ctx);
+        rights.configs(Operation::AlterConfigs, one.kind, &one.name)?;
+        one.dead_letter_topics().try_for_each(|topic| rights.topic(Operation::Write, topic))
+    };
     let verdicts: Vec<_> = changes.iter().map(authorize).collect();
     let allowed: Vec<_> =
         changes.into_iter().zip(&verdicts).filter_map(|(one, verdict)| verdict.is_ok().then_some(one)).collect();

@@ -6,6 +6,7 @@ use crate::catalog::create::no_such_topic;
 use crate::catalog::describe::{ResourceKind, check_own_id};
 use crate::catalog::settings::{excerpt, invalid};
 use crate::catalog::{AlterOp, Alteration, Catalog, CatalogError, Defaults, Topic, TopicSettings, names};
+use crate::group::share::letters::TOPIC_CONFIG;
 use crate::{Refusal, SortedMap, SortedSet};
 
 #[cfg(test)]
@@ -25,6 +26,14 @@ impl ChangeConfigs {
     pub const SET: i8 = 0;
     /// The operation code that restores the default.
     pub const DELETE: i8 = 1;
+
+    /// Returns the dead-letter topics that it gives a group. The broker writes to those for the author of the change,
+    /// who therefore needs Write on them.
+    pub fn dead_letter_topics(&self) -> impl Iterator<Item = &str> {
+        let entries = self.change.entries().into_iter().filter(|_| self.kind == ResourceKind::GROUP);
+        let named = entries.filter(|(key, op, _)| *key == TOPIC_CONFIG && *op == Self::SET);
+        named.filter_map(|(.., value)| value.map(str::trim)).filter(|name| !name.is_empty())
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -19,7 +19,7 @@ use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap};
 use oncelog_runtime::audit::Author;
 use oncelog_runtime::owners::partition::readable::whole_bounds;
 
-use super::topic_changes::{Settings, written};
+use super::topic_changes::{Settings, config_change, written};
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
 use crate::routes::{Audit, CONSOLE, Route, change};
@@ -54,8 +54,10 @@ pub(super) const ROUTES: &[Route] = &[
     CONSOLE.on("PATCH", "/v1/groups/{id}/settings", |console, caller, [id, ..], sent| {
         let settings: Settings = sent.json()?;
         let audit = Audit::of_refusal("change group settings", id).details(&written(&settings));
-        let allowed = caller.needs(Operation::AlterConfigs, ResourceType::Group, id);
-        change(audit, allowed, console.configure(sent.author, ResourceKind::GROUP, id, settings))
+        let asked = config_change(ResourceKind::GROUP, id, settings)?;
+        let letters = asked.dead_letter_topics().try_for_each(|topic| caller.needs_on_topic(Operation::Write, topic));
+        let allowed = caller.needs(Operation::AlterConfigs, ResourceType::Group, id).and(letters);
+        change(audit, allowed, console.configure(sent.author, asked))
     }),
     CONSOLE.on("POST", "/v1/groups/{id}/redrive", |console, caller, [id, ..], sent| {
         let asked: SendBack = sent.json()?;

@@ -42,7 +42,7 @@ pub(super) const ROUTES: &[Route] = &[
         change(
             audit,
             caller.needs_on_topic(AlterConfigs, topic),
-            console.configure(sent.author, ResourceKind::TOPIC, topic, settings),
+            console.configure(sent.author, config_change(ResourceKind::TOPIC, topic, settings)?),
         )
     }),
     CONSOLE.on("POST", "/v1/topics/{topic}/settings", |console, caller, [topic, ..], sent| {
@@ -142,8 +142,7 @@ impl Console {
         self.done()
     }
 
-    pub(super) async fn configure(&self, by: &Author, kind: i8, name: &str, settings: Settings) -> ApiResult {
-        let change = config_change(kind, name, settings)?;
+    pub(super) async fn configure(&self, by: &Author, change: ChangeConfigs) -> ApiResult {
         self.broker.change_configs(Some(by), vec![change], false).await?.pop().transpose()?;
         self.done()
     }
@@ -227,7 +226,7 @@ impl From<CatalogError> for ApiError {
     }
 }
 
-fn config_change(kind: i8, name: &str, settings: Settings) -> Result<ChangeConfigs, ApiError> {
+pub(super) fn config_change(kind: i8, name: &str, settings: Settings) -> Result<ChangeConfigs, ApiError> {
     let mut keys = Vec::new();
     for (key, written) in settings {
         let value = setting_value(&key, &written)?;

@@ -3,6 +3,7 @@
 mod admission;
 mod certificates;
 mod commands;
+mod dead_letters;
 mod http;
 mod id_limits;
 mod leaks;

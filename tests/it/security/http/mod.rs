@@ -22,7 +22,7 @@ const TOKEN: &str = "Authorization: Bearer the-admin-token-of-tests";
 
 /// Declares two users without rights. The test's own Kafka client is an anonymous super user, and its HTTP requests are
 /// trusted unless they have the header [`REMOTE`].
-fn secure(config: &mut Config) {
+pub(super) fn secure(config: &mut Config) {
     config.admin.auth = AdminAuth::Required;
     config.acl.enabled = true;
     config.acl.super_users = vec!["User:ANONYMOUS".to_owned()];
@@ -35,7 +35,7 @@ fn basic(pair: &str) -> String {
     format!("Authorization: Basic {}", BASE64_STANDARD.encode(pair))
 }
 
-fn console(broker: &TestBroker, headers: &[&str], line: &str, body: &str) -> Answer {
+pub(super) fn console(broker: &TestBroker, headers: &[&str], line: &str, body: &str) -> Answer {
     request(broker.running().console.unwrap(), line, &[&LOCAL, headers].concat(), body)
 }
 
@@ -59,7 +59,7 @@ fn try_sign_in(broker: &TestBroker, user: &str, password: &str) -> Answer {
 }
 
 /// Returns the header that carries the session.
-fn sign_in(broker: &TestBroker, user: &str) -> String {
+pub(super) fn sign_in(broker: &TestBroker, user: &str) -> String {
     let head = try_sign_in(broker, user, "p:w").head;
     let cookie = head.lines().find_map(|line| line.strip_prefix("set-cookie: ")).expect(&head);
     format!("Cookie: other=ä; {}", cookie.strip_suffix("; HttpOnly; SameSite=Strict").unwrap())
