@@ -77,7 +77,7 @@ def remove(deployment: Deployment) -> None:
     # The last record of a partition stays, even if it is a tombstone.
     deployment.client("produce", "compacted", "--json", text=json.dumps([tombstone, {"key": "other", "value": None}]))
     deployment.client("topic", "set", "compacted", "max.compaction.lag.ms=3000", "delete.retention.ms=1000")
-    deployment.client("topic", "set", "expired", "retention.ms=3000", "segment.ms=3000")
+    deployment.client("topic", "set", "expired", "retention.ms=3000", "segment.ms=3000", "--execute")
     admin = AdminClient({**_settings(deployment)})
     for deletion in admin.delete_records([TopicPartition("trimmed", 0, OFFSET_END)]).values():
         deletion.result(TIMEOUT_S)

@@ -1,7 +1,5 @@
 //! `oncelog group reset`: resets a group's committed offsets.
 
-use std::io::{self, IsTerminal, Write};
-
 use super::names::GroupName;
 use clap::{Args, arg};
 use serde::Serialize;
@@ -16,6 +14,7 @@ use oncelog_engine::{SortedMap, SortedSet};
 
 use super::broker::{BrokerArgs, explain, offset_in_each, select_partitions};
 use super::group::explain_with_absences;
+use super::question::confirm;
 use super::table::{escape, json, or_dash, warn, with_header};
 use super::{skipped, values};
 
@@ -108,22 +107,6 @@ impl Plan {
     }
 }
 
-/// Shows the plan on standard error, and fails unless somebody at a terminal agrees to it.
-fn confirm(plan: &Plan) -> Result<(), String> {
-    let failed = |error: io::Error| format!("nothing is changed, because the question has failed: {error}");
-    write!(io::stderr(), "{}", plan.text()).map_err(failed)?;
-    if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
-        return Err(
-            "nothing is changed: give --execute to reset these offsets, or --dry-run to only show them".to_owned()
-        );
-    }
-    write!(io::stderr(), "Reset these offsets? [y/N] ").map_err(failed)?;
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer).map_err(failed)?;
-    let agrees = ["y", "yes"].contains(&answer.trim().to_lowercase().as_str());
-    if agrees { Ok(()) } else { Err("nothing is changed".to_owned()) }
-}
-
 impl Reset {
     /// Runs the command and returns its output. The question is asked between two connections, so no timeout runs meanwhile.
     pub(super) fn run(&self, broker: &BrokerArgs, as_json: bool) -> Result<String, String> {
@@ -133,7 +116,8 @@ impl Reset {
         let plan = broker.with_cluster(async |cluster| self.plan(cluster, as_json).await)?;
         let is_asked = !self.dry_run && !self.execute;
         if is_asked {
-            confirm(&plan)?;
+            let advice = "give --execute to reset these offsets, or --dry-run to only show them";
+            confirm(&plan.text(), "Reset these offsets?", advice)?;
         }
         if !self.dry_run {
             broker.with_cluster(async |cluster| self.apply(cluster, &plan).await)?;

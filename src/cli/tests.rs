@@ -210,11 +210,11 @@ const VALID: &[(&[&str], &str)] = &[
     ),
     (
         &["topic", "set", "t", "a=b", "c=", "--remove", "d"],
-        "topic localhost:9092 Some(Set { name: \"t\", changes: Changes { settings: [(\"a\", \"b\"), (\"c\", \"\")], remove: [\"d\"] } })",
+        "topic localhost:9092 Some(Set { name: \"t\", changes: Changes { settings: [(\"a\", \"b\"), (\"c\", \"\")], remove: [\"d\"] }, execute: false })",
     ),
     (
         &["topic", "set", "t", "--remove", "d"],
-        "topic localhost:9092 Some(Set { name: \"t\", changes: Changes { settings: [], remove: [\"d\"] } })",
+        "topic localhost:9092 Some(Set { name: \"t\", changes: Changes { settings: [], remove: [\"d\"] }, execute: false })",
     ),
     (&["topic", "delete", "t"], "topic localhost:9092 Some(Delete { name: \"t\" })"),
     (&["topic", "--bootstrap", "PLAINTEXT://a:1"], "topic a:1 None"),
@@ -225,7 +225,7 @@ const VALID: &[(&[&str], &str)] = &[
     ),
     (
         &["topic", "set", "t", "retention.ms=30d", "retention.bytes=1GiB"],
-        "topic localhost:9092 Some(Set { name: \"t\", changes: Changes { settings: [(\"retention.ms\", \"2592000000\"), (\"retention.bytes\", \"1073741824\")], remove: [] } })",
+        "topic localhost:9092 Some(Set { name: \"t\", changes: Changes { settings: [(\"retention.ms\", \"2592000000\"), (\"retention.bytes\", \"1073741824\")], remove: [] }, execute: false })",
     ),
     (&["consume", "-b", "a:1", "-t", "t", "-e", "-o", "-5", "-c", "1"], "consume t a:1"),
     (&["produce", "--topic", "t", "-K", "\\t"], "produce t localhost:9092"),

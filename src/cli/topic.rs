@@ -11,8 +11,9 @@ use oncelog_client::{
 
 use super::broker::{BrokerArgs, explain, select_partitions};
 use super::configure::Changes;
+use super::question::confirm;
 use super::table::{done, escape, json, or_dash, with_header};
-use super::{size, values};
+use super::{retention, size, values};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Topic {
@@ -59,6 +60,9 @@ pub(crate) enum TopicCommand {
         name: String,
         #[command(flatten)]
         changes: Changes,
+        /// Do not ask if the change deletes records that the topic has now
+        #[arg(long)]
+        execute: bool,
     },
     /// Add partitions to a topic; this can change which partition a key is written to
     #[command(alias = "alter", arg = settings_elsewhere())]
@@ -139,11 +143,24 @@ fn settings_elsewhere() -> Arg {
 }
 
 impl Topic {
+    /// The question is asked between two connections, so no timeout runs meanwhile.
+    fn confirm_deletion(&self, name: &str, changes: &Changes) -> Result<(), String> {
+        let effect = self.broker.with_cluster(async |cluster| {
+            retention::deletion(cluster, name, changes).await.map_err(|failure| explain("topic", name, &failure))
+        })?;
+        let Some(effect) = effect else { return Ok(()) };
+        let facts = format!("this change of topic {} {effect}\n", escape(name));
+        confirm(&facts, "Change the topic?", "give --execute to make this change")
+    }
+
     /// Runs the command and returns its output.
     pub(crate) fn run(&self) -> Result<String, String> {
         let subcommand = self.subcommand.as_ref().unwrap_or(&TopicCommand::List);
         if !matches!(subcommand, TopicCommand::List | TopicCommand::Show { .. }) {
             self.broker.servers.announce();
+        }
+        if let TopicCommand::Set { name, changes, execute: false } = subcommand {
+            self.confirm_deletion(name, changes)?;
         }
         self.broker.with_cluster(async |cluster| match subcommand {
             TopicCommand::List => self.list(cluster).await,
@@ -165,7 +182,7 @@ impl Topic {
                 done(self.json, &action, &format!("topic {} has {total} partitions", escape(name)))
             }
             TopicCommand::Show { name } => self.show(cluster, name).await,
-            TopicCommand::Set { name, changes } => changes.apply(cluster, Configured::Topic, name, self.json).await,
+            TopicCommand::Set { name, changes, .. } => changes.apply(cluster, Configured::Topic, name, self.json).await,
             TopicCommand::DeleteRecords(args) => args.run(cluster, self.json).await,
             TopicCommand::Delete { name } => {
                 cluster.delete_topic(name).await.map_err(|failure| explain("topic", name, &failure))?;

@@ -77,7 +77,7 @@ fn topics_from_their_making_to_their_end() {
         assert!(shown.contains(line), "{line:?} is not in {shown}");
     }
 
-    told(&broker, "topic set payments retention.ms=-1 retention.bytes=7 --remove segment.bytes");
+    told(&broker, "topic set payments retention.ms=-1 retention.bytes=7 --remove segment.bytes --execute");
     let settings = json!([
         {"name": "retention.bytes", "value": "7", "set_for": "this topic"},
         {"name": "retention.ms", "value": "-1", "set_for": "this topic"},
@@ -366,4 +366,36 @@ fn settings_of_groups_and_quotas_are_set_listed_and_removed() {
     assert_eq!(told(&broker, "quota list"), listed);
     let alice = json!({"entity": {"user": "alice", "client-id": null}, "rates": {"producer_byte_rate": 1000}});
     assert_eq!(broker.get("quotas")["items"][1], alice);
+}
+
+#[test]
+fn new_configs_delete_records_only_with_consent() {
+    let broker = TestBroker::start();
+    told(&broker, "topic create t");
+    for harmless in ["retention.ms=1 cleanup.policy=compact", "retention.ms=forever cleanup.policy=delete"] {
+        told(&broker, &format!("topic set t {harmless}"));
+    }
+    let two_days_ago = oncelog_clock::Clock::system().now().wall_ms - 2 * 86_400_000;
+    let old = json!({"key": "k", "value": "v", "timestamp_unix_ms": two_days_ago}).to_string();
+    crate::produce_consume::play(&broker, &[("produce t --json", &old, 0, "wrote 1 record in topic t\n")]);
+    for (change, effect) in [
+        ("retention.ms=1d", "older than 86400000 ms"),
+        ("retention.bytes=1", "more than 1 bytes"),
+        ("cleanup.policy=compact,delete", "compaction"),
+        ("--remove retention.ms", "the broker's default"),
+    ] {
+        let said = ask(broker.address(), &format!("topic set t {change}"));
+        assert!(said.code == Some(1) && said.stderr.contains(effect) && said.stderr.contains("--execute"), "{said:?}");
+    }
+    for (settings, status) in [
+        (json!({"retention.ms": "1d"}), 409),
+        (json!({"retention.ms": "30"}), 400),
+        (json!({"retention.bytes": "30"}), 400),
+        (json!({"retention.ms": "30d"}), 200),
+    ] {
+        broker.call("PATCH /v1/topics/t/settings", &settings.to_string(), status);
+    }
+    for allowed in ["retention.ms=3d retention.bytes=1GiB", "segment.ms=1h", "retention.ms=1d --execute"] {
+        told(&broker, &format!("topic set t {allowed}"));
+    }
 }

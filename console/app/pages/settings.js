@@ -71,6 +71,7 @@ export function Settings({ topic }) {
 
 /** A time as it can be typed, such as 7d. @param {T.Setting} setting */
 function typed({ name, value }) {
+  if (name === 'retention.bytes' && Number(value) > 0) return `${value}B`;
   if (name !== 'retention.ms') return value;
   return period(Number(value)).replace(/ (ms|[dhms]).*/, '$1').replaceAll(',', '');
 }

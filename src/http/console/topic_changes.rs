@@ -39,11 +39,10 @@ pub(super) const ROUTES: &[Route] = &[
     CONSOLE.on("PATCH", "/v1/topics/{topic}/settings", |console, caller, [topic, ..], sent| {
         let settings: Settings = sent.json()?;
         let audit = Audit::of_refusal("change settings", topic).details(&written(&settings));
-        change(
-            audit,
-            caller.needs_on_topic(AlterConfigs, topic),
-            console.configure(sent.author, config_change(ResourceKind::TOPIC, topic, settings)?),
-        )
+        let asked = CheckedChange { dry_run: false, settings, topic_id: None, may_delete: false };
+        let work =
+            async move { console.configure_checked(sent.author, topic, asked).await.and_then(|_| console.done()) };
+        change(audit, caller.needs_on_topic(AlterConfigs, topic), work)
     }),
     CONSOLE.on("POST", "/v1/topics/{topic}/settings", |console, caller, [topic, ..], sent| {
         let asked: CheckedChange = sent.json()?;
@@ -158,7 +157,9 @@ impl Console {
         let deletes_records = self.would_delete(&topic, stricter).await?;
         if !asked.dry_run {
             if deletes_records && !asked.may_delete {
-                return Err(ApiError::conflict("Nothing was changed, because the change would delete records."));
+                return Err(ApiError::conflict(
+                    "Nothing was changed, because the change would delete records. A POST with may_delete makes it.",
+                ));
             }
             self.broker.change_configs(Some(by), change.clone(), false).await?.pop().transpose()?;
         }
@@ -238,5 +239,10 @@ pub(super) fn config_change(kind: i8, name: &str, settings: Settings) -> Result<
 /// Returns `None` for the broker's default.
 fn setting_value(key: &str, written: &str) -> Result<Option<String>, ApiError> {
     let given = Some(written.trim()).filter(|written| !written.is_empty());
+    // Somebody who types 30 into a form rarely means milliseconds or bytes, and the records would be gone.
+    if let Some(number @ 1..) = given.filter(|_| key.starts_with("retention.")).and_then(|it| it.parse::<i64>().ok()) {
+        let [large, small] = if key.ends_with("bytes") { ["GiB", "B"] } else { ["d", "ms"] };
+        return Err(ApiError::invalid(format!("{key} needs a unit, as in {number}{large} or {number}{small}.")));
+    }
     given.map(|written| config_value(key, written)).transpose().map_err(|why| ApiError::invalid(format!("{why}.")))
 }

@@ -71,10 +71,13 @@ scene('a retention is shown in words, and one that would delete records asks fir
   const value = tab.page.locator('dialog input').first();
   assert.equal(await value.inputValue(), '7d');
   await value.fill('30');
+  await tab.click('Save');
+  await tab.says('dialog', 'retention.ms needs a unit, as in 30d or 30ms.');
+  await value.fill('30ms');
   await tab.says('dialog', /Keeps records for 30 ms\. This change deletes records/);
   assert.ok(await tab.button('Save').isDisabled());
   await inspect(tab, 'a change that deletes records', { picture: true });
-  assert.equal((await broker.change('POST', 'topics/precious/settings', { dry_run: false, settings: { 'retention.ms': '30' } })).status, 409);
+  assert.equal((await broker.change('POST', 'topics/precious/settings', { dry_run: false, settings: { 'retention.ms': '30ms' } })).status, 409);
   await value.fill('30d');
   await tab.says('dialog', 'Keeps records for 30 days.');
   await tab.click('Save');
