@@ -37,6 +37,13 @@ pub const FRANZ_GO: &str = "kgo";
 /// Unrelated applications share these client ids, because they are the defaults of their libraries.
 pub(crate) const DEFAULT_CLIENT_IDS: [&str; 5] = ["", "rdkafka", "sarama", "kgo", "kafkajs"];
 
+/// Whether it is one of those, or the default of a Python library, which ends with the library's version.
+pub fn is_default_client_id(id: &str) -> bool {
+    let version = id.strip_prefix("aiokafka-").or_else(|| id.strip_prefix("kafka-python-"));
+    DEFAULT_CLIENT_IDS.contains(&id)
+        || version.is_some_and(|version| version.starts_with(|it: char| it.is_ascii_digit()))
+}
+
 /// Whether the client with this software name and version is built on librdkafka.
 pub fn is_librdkafka(name: &str, version: &str) -> bool {
     [name, version].iter().any(|text| text.contains("rdkafka") || text.starts_with("confluent-kafka"))

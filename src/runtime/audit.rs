@@ -27,18 +27,27 @@ pub struct Author {
     pub address: Option<SocketAddr>,
     /// The name that a request to the console gives, with how it was admitted.
     pub operator: Option<String>,
-    /// Whether the client reads records. If so, moving a group's offsets forward is its routine, and gets no line.
-    pub is_consumer: bool,
+    pub consuming: Consuming,
+}
+
+/// Whether the author of an offset commit reads records.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Consuming {
+    No,
+    /// A client on its host does, with the same default client id. That may be another program.
+    Perhaps,
+    /// Moving a group's offsets forward is its routine, and gets no line.
+    Yes,
 }
 
 impl Author {
     pub fn new(principal: Principal, address: SocketAddr) -> Self {
-        Self { principal, address: Some(address), operator: None, is_consumer: false }
+        Self { principal, address: Some(address), operator: None, consuming: Consuming::No }
     }
 
     /// The author of what the broker's settings declare.
     pub fn settings() -> Self {
-        Self { principal: Principal::operator(), address: None, operator: None, is_consumer: false }
+        Self { principal: Principal::operator(), address: None, operator: None, consuming: Consuming::No }
     }
 }
 

@@ -174,3 +174,17 @@ fn an_abort_by_markers_gets_one_line() {
         assert!(matches!(&lines[..], [only] if only.contains(&expected)), "{lines:?}");
     }
 }
+
+#[test]
+fn a_default_client_id_does_not_pass_for_the_consumer_that_has_it_too() {
+    let server = serve(&["create_topics=t:1"]);
+    assert_eq!(server.connect().produce("t", 0, None, &Batch::plain(9)).code, 0);
+    let mut known = 0;
+    for (id, lines) in [("billing", 0), ("rdkafka", 1), ("aiokafka-0.14.0", 1), ("aiokafka-billing", 0)] {
+        let [mut consumer, mut script] = [(); 2].map(|()| server.connect().named(Some(id)));
+        assert_eq!(consumer.fetch("t", 0, 0, ReadCommitted).code, 0);
+        new_lines(&server.log(), &mut known);
+        assert_eq!(commit(&mut script, id, 9), 0);
+        assert_eq!(new_lines(&server.log(), &mut known).len(), lines, "{id}");
+    }
+}

@@ -6,9 +6,10 @@ use kafka_protocol::messages::offset_commit_response::{
 };
 use kafka_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
+use oncelog_engine::quirks::is_default_client_id;
 use oncelog_engine::txn::ConsumerOffset;
 use oncelog_engine::{GroupId, PartitionId};
-use oncelog_runtime::audit::Author;
+use oncelog_runtime::audit::{Author, Consuming};
 use oncelog_runtime::messages::CommitOffsets;
 
 use super::commit_entries::{CommitEntries, CommitEntry};
@@ -43,12 +44,15 @@ fn author(ctx: &Ctx, call: &Call, request: &OffsetCommitRequest) -> Option<Autho
     if request.generation_id_or_member_epoch >= 0 {
         return None;
     }
-    let is_consumer = ctx.broker.reader().consumers().contains(call.peer.address.ip(), call.client_id.as_deref());
-    if is_consumer {
-        // Its idle connection for Fetch is closed after a while, if it reads from a follower.
-        call.count_as_consumer(ctx.broker.reader());
+    let client_id = call.client_id.as_deref();
+    if !ctx.broker.reader().consumers().contains(call.peer.address.ip(), client_id) {
+        return Some(call.author());
     }
-    Some(Author { is_consumer, ..call.author() })
+    // Its idle connection for Fetch is closed after a while, if it reads from a follower.
+    call.count_as_consumer(ctx.broker.reader());
+    let consuming =
+        if is_default_client_id(client_id.unwrap_or_default()) { Consuming::Perhaps } else { Consuming::Yes };
+    Some(Author { consuming, ..call.author() })
 }
 
 /// `codes` has the error code of each partition, in request order.

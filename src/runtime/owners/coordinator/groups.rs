@@ -13,6 +13,7 @@ use oncelog_engine::probe::{Observation, SentOffset};
 use oncelog_engine::{GroupId, MemberClaim, Now, PartitionId, Refusal, ReplyTo};
 
 use super::{AfterCommit, Coordinator, Effects, ROWS_PER_TURN};
+use crate::audit::Consuming;
 use crate::audit::moved_offsets;
 use crate::events::Event;
 use crate::messages::{CommitOffsets, Outgoing, Reply};
@@ -62,7 +63,8 @@ impl Coordinator {
         let probed = self.probed_offsets(group, offsets);
         let before = self.state.offsets_before(group, &mut offsets.iter().map(|(part, _)| *part));
         self.state.commit_offsets(group, claim, offsets, *retention_ms, now)?;
-        let is_consumer = claim.has_generation() || effects.author.as_ref().is_some_and(|author| author.is_consumer);
+        let is_consumer =
+            claim.has_generation() || effects.author.as_ref().is_some_and(|author| author.consuming != Consuming::No);
         self.record_moves(before, if is_consumer { MoveCause::Commit } else { MoveCause::Reset }, now, effects);
         if let Some(sent) = probed
             && claim.has_generation()
