@@ -126,6 +126,12 @@ pub fn call_admin(
         let why = serde_json::from_str::<Problem>(&body).map_or(body, |problem| problem.error);
         let address = &port.address;
         let why = why.trim_end().trim_end_matches('.');
+        if let Some(unreadable) = port.unreadable_token() {
+            return Err(AdminError::Refused(format!(
+                "{address}: {why}, and {unreadable}; run the command as the broker's user, or give --token-file, or \
+                 --user and --password-file"
+            )));
+        }
         return Err(AdminError::Refused(format!(
             "{address}: {why}; give --token-file, or --user and --password-file. The broker's own user needs neither if it \
              gives the broker's --config or --data-dir in place of --admin"
@@ -159,13 +165,19 @@ impl AdminPort {
         Self { address: bind.local(), tls: None, authorization: None, local_token: None }
     }
 
+    /// Returns why the local token was not sent, unless there is none.
+    fn unreadable_token(&self) -> Option<String> {
+        let path = self.local_token.as_ref().filter(|_| self.authorization.is_none())?;
+        Secret::from_file(path).err().filter(|_| !matches!(path.try_exists(), Ok(false)))
+    }
+
     fn build(&self, request: &AdminRequest<'_>) -> hyper::http::Result<Request<Bytes>> {
         let mut builder = Request::builder().method(request.method).uri(request.path);
         builder = builder.header(HOST, self.address.to_string()).header(CONTENT_LENGTH, 0).header(CONNECTION, "close");
         if let Some(operator) = request.operator {
             builder = builder.header(OPERATOR_HEADER, operator);
         }
-        // An unsecured broker has no such file, and a secured one tells a caller without it what to do.
+        // An unsecured broker needs no token, so a file that cannot be read matters only after a 401.
         let local = || Secret::from_file(self.local_token.as_ref()?).ok().map(Authorization::Bearer);
         let credential = match self.authorization.clone().or_else(local) {
             None => return builder.body(Bytes::new()),

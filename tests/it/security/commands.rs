@@ -121,6 +121,16 @@ fn users_and_acls_are_managed_over_sasl_ssl() {
 }
 
 #[test]
+fn a_local_token_that_cannot_be_read_is_not_taken_for_a_missing_one() {
+    let site = Site::start(&[SECURED]);
+    site.ok(&["txn list"]);
+    site.fails(&["txn list --data-dir missing"], "in place of --admin");
+    // Even root cannot read a directory as a file.
+    std::fs::create_dir_all(site.0.dir().join("other/admin.token")).unwrap();
+    site.fails(&["txn list --data-dir other"], "other/admin.token cannot be read");
+}
+
+#[test]
 fn the_doctor_names_the_hop_that_fails() {
     let mut site = Site::start(&[SECURED, "sasl.mechanisms = 'SCRAM-SHA-256'"]);
     site.ok(&["dev-certs --data-dir other"]);
