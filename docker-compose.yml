@@ -3,7 +3,8 @@
 #   docker compose up --wait                      broker at localhost:9092, its console at http://localhost:9645,
 #                                                 Grafana at http://localhost:3000
 #   docker compose --profile demo up --wait       and a load that commits, aborts, hangs and is fenced
-#   docker compose --profile registry up --wait   and a schema registry at http://localhost:8081/apis/ccompat/v7
+#   ONCELOG_CONSOLE__SCHEMA_REGISTRY=http://registry:8080/apis/ccompat/v7 docker compose --profile registry up --wait
+#                                                 and a schema registry at http://localhost:8081/apis/ccompat/v7
 #   docker compose --profile secure up --wait     and a second broker at localhost:9093, with TLS, users and ACLs
 #   docker compose --profile cluster up --wait    and three brokers in cluster mode at localhost:9094 to 9096, on PostgreSQL and S3
 #   OTEL_EXPORTER_OTLP_ENDPOINT=http://jaeger:4318 docker compose --profile tracing up --wait
@@ -30,8 +31,7 @@ services:
       ONCELOG_LISTENERS__INTERNAL__ADVERTISED: oncelog:29092
       # The image's console is read-only by default. Here it is published only on loopback, so it allows changes.
       ONCELOG_CONSOLE__READ_ONLY: ${ONCELOG_CONSOLE__READ_ONLY-false}
-      # That of the profile `registry`. Without it the name is unknown, and the final dot keeps your domain out of the lookup.
-      ONCELOG_CONSOLE__SCHEMA_REGISTRY: ${ONCELOG_CONSOLE__SCHEMA_REGISTRY-http://registry.:8080/apis/ccompat/v7}
+      ONCELOG_CONSOLE__SCHEMA_REGISTRY: ${ONCELOG_CONSOLE__SCHEMA_REGISTRY:-}
       ONCELOG_DURABILITY: ${ONCELOG_DURABILITY:-}
       ONCELOG_FAULTS__ENABLED: ${ONCELOG_FAULTS__ENABLED:-}
       ONCELOG_TOPICS__DEFAULT_PARTITIONS: ${ONCELOG_TOPICS__DEFAULT_PARTITIONS:-}

@@ -312,13 +312,6 @@ impl Shared {
         Ok(sources)
     }
 
-    /// Compose names a registry that may not be started. A search must not fail as if that one would be back soon.
-    async fn does_not_exist(&self) -> bool {
-        let has_answered = self.cache.borrow().known.values().any(|known| known.found.is_ok());
-        let Some(host) = self.url.domain().filter(|_| !has_answered) else { return false };
-        tokio::net::lookup_host((host, 0)).await.is_err()
-    }
-
     async fn get(
         &self,
         path: &[&str],
@@ -340,13 +333,7 @@ impl Shared {
             (None, None) => request,
         };
         let away = |why| Failure::Away(format!("the schema registry cannot be reached: {why}"));
-        let response = match request.send().await {
-            Ok(response) => response,
-            Err(_) if self.does_not_exist().await => {
-                return Err(Failure::OfSchema("the host of the schema registry is unknown".to_owned()));
-            }
-            Err(error) => return Err(away(web::explain(&error))),
-        };
+        let response = request.send().await.map_err(|error| away(web::explain(&error)))?;
         match response.status() {
             StatusCode::OK => {}
             StatusCode::NOT_FOUND => {

@@ -216,6 +216,9 @@ fn a_search_does_not_pass_over_values_while_the_registry_is_away() {
     assert_eq!(broker.get("topics/t/records?search=shipped")["scan"]["undecoded"], 5);
     let line = format!("consume t --search shipped --schema-registry {url}");
     crate::commands::refused(&broker, &line, &["offset 0 cannot be searched", "cannot be reached"]);
+    // A label this long fails in the resolver, which asks no server.
+    let line = format!("consume t --search shipped --schema-registry http://{}.invalid", "x".repeat(70));
+    crate::commands::refused(&broker, &line, &["offset 0 cannot be searched", "cannot be reached"]);
 }
 
 #[test]
