@@ -152,7 +152,7 @@ impl Disk for OsDisk {
     }
 
     fn sizes(&self) -> Sizes {
-        Sizes { open_logs: self.open_logs, ..Sizes::REAL }
+        Sizes { open_logs: self.open_logs, ..Sizes::for_pages_of(rustix::param::page_size() as u64) }
     }
 
     fn size(&self, path: &Path) -> io::Result<u64> {

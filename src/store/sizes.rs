@@ -1,7 +1,7 @@
 //! The sizes at which the store changes its course.
 
 /// A [`Disk`](crate::disk::Disk) says which sizes suit it. A real one has [`Sizes::REAL`], with `open_logs` from
-/// the process's limit. A simulated one can be given small sizes, so that a short run crosses every limit.
+/// the process's limit and `reclaim_step_bytes` from the page size. A simulated one can be given small sizes, so that a short run crosses every limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sizes {
     /// The size of a new half of the journal. It is small to keep startup fast.
@@ -46,4 +46,23 @@ impl Sizes {
         open_logs: usize::MAX,
         reclaim_step_bytes: 4 << 20,
     };
+
+    /// The largest folio is a huge page, which has as many pages as one page has entries of 8 bytes.
+    pub(crate) fn for_pages_of(page_bytes: u64) -> Self {
+        let folio_bytes = page_bytes.saturating_mul(page_bytes / 8);
+        Self { reclaim_step_bytes: Self::REAL.reclaim_step_bytes.max(folio_bytes), ..Self::REAL }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_of_reclaiming_cuts_through_no_folio() {
+        for (page_kib, folio_mib, step_mib) in [(4, 2, 4), (16, 32, 32), (64, 512, 512)] {
+            let step_bytes = Sizes::for_pages_of(page_kib << 10).reclaim_step_bytes;
+            assert_eq!((step_bytes % (folio_mib << 20), step_bytes >> 20), (0, step_mib), "{page_kib} KiB");
+        }
+    }
 }
