@@ -4,6 +4,7 @@ use clap::Args;
 
 use oncelog_auth::dev_certs::{ensure, hosts};
 use oncelog_config::{CERTS_DIR, Config, certificate_host};
+use oncelog_store::os_disk::create_private_dir;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct DevCerts {
@@ -14,6 +15,7 @@ pub(crate) struct DevCerts {
 
 /// Returns the text to print.
 pub(crate) fn run(config: &Config, more_hosts: &[String]) -> Result<String, String> {
+    create_private_dir(&config.data_dir).map_err(|error| format!("{}: {error}", config.data_dir.display()))?;
     let written = ensure(&config.data_dir, &[more_hosts, &hosts(config)].concat())?;
     let done =
         if written.is_empty() { "everything is kept".to_owned() } else { format!("wrote {}", written.join(", ")) };

@@ -2,6 +2,7 @@
 
 use std::io::{self, IoSlice, IoSliceMut};
 use std::os::fd::{BorrowedFd, OwnedFd};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock, OnceLock};
 
@@ -37,10 +38,17 @@ pub struct FileOwner {
     pub group: u32,
 }
 
+/// Creates a directory that other users cannot list, because its folders have the names of topics. One that exists keeps
+/// its mode.
+pub fn create_private_dir(path: &Path) -> io::Result<()> {
+    path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
+    std::fs::DirBuilder::new().recursive(true).mode(0o750).create(path)
+}
+
 impl OsDisk {
     /// Opens the directory at `root`, creating it if necessary.
     pub fn new(root: &Path) -> io::Result<Self> {
-        std::fs::create_dir_all(root)?;
+        create_private_dir(root)?;
         Self::existing(root)
     }
 

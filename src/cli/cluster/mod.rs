@@ -23,6 +23,7 @@ use oncelog_http::admin_client::AdminPort;
 use oncelog_server::BackEnds;
 use oncelog_store::dir_lock::DirLock;
 use oncelog_store::names::CACHE;
+use oncelog_store::os_disk::create_private_dir;
 
 use super::doctor::{DoctorError, Report};
 use crate::cli::progress::Display;
@@ -123,7 +124,8 @@ fn with_cache<T>(
 ) -> Result<T, String> {
     let back_ends = BackEnds::of(&config.cluster)?;
     let dir = config.data_dir.join(format!("{CACHE_PREFIX}{}", std::process::id()));
-    let lock = std::fs::create_dir_all(&dir).and_then(|()| DirLock::take(&dir));
+    let lock =
+        create_private_dir(&config.data_dir).and_then(|()| create_private_dir(&dir)).and_then(|()| DirLock::take(&dir));
     let lock = lock.map_err(|error| {
         format!("{} cannot be created: {error}. Name a writable directory with --data-dir", dir.display())
     })?;

@@ -91,6 +91,13 @@ impl Site {
 }
 
 #[test]
+fn other_users_cannot_list_a_new_data_directory() {
+    let site = Site::start(&[]);
+    site.ok(&["dev-certs --data-dir above/other"]);
+    assert_eq!(["data", "above/other"].map(|dir| site.mode(dir) & 0o027), [0, 0]);
+}
+
+#[test]
 fn users_and_acls_are_managed_over_sasl_ssl() {
     let site = Site::start(&[SECURED]);
     site.fails(&["user set alice", ADMIN], "standard input is empty");
