@@ -147,7 +147,7 @@ fn run() -> Result<ExitCode, Failure> {
             print(backup::restore(&args, &data_dir, &verify::read_all))
         }
         Command::MarkRestored(args) => print(backup::mark_restored(&args, &data_dir(args.dir.as_deref(), &flags)?)),
-        Command::Import(args) => print(args.run(&load(&flags)?.config)),
+        Command::Import(args) => print(args.run(&load(&flags)?.config, &data_dir(args.dir.as_deref(), &flags)?)),
         Command::Produce(args) => print(args.run(args.registry(flags)?)),
         Command::Consume(args) => args.run(args.registry(flags)?).map_err(Failure::System),
         Command::Topic(args) => print(args.run()),
@@ -160,7 +160,10 @@ fn run() -> Result<ExitCode, Failure> {
         Command::User(args) => print(args.run()),
         Command::Acl(args) => print(args.run()),
         Command::Quota(args) => print(args.run()),
-        Command::DevCerts(args) => print(dev_certs::run(&load(&flags)?.config, &args.hosts)),
+        Command::DevCerts(args) => {
+            let config = Config { data_dir: data_dir(None, &flags)?, ..load(&flags)?.config };
+            print(dev_certs::run(&config, &args.hosts))
+        }
         Command::Doctor(args) => {
             let cluster = load(&flags).map(|loaded| loaded.config.cluster);
             Ok(doctor::run(&args, cluster.as_ref(), &mut io::stdout())?)
@@ -194,7 +197,8 @@ fn check_config(loaded: &LoadedConfig) -> Result<(), Failure> {
 
 /// Returns the directory that the command names, or else the configured one.
 fn data_dir(named: Option<&Path>, flags: &Flags) -> Result<PathBuf, ConfigError> {
-    named.map_or_else(|| Ok(load(flags)?.config.data_dir), |dir| Ok(dir.to_path_buf()))
+    let configured = || cli::configured_data_dir(&load(flags)?.config, flags, Path::new(cli::PACKAGE_CONFIG));
+    named.map_or_else(configured, |dir| Ok(dir.to_path_buf()))
 }
 
 fn run_fault(args: &fault::Fault, flags: &Flags) -> Result<ExitCode, Failure> {

@@ -55,6 +55,7 @@ use oncelog_config::{ConfigError, Flags, HostPort};
 
 pub(crate) use credentials::Credentials;
 pub(crate) use servers::variable as bootstrap_variable;
+pub(crate) use settings::{PACKAGE_CONFIG, configured_data_dir};
 pub(crate) use table::warn;
 
 const AFTER_HELP: &str = "\

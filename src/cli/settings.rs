@@ -1,13 +1,16 @@
 //! The flags that override settings. They are accepted before and after every subcommand, and they accumulate.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::builder::ValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
-use oncelog_config::Flags;
+use oncelog_config::{Config, ConfigError, Flags};
 
 use super::{CLIENT_COMMANDS, values};
+
+/// The settings of the packaged service. No command reads them unless it is told to.
+pub(crate) const PACKAGE_CONFIG: &str = "/etc/oncelog/oncelog.toml";
 
 const CONFIG: &str = "config-file";
 const DATA_DIR: &str = "data-dir";
@@ -68,4 +71,46 @@ pub(super) fn read(matches: &ArgMatches) -> Flags {
 /// Returns the matches of the program and of each nested subcommand.
 pub(super) fn levels(matches: &ArgMatches) -> impl Iterator<Item = &ArgMatches> {
     std::iter::successors(Some(matches), |matches| matches.subcommand().map(|(_, below)| below))
+}
+
+/// Returns the directory for a command that names none. Beside a packaged service, the default `./data` is rarely the one
+/// that is meant, and a command would succeed there.
+pub(crate) fn configured_data_dir(
+    config: &Config,
+    flags: &Flags,
+    package_config: &Path,
+) -> Result<PathBuf, ConfigError> {
+    if config.given.contains("data_dir") || flags.config.is_some() || matches!(package_config.try_exists(), Ok(false)) {
+        return Ok(config.data_dir.clone());
+    }
+    Err(ConfigError(format!(
+        "no data directory is named, and this machine has a packaged service: give --config {} for the service's data, or \
+         --data-dir {} for that directory",
+        package_config.display(),
+        config.data_dir.display()
+    )))
+}
+
+#[cfg(test)]
+mod tests {
+    use oncelog_config::Environment;
+
+    use super::*;
+
+    #[test]
+    fn beside_a_packaged_service_the_data_directory_must_be_named() {
+        let (dir, file) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
+        let named = Flags { set: vec![("data_dir".into(), "./data".into(), "--data-dir".into())], ..Flags::default() };
+        for (flags, package_config, passes) in [
+            (Flags::default(), dir.path().join("missing"), true),
+            (Flags::default(), file.path().into(), false),
+            (named, file.path().into(), true),
+            (Flags { config: Some(file.path().into()), ..Flags::default() }, file.path().into(), true),
+        ] {
+            let environment = Environment { dir: dir.path().into(), ..Environment::default() };
+            let config = Config::load(&flags, &environment).unwrap().config;
+            let found = configured_data_dir(&config, &flags, &package_config);
+            assert_eq!(found.ok(), passes.then(|| "./data".into()), "{flags:?}");
+        }
+    }
 }

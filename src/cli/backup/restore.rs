@@ -24,9 +24,6 @@ use super::manifest::{BackupFile, Manifest, difference, length_mismatch};
 use super::mark::{declared, effect_on_clients, mark};
 use super::{META, META_WAL, ReadAll, Verified, interruptible, print_progress};
 
-/// The settings of the packaged service. No command reads them unless it is told to.
-const PACKAGE_CONFIG: &str = "/etc/oncelog/oncelog.toml";
-
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(crate) struct Restore {
@@ -119,7 +116,7 @@ pub(crate) fn restore(args: &Restore, data_dir: &Path, read_all: ReadAll<'_>) ->
     sync(&to, &manifest.files)?;
     to.remove(Path::new(RESTORE_UNFINISHED)).and_then(|()| to.sync_dir(Path::new(""))).map_err(failed)?;
     if old == OldData::Replace && !has_old_data {
-        print_progress(&nothing_replaced(data_dir, Path::new(PACKAGE_CONFIG)));
+        print_progress(&nothing_replaced(data_dir));
     }
     Ok(format!(
         "{label}: {totals} as of {}, of the broker with cluster id {}\nStart the broker on it. {effects}\n",
@@ -129,15 +126,11 @@ pub(crate) fn restore(args: &Restore, data_dir: &Path, read_all: ReadAll<'_>) ->
 }
 
 /// The default `data_dir` is relative, so a command that is typed in the wrong place makes a new directory there.
-pub(super) fn nothing_replaced(data_dir: &Path, package_config: &Path) -> String {
+fn nothing_replaced(data_dir: &Path) -> String {
     let data_dir = std::path::absolute(data_dir).unwrap_or_else(|_| data_dir.to_path_buf());
-    let advice = if package_config.exists() {
-        format!("run the command again with --config {}, which has the service's settings", package_config.display())
-    } else {
-        "run the command again with that directory as its second argument".to_owned()
-    };
     format!(
-        "--replace has found no broker's data in {}, so nothing was replaced. If your broker keeps its data elsewhere, {advice}",
+        "--replace has found no broker's data in {}, so nothing was replaced. If your broker keeps its data elsewhere, run \
+         the command again with that directory as its second argument",
         data_dir.display()
     )
 }

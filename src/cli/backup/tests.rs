@@ -119,18 +119,6 @@ fn a_forbidden_partition_is_not_reported_as_missing() {
 }
 
 #[test]
-fn the_packages_settings_are_named_only_if_they_exist() {
-    let config = tempfile::NamedTempFile::new().unwrap();
-    let flag = format!("--config {}", config.path().display());
-    assert!(restore::nothing_replaced(Path::new("data"), config.path()).contains(&flag));
-    let path = config.path().to_path_buf();
-    config.close().unwrap();
-    let without = restore::nothing_replaced(Path::new("data"), &path);
-    assert!(!without.contains("--config"), "{without}");
-    assert!(without.contains(std::env::current_dir().unwrap().join("data").to_str().unwrap()), "{without}");
-}
-
-#[test]
 fn a_copy_leaves_room_on_the_brokers_disk() {
     for (bytes, free, capacity, fits) in [
         (10, 20, 100, true),

@@ -52,7 +52,7 @@ const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) struct Import {
     /// The data directory, which must be empty or hold an unfinished import [default: data_dir]
     #[arg(value_name = "DIR")]
-    dir: Option<PathBuf>,
+    pub dir: Option<PathBuf>,
     /// The bootstrap servers of the source Kafka cluster
     #[arg(long, value_name = "HOST:PORT,…", required = true, value_delimiter = ',')]
     #[arg(action = ArgAction::Set, value_parser = values::bootstrap)]
@@ -77,8 +77,7 @@ pub(crate) struct Import {
 
 impl Import {
     /// Returns the report.
-    pub(crate) fn run(&self, config: &Config) -> Result<String, String> {
-        let root = self.dir.as_ref().unwrap_or(&config.data_dir);
+    pub(crate) fn run(&self, config: &Config, root: &Path) -> Result<String, String> {
         let mut report = String::new();
         if !(self.verify && target::is_finished(root)) {
             report = block_on(Box::pin(self.import(root, config)))?.map_err(|failure| failure.to_string())?;
