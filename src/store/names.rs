@@ -34,6 +34,8 @@ pub const DAMAGE_FILE: &str = "partitions";
 pub const REPAIR_UNFINISHED: &str = "repair.unfinished";
 /// Exists during `oncelog restore`, and remains if that is interrupted.
 pub const RESTORE_UNFINISHED: &str = "restore.unfinished";
+/// The folder into which `oncelog restore` copies a backup, before it moves the files into place. A broker ignores it.
+pub const RESTORE_COPY: &str = "restore.copy";
 /// Exists until `oncelog import` has made its last pass, and names the source.
 pub const IMPORT_UNFINISHED: &str = "import.unfinished";
 /// An empty directory that marks data which a restore may have taken back in time. See [`super::restored`].

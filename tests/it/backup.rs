@@ -287,6 +287,34 @@ fn a_replacement_that_finds_no_data_says_so() {
 }
 
 #[test]
+fn a_replacement_whose_copy_fails_leaves_the_old_data() {
+    let mut broker = TestBroker::start();
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    let (data, place) = (broker.config().data_dir.clone(), TempDir::new().unwrap());
+    let backup = place.path().join("backup");
+    assert_eq!(client.produce("t", 0, None, &Batch::plain(1).values(&"x".repeat(900_000), 1)).code, 0);
+    well(&["backup", text(&backup), "--admin", &broker.admin().to_string()]);
+    assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, 0);
+    broker.stop();
+    // No file may grow beyond 512 KB.
+    let limited = |flags: &str| {
+        let script = format!("trap '' XFSZ; ulimit -f 1000; exec \"$0\" restore \"$1\" \"$2\" --replace {flags}");
+        run(std::process::Command::new("sh").args(["-c", &script, crate::process::PROGRAM, text(&backup), text(&data)]))
+    };
+    let failed = limited("");
+    assert!(failed.code == Some(1) && failed.stderr.contains("is unchanged"), "{failed:?}");
+    assert!(!data.join("restore.copy").exists());
+    broker.start_again(|_| {});
+    assert_eq!(broker.connect().read_all("t", 0, COMMITTED).len(), 2);
+    broker.stop();
+    assert_eq!((limited("--delete-first").code, data.join("t-0").exists()), (Some(1), false));
+    well(&["restore", text(&backup), text(&data), "--replace"]);
+    broker.start_again(|_| {});
+    assert_eq!(broker.connect().read_all("t", 0, COMMITTED).len(), 1);
+}
+
+#[test]
 fn a_backup_in_the_data_directory_may_replace_what_is_around_it() {
     let mut broker = TestBroker::start();
     let mut client = broker.connect();

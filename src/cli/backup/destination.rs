@@ -10,8 +10,8 @@ use oncelog_engine::log::segments::is_deleted_dir;
 use oncelog_store::disk::Disk;
 use oncelog_store::log::is_partition;
 use oncelog_store::names::{
-    DAMAGE_DIR, LOCK, LOSS_NOTES, META, METADATA_FILE, RESTORE_UNFINISHED, RESTORED, STOPPED, THIS_BOOT, UNUSED,
-    is_damage_file, partition_file, root_file,
+    DAMAGE_DIR, LOCK, LOSS_NOTES, META, METADATA_FILE, RESTORE_COPY, RESTORE_UNFINISHED, RESTORED, STOPPED, THIS_BOOT,
+    UNUSED, is_damage_file, partition_file, root_file,
 };
 use oncelog_store::os_disk::OsDisk;
 use oncelog_store::restored;
@@ -22,7 +22,7 @@ use super::restore::OldData;
 
 /// A directory that holds only such names counts as empty.
 fn is_ignored(name: &str) -> bool {
-    UNUSED.contains(&name) || [STOPPED, THIS_BOOT, CERTS_DIR].contains(&name)
+    UNUSED.contains(&name) || [STOPPED, THIS_BOOT, CERTS_DIR, RESTORE_COPY].contains(&name)
 }
 
 /// Refuses a destination that is itself a backup or is inside the backup to restore. Changes nothing.

@@ -16,6 +16,7 @@ mod manifest;
 mod mark;
 mod partition;
 mod restore;
+mod staging;
 mod target;
 
 use std::io::{self, Write};

@@ -22,7 +22,9 @@ use super::gaps::{GapFlags, effect_on_offsets};
 use super::lost_ends::add_lost_ends;
 use super::manifest::{BackupFile, Manifest, difference, length_mismatch};
 use super::mark::{declared, effect_on_clients, mark};
+use super::staging::Staging;
 use super::{META, META_WAL, ReadAll, Verified, interruptible, print_progress};
+use crate::cli::size;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
@@ -33,9 +35,12 @@ pub(crate) struct Restore {
     /// The empty directory to restore into (default: data_dir)
     #[arg(value_name = "DATA_DIR")]
     pub data_dir: Option<PathBuf>,
-    /// Delete a stopped broker's data in DATA_DIR after the backup is verified; other files are kept
+    /// Delete a stopped broker's data in DATA_DIR after the backup is copied and verified; other files are kept
     #[arg(long)]
     pub replace: bool,
+    /// Delete that data before the copy, if the disk has no room for both; a copy that fails then leaves neither
+    #[arg(long, requires = "replace")]
+    pub delete_first: bool,
     /// Restore a partition's files even if they have changed since the backup, so that they can be repaired
     #[arg(long, conflicts_with = "replace")]
     pub even_damaged: bool,
@@ -51,7 +56,7 @@ pub(crate) struct Restore {
 pub(super) enum OldData {
     /// The restore is refused.
     Keep,
-    /// The data is removed after the backup has been verified.
+    /// The data is removed after the backup has been verified, and copied unless `--delete-first` is given.
     Replace,
 }
 
@@ -96,24 +101,24 @@ pub(crate) fn restore(args: &Restore, data_dir: &Path, read_all: ReadAll<'_>) ->
         effects = format!("{effects}\n{}", effect_on_offsets(note.size, note.certainty()));
         note
     });
-    old_data.remove(&to, data_dir, note.as_ref())?;
     let owner = to.owner(Path::new("")).map_err(failed)?;
     set_owner(&to, Path::new(LOCK), owner).map_err(failed)?;
-    // `meta.db` comes last, because a broker refuses to start on logs without it.
-    let (meta, logs): (Vec<_>, Vec<_>) = manifest.files.iter().partition(|file| !file.path.contains('/'));
-    for file in logs.into_iter().chain(meta) {
-        if [META, META_WAL].contains(&file.path.as_str()) {
-            create_as_private(&backup.join(&file.path), &data_dir.join(&file.path))?;
-        }
-        // `oncelog repair` can mend a partition's file, but only in a restored directory.
-        let is_excused = args.even_damaged && file.path.contains('/');
-        let file = BackupFile { crc32c: file.crc32c.filter(|_| !is_excused), ..file.clone() };
-        restore_file(&from, &to, &file, owner, &stop)?;
+    let staging = Staging::create(data_dir).map_err(failed)?;
+    // What an interrupted restore has left is not worth keeping.
+    let has_broker = data_dir.join(META).exists() && !data_dir.join(RESTORE_UNFINISHED).exists();
+    if has_broker && !args.delete_first {
+        require_room(manifest.files.iter().map(|file| file.bytes).sum(), to.free_bytes().map_err(failed)?)?;
+        let copied = copy_all(args, &from, &staging, &manifest, owner, &stop);
+        copied.map_err(|why| format!("{why}; the data in {label} is unchanged"))?;
+        old_data.remove(&to, data_dir, note.as_ref())?;
+    } else {
+        old_data.remove(&to, data_dir, note.as_ref())?;
+        copy_all(args, &from, &staging, &manifest, owner, &stop)?;
     }
+    staging.move_into(&to, &manifest).map_err(failed)?;
     if let Some(note) = &note {
         mark(data_dir, note)?;
     }
-    sync(&to, &manifest.files)?;
     to.remove(Path::new(RESTORE_UNFINISHED)).and_then(|()| to.sync_dir(Path::new(""))).map_err(failed)?;
     if old == OldData::Replace && !has_old_data {
         print_progress(&nothing_replaced(data_dir));
@@ -123,6 +128,39 @@ pub(crate) fn restore(args: &Restore, data_dir: &Path, read_all: ReadAll<'_>) ->
         manifest.timestamp(),
         manifest.cluster_id,
     ))
+}
+
+pub(super) fn require_room(bytes: u64, free_bytes: u64) -> Result<(), String> {
+    if bytes <= free_bytes {
+        return Ok(());
+    }
+    Err(format!(
+        "nothing is changed, because the backup's {} do not fit beside the old data, where {} are free: make room, or \
+         give --delete-first",
+        size::decimal(bytes),
+        size::decimal(free_bytes)
+    ))
+}
+
+/// Copies, verifies and flushes every file of the backup.
+fn copy_all(
+    args: &Restore,
+    from: &OsDisk,
+    to: &Staging,
+    manifest: &Manifest,
+    owner: FileOwner,
+    check_active: &dyn Fn() -> Result<(), String>,
+) -> Result<(), String> {
+    for file in &manifest.files {
+        if [META, META_WAL].contains(&file.path.as_str()) {
+            create_as_private(&args.backup.join(&file.path), &to.root.join(&file.path))?;
+        }
+        // `oncelog repair` can mend a partition's file, but only in a restored directory.
+        let is_excused = args.even_damaged && file.path.contains('/');
+        let file = BackupFile { crc32c: file.crc32c.filter(|_| !is_excused), ..file.clone() };
+        restore_file(from, &to.disk, &file, owner, check_active)?;
+    }
+    sync(&to.disk, &manifest.files)
 }
 
 /// The default `data_dir` is relative, so a command that is typed in the wrong place makes a new directory there.

@@ -134,3 +134,9 @@ fn a_copy_leaves_room_on_the_brokers_disk() {
         );
     }
 }
+
+#[test]
+fn a_replacement_without_room_for_both_names_its_flag() {
+    assert_eq!(restore::require_room(100, 100), Ok(()));
+    assert!(restore::require_room(101, 100).unwrap_err().ends_with("give --delete-first"));
+}
