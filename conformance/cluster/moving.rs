@@ -69,7 +69,7 @@ fn move_in(cluster: &mut Cluster<'_>, bulk: &mut Bulk) {
     assert_says(&adopt(cluster, &[text(&backup), "--draft"], 0), "It is a draft");
     cluster.nodes[1].process.spawn();
     cluster.nodes[1].await_unready("the draft of an adoption");
-    assert_says(&cluster.nodes[1].output(&["cluster", "restore", "--force"], 1), "without --draft");
+    assert_says(&cluster.nodes[1].output(&["cluster", "restore", "--skip-leader-check"], 1), "without --draft");
     assert_says(&cluster.nodes[1].output(&["cluster", "export", text(&backup.with_extension("out"))], 1), "the draft");
 
     bulk.write(1);

@@ -13,7 +13,7 @@ use super::{throughout, wait};
 const ADVICE: &str = "oncelog cluster restore";
 const HALTED: &str = "the cluster is halted";
 const RESTORE: &[&str] = &["cluster", "restore"];
-const FORCE: &[&str] = &["cluster", "restore", "--force"];
+const FORCE: &[&str] = &["cluster", "restore", "--skip-leader-check", "--accept-loss"];
 const DOCTOR: &[&str] = &["cluster", "doctor"];
 
 #[track_caller]
@@ -99,7 +99,10 @@ pub(super) fn dropped(cluster: &mut Cluster<'_>) {
     cluster.nodes[0].destroy();
     bucket.set(Link::Open);
 
-    assert_says(&cluster.nodes[1].output(&["cluster", "restore", "--dry-run", "--force"], 0), "would be lost");
+    assert_says(
+        &cluster.nodes[1].output(&["cluster", "restore", "--dry-run", "--skip-leader-check", "--accept-loss"], 0),
+        "would be lost",
+    );
     assert_says(&cluster.nodes[1].output(RESTORE, 0), "Whatever was acknowledged after that time is lost");
     cluster.lead(1);
     // The checkpoint may have an open transaction.

@@ -202,7 +202,7 @@ impl Moment {
 
     fn restore(self, cluster: &mut Cluster<'_>) {
         cluster.nodes.iter_mut().for_each(Node::destroy);
-        cluster.nodes[0].output(&["cluster", "restore", "--force", "--at", &self.time.to_string()], 0);
+        cluster.nodes[0].output(&["cluster", "restore", "--skip-leader-check", "--at", &self.time.to_string()], 0);
         cluster.lead(0);
         assert!(self.committed.len() < cluster.pairs.committed.len());
         assert_eq!(cluster.pairs.shown(), self.committed);

@@ -152,7 +152,7 @@ def test_lost_database_before_the_deadline(deploy, new_database):
     await_checkpoint(deployment)
     deployment.end()
     deployment.use(new_database())
-    deployment.run("cluster", "restore", "--force")
+    deployment.run("cluster", "restore", "--skip-leader-check", "--accept-loss")
     deployment.start()
     await_erasure(deployment)
 

@@ -484,7 +484,7 @@ def gaps_from_follower(verdicts: Verdicts, width: int) -> None:
         topic.begin(part).write(keys(part, 20)).commit()
         cluster.kill()
         environment = {**first.environment, "ONCELOG_DATA_DIR": str(WORK / "scratch")}
-        leave_gap(topic, [*first.program, "cluster", "restore", "--force"], offsets, environment)
+        leave_gap(topic, [*first.program, "cluster", "restore", "--skip-leader-check"], offsets, environment)
         cluster.start()
     leader, near = cluster.leader(), cluster.followers()[0]
     cross_gaps(verdicts, [leader, near], topic, width, f"r{near.node}")

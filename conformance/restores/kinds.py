@@ -28,7 +28,7 @@ class Stage:
         self.broker.settings.remove("cluster.node_id=1")
         self.saved_at = ""
         # An earlier release leaves no sign of life, so a restore cannot tell that its leader has died.
-        self.force = [] if before == present else ["--force"]
+        self.force = [] if before == present else ["--skip-leader-check"]
         self.knows_streams_groups = before == present
 
     def run(self, *words: str | Path) -> str:
@@ -125,7 +125,7 @@ def adopt_node(stage: Stage) -> str:
 def lose_database(stage: Stage) -> str:
     stage.destroy()
     stage.set(DATABASE, new_cluster()[DATABASE])
-    return stage.run("cluster", "restore", "--force")
+    return stage.run("cluster", "restore", "--skip-leader-check")
 
 
 def go_back(stage: Stage) -> str:
@@ -137,7 +137,7 @@ def leave_database(stage: Stage) -> str:
     stage.destroy()
     stage.run("cluster", "leave")
     stage.set(DATABASE, new_cluster()[DATABASE])
-    return stage.run("cluster", "restore", "--force")
+    return stage.run("cluster", "restore", "--skip-leader-check")
 
 
 @dataclass(frozen=True)

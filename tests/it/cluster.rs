@@ -580,7 +580,7 @@ fn the_bucket_alone_restores_whole_transactions() {
     let dir = TempDir::new().unwrap();
     let refused = Follower::start(&broker.back_ends.setup(&dir)).err().unwrap();
     assert!(refused.to_string().contains("oncelog cluster restore"), "{refused}");
-    let forced = RestoreRequest { force: true, ..RestoreRequest::default() };
+    let forced = RestoreRequest { skips_leader_check: true, accepts_loss: true, ..RestoreRequest::default() };
     assert!(!restore(&broker.back_ends.setup(&dir), forced, &|_| {}).unwrap().has_journal);
     broker.start_again(|_| {});
     let mut client = broker.connect();
@@ -602,8 +602,9 @@ fn a_damaged_checkpoint_costs_nothing_while_the_journal_reaches_back_to_another(
         drop(writer);
         crash(&mut broker);
         let (dir, back_ends) = (TempDir::new().unwrap(), broker.back_ends.clone());
-        let run = |back_ends: &MemBackEnds, force| {
-            restore(&back_ends.setup(&dir), RestoreRequest { force, ..RestoreRequest::default() }, &|_| {})
+        let run = |back_ends: &MemBackEnds, accepts_loss| {
+            let request = RestoreRequest { skips_leader_check: true, accepts_loss, ..RestoreRequest::default() };
+            restore(&back_ends.setup(&dir), request, &|_| {})
         };
         back_ends.objects.with(|objects| {
             let found = objects
@@ -706,7 +707,12 @@ fn the_state_before_a_deletion_is_restored_whole() {
             back_ends.journal.clear();
         }
         let dir = TempDir::new().unwrap();
-        let request = RestoreRequest { at_wall_ms: Some(deleted_ms), force: true, ..RestoreRequest::default() };
+        let request = RestoreRequest {
+            at_wall_ms: Some(deleted_ms),
+            skips_leader_check: true,
+            accepts_loss: true,
+            ..RestoreRequest::default()
+        };
         assert_eq!(restore(&back_ends.setup(&dir), request, &|_| {}).unwrap().wall_ms, deleted_ms, "{kind}");
         broker.start_again(|_| {});
         assert_eq!(counts(&mut broker.connect()), [1, 1], "{kind}");

@@ -79,12 +79,12 @@ fn restore_as_offered(back_ends: &MemBackEnds) -> Restored {
     let said = dry_run(back_ends, PLAIN).objections.remove(0);
     assert_refused(run(back_ends, PLAIN), &said);
     let offered = said.find(&format!("--at {}", timestamp(at_wall_ms.unwrap())));
-    assert!(offered.is_some() && offered < said.find("--force"), "{said}");
+    assert!(offered.is_some() && offered < said.find("--accept-loss"), "{said}");
     assert_eq!(back_ends.journal.halted(), None);
     // The first leader's signs have stopped, and the watch for it would take an hour.
     let request = RestoreRequest { at_wall_ms, ..PLAIN };
     assert!(dry_run(back_ends, request).objections.iter().all(|why| why.contains("may be running")));
-    let restored = run(back_ends, RestoreRequest { force: true, ..request }).unwrap();
+    let restored = run(back_ends, RestoreRequest { skips_leader_check: true, accepts_loss: true, ..request }).unwrap();
     assert_eq!((restored.missing_objects, Some(restored.wall_ms)), (0, at_wall_ms));
     restored
 }

@@ -155,7 +155,7 @@ fn force(broker: &mut TestBroker) -> Vec<LogRepair> {
     let dir = TempDir::new().unwrap();
     // The lost offset could have been a marker, so the operator must say that the transaction went on.
     let chosen = vec![Chosen { dir: "t-0".into(), offset: 0, outcome: None }].leak();
-    let request = RestoreRequest { force: true, chosen, ..RestoreRequest::default() };
+    let request = RestoreRequest { skips_leader_check: true, accepts_loss: true, chosen, ..RestoreRequest::default() };
     let repairs = restore(&broker.back_ends.setup(&dir), request, &|_| {}).unwrap().repairs;
     broker.start_again(|_| {});
     repairs

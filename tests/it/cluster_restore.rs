@@ -26,7 +26,8 @@ use crate::raw::batch::Batch;
 pub(crate) const HOUR_MS: i64 = 3_600_000;
 pub(crate) const PLAIN: RestoreRequest = RestoreRequest {
     at_wall_ms: None,
-    force: false,
+    skips_leader_check: false,
+    accepts_loss: false,
     is_final: false,
     lease_ms: 0,
     checkpoint_interval_ms: 0,
@@ -34,7 +35,7 @@ pub(crate) const PLAIN: RestoreRequest = RestoreRequest {
     gap_size: oncelog_engine::log::loss::GapSize::Automatic,
     changelogs: &[],
 };
-pub(crate) const FORCED: RestoreRequest = RestoreRequest { force: true, ..PLAIN };
+pub(crate) const FORCED: RestoreRequest = RestoreRequest { skips_leader_check: true, accepts_loss: true, ..PLAIN };
 const FINAL: RestoreRequest = RestoreRequest { is_final: true, ..FORCED };
 
 /// A bucket that a command must not change.

@@ -122,7 +122,8 @@ impl Stage {
             Way::CopiedBackup | Way::UnmarkedCopy => {}
             Way::Bucket => {
                 self.broker.back_ends = MemBackEnds { objects: self.bucket.objects.fork(), ..MemBackEnds::default() };
-                let forced = RestoreRequest { force: true, ..RestoreRequest::default() };
+                let forced =
+                    RestoreRequest { skips_leader_check: true, accepts_loss: true, ..RestoreRequest::default() };
                 restore(&self.broker.back_ends.setup(&TempDir::new().unwrap()), forced, &|_| {}).unwrap();
             }
         }

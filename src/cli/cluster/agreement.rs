@@ -93,7 +93,7 @@ mod tests {
         let mut rescue = EmergencySnapshot::begin(&writer).unwrap();
         while !rescue.step(&writer).unwrap() {}
         let (new_journal, restored) = (MemJournal::default(), objects.fork());
-        let forced = RestoreRequest { force: true, ..RestoreRequest::default() };
+        let forced = RestoreRequest { skips_leader_check: true, accepts_loss: true, ..RestoreRequest::default() };
         oncelog_cluster::restore(&caches.setup(&new_journal, &restored), forced, &|_| {}).unwrap();
         let (forked_journal, forked) = (recent_journal.fork(), objects.fork());
         take_checkpoints(&lead(&caches.setup(&forked_journal, &forked)), 1);

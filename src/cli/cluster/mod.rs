@@ -29,7 +29,7 @@ use super::doctor::{DoctorError, Report};
 use crate::cli::progress::Display;
 pub(in crate::cli) use checks::check;
 use moving::{Adopt, Export};
-use restore::{Restore, run_leave};
+use restore::{Restore, Risks, run_leave};
 
 /// The folder of a command's cache in `data_dir` has this name and the process id.
 const CACHE_PREFIX: &str = "restore.";
@@ -65,11 +65,7 @@ pub(crate) enum ClusterCommand {
     /// Restore a cluster from its bucket, after the database was lost or the cluster was halted
     Restore(Restore),
     /// Halt the cluster and save the database's contents to the bucket, to prepare a move to another database
-    Leave {
-        /// Continue even if objects are missing, and do not check whether a leader is running on another database
-        #[arg(long)]
-        force: bool,
-    },
+    Leave(Risks),
     /// Create a cluster from a single node's data, with all offsets, ids, groups, users and ACLs
     Adopt(Adopt),
     /// Write a backup of the cluster, from which a single node can start
@@ -104,7 +100,7 @@ impl Cluster {
             Some(ClusterCommand::History { json }) => history::show(config, *json),
             Some(ClusterCommand::Replica(args)) => return args.run(config, out),
             Some(ClusterCommand::Restore(args)) => return args.run(config, out),
-            Some(ClusterCommand::Leave { force }) => run_leave(config, *force),
+            Some(ClusterCommand::Leave(risks)) => run_leave(config, *risks),
             Some(ClusterCommand::Adopt(args)) => args.run(config),
             Some(ClusterCommand::Export(args)) => args.run(config),
             Some(ClusterCommand::Doctor) => {

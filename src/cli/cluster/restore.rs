@@ -33,9 +33,8 @@ pub(crate) struct Restore {
     /// history` lists the states
     #[arg(long, value_name = "TIME", value_parser = values::unix_ms)]
     pub at: Option<i64>,
-    /// Accept the loss of missing or damaged data, and do not check whether a leader is running on another database
-    #[arg(long)]
-    pub force: bool,
+    #[command(flatten)]
+    pub risks: Risks,
     /// Show what would be restored and what would be lost, and change nothing; exit 1 if the restore would be refused
     #[arg(long)]
     pub dry_run: bool,
@@ -49,28 +48,41 @@ pub(crate) struct Restore {
     #[command(flatten)]
     pub gaps: GapFlags,
     /// Treat this transaction as committed if its marker is lost and its outcome is unknown; may be repeated
-    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = repair::transaction, requires = "force")]
+    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = repair::transaction, requires = "accept_loss")]
     pub commit: Vec<(String, Offset)>,
     /// Treat this transaction as aborted if its marker is lost and its outcome is unknown; may be repeated
-    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = repair::transaction, requires = "force")]
+    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = repair::transaction, requires = "accept_loss")]
     pub abort: Vec<(String, Offset)>,
     /// Treat this transaction as open if its outcome is unknown, so that the coordinator's state decides how it ends;
     /// may be repeated
-    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = repair::transaction, requires = "force")]
+    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = repair::transaction, requires = "accept_loss")]
     pub open: Vec<(String, Offset)>,
 }
 
-fn request(config: &Config, force: bool) -> RestoreRequest {
+/// The checks that an operator may waive, each by itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
+pub(crate) struct Risks {
+    /// Give up the data that is missing or damaged
+    #[arg(long)]
+    accept_loss: bool,
+    /// Do not check whether a leader is running on another database; make sure yourself that all brokers have stopped
+    #[arg(long)]
+    skip_leader_check: bool,
+}
+
+fn request(config: &Config, risks: Risks) -> RestoreRequest {
     RestoreRequest {
-        force,
+        skips_leader_check: risks.skip_leader_check,
+        accepts_loss: risks.accept_loss,
         lease_ms: config.cluster.lease_ms.unsigned_abs(),
         checkpoint_interval_ms: config.cluster.checkpoint_interval_ms,
         ..RestoreRequest::default()
     }
 }
 
-pub(super) fn run_leave(config: &Config, force: bool) -> Result<String, String> {
-    let request = request(config, force);
+pub(super) fn run_leave(config: &Config, risks: Risks) -> Result<String, String> {
+    let request = request(config, risks);
     let id = with_cache(config, |setup, progress| leave(setup, request, progress).map_err(|error| error.to_string()))?;
     Ok(format!(
         "Cluster {id} is halted, and the bucket has all of it. Set cluster.database to an empty database, and run `oncelog \
@@ -88,7 +100,7 @@ impl Restore {
             chosen,
             gap_size: self.gaps.size(),
             changelogs: self.gaps.changelog.clone().leak(),
-            ..request(config, self.force)
+            ..request(config, self.risks)
         };
         let target = self.into.as_deref().map(|url| open_target(&config.cluster, url));
         let target = target.transpose().map_err(DoctorError::Problem)?;

@@ -1,6 +1,6 @@
 //! Gives up the records whose objects are gone for good, as `oncelog repair --give-up` does on a single node.
 //!
-//! A forced restore runs the single node's repair on the state that it is about to write, where lost bytes read as zeros.
+//! A restore with `--accept-loss` runs the single node's repair on the state that it is about to write, where lost bytes read as zeros.
 //! Only the restore's root makes that count, so an interruption changes nothing.
 
 mod disk;

@@ -34,7 +34,7 @@ pub(super) fn unless_damaged<T>(result: Result<T, StoreError>) -> Result<Option<
     }
 }
 
-/// No broker can start without all of `meta.db`, so not even a forced restore accepts that.
+/// No broker can start without all of `meta.db`, so not even `--accept-loss` accepts that.
 fn with_whole_meta(bucket: &Bucket, manifest: Manifest) -> Result<Manifest, StoreError> {
     manifest.meta.all().iter().try_for_each(|span| bucket.piece(&span.value).map(drop))?;
     manifest.meta_layers.pages.iter().try_for_each(|page| bucket.page(page).map(drop))?;

@@ -86,7 +86,7 @@ pub fn restore_into(
         // The tail names the objects of large appends.
         missing_objects = copy_objects(setup, original, &copy, &manifest, progress)?;
     }
-    if missing_objects > 0 && !request.force {
+    if missing_objects > 0 && !request.accepts_loss {
         return refused(missing_advice(missing_objects, ""));
     }
 

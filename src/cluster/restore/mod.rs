@@ -64,8 +64,10 @@ pub(crate) const LEAP: i64 = 1 << 32;
 pub struct RestoreRequest {
     /// Chooses the last state that is not newer than this time.
     pub at_wall_ms: Option<i64>,
-    /// Does not look for a leader on another database, and gives up what is missing or damaged.
-    pub force: bool,
+    /// Does not look for a leader on another database.
+    pub skips_leader_check: bool,
+    /// Gives up what is missing or damaged.
+    pub accepts_loss: bool,
     /// The operator declares that nothing is lost, so that nobody need be fenced.
     pub is_final: bool,
     /// How long the journal must stand still.
@@ -102,7 +104,7 @@ pub struct Restored {
     pub given_up: Vec<String>,
     pub live_bytes: u64,
     pub missing_objects: usize,
-    /// The logs that have lost bytes, if the restore is forced.
+    /// The logs that have lost bytes, if the restore accepts that.
     pub repairs: Vec<LogRepair>,
     pub fenced: Fenced,
     /// It decides the gaps in the offsets, if anybody is fenced.
@@ -203,7 +205,7 @@ pub fn leave(setup: &Setup, request: RestoreRequest, progress: &dyn Fn(Progress<
         return refused(OTHER_DATABASE);
     }
     // A leader of an earlier release leaves no sign, and a cluster must still be able to move away from it.
-    if !request.force
+    if !request.skips_leader_check
         && let Leader::Living(why) = find_leader(setup, &mut survey, request.pace(), progress)?
     {
         return refused(why);
@@ -238,7 +240,7 @@ impl RestoreRequest {
     }
 }
 
-/// A living leader is named before anything that `--force` would get past.
+/// A living leader is named before anything that `--accept-loss` would get past.
 fn plan<'a>(
     setup: &'a Setup,
     request: RestoreRequest,
@@ -248,9 +250,9 @@ fn plan<'a>(
     let (bucket, mut database) = find_cluster(setup)?;
     let mut is_led_here = false;
     if let Some(database) = &mut database {
-        if database.halted == Some(Halt::Left) && !request.force {
+        if database.halted == Some(Halt::Left) && !request.skips_leader_check {
             objections.raise(
-                "the cluster has left this database: set cluster.database to the new one, or add --force if it never ran there",
+                "the cluster has left this database: set cluster.database to the new one, or add --skip-leader-check if it never ran there",
             )?;
         }
         is_led_here = database.is_led(setup, request.lease_ms, progress)?;
@@ -259,7 +261,7 @@ fn plan<'a>(
         objections.raise(LEADING)?;
     }
     let mut survey = Survey::take(bucket, database)?;
-    let is_watched = !request.force && !is_led_here;
+    let is_watched = !request.skips_leader_check && !is_led_here;
     let leader = if is_watched { find_leader(setup, &mut survey, request.pace(), progress)? } else { Leader::Gone };
     if let Leader::Living(why) = leader {
         objections.raise(why)?;
@@ -272,7 +274,7 @@ fn plan<'a>(
     if let Leader::Unknown(why) = leader {
         objections.raise(why)?;
     }
-    if request.force {
+    if request.accepts_loss {
         let replicated_state = plan.states.load_for_repair(&plan.chosen.state.source)?;
         plan.outcome.repairs = gaps::foresee(replicated_state, request.chosen, progress)?;
     }

@@ -80,7 +80,7 @@ impl<'a> Plan<'a> {
         let mut planner = Planner { states, latest, request };
         let chosen = planner.choose_as_asked()?;
         let mut outcome = planner.outcome(&chosen)?;
-        if !request.force
+        if !request.accepts_loss
             && let Some(why) = planner.objection(&chosen.state, outcome.whole_wall_ms)
         {
             objections.raise(why)?;
@@ -246,7 +246,7 @@ impl Planner<'_> {
         Ok(last.filter(|wall_ms| *wall_ms > self.latest.state.wall_ms))
     }
 
-    /// Says what only `--force` gets past. A state that is whole is offered before that.
+    /// Says what only `--accept-loss` gets past. A state that is whole is offered before that.
     fn objection(&self, chosen: &State, whole_wall_ms: Option<i64>) -> Option<String> {
         // The operator has chosen a time before the damaged state, and the bucket keeps what there is of it.
         let is_before_damage = self.request.at_wall_ms.is_some_and(|at| at <= self.latest.state.wall_ms);
@@ -254,13 +254,16 @@ impl Planner<'_> {
         let mut all = Vec::new();
         for damage in &self.latest.damage {
             let advice = match damage {
-                Damage::Journal(_) => "add --force to give up what only the journal has".to_owned(),
+                Damage::Journal(_) => "add --accept-loss to give up what only the journal has".to_owned(),
                 Damage::StaleBucket => {
-                    "bring the original bucket back, or add --force to give up all that came after the copy".to_owned()
+                    "bring the original bucket back, or add --accept-loss to give up all that came after the copy"
+                        .to_owned()
                 }
                 Damage::Checkpoint | Damage::Rescue(_) if is_before_damage => continue,
-                Damage::Checkpoint => format!("put it back, {offered}or add --force to use an earlier checkpoint"),
-                Damage::Rescue(_) => format!("put it back, {offered}or add --force to do without it"),
+                Damage::Checkpoint => {
+                    format!("put it back, {offered}or add --accept-loss to use an earlier checkpoint")
+                }
+                Damage::Rescue(_) => format!("put it back, {offered}or add --accept-loss to do without it"),
             };
             all.push(format!("{}: {advice}", damage.text()));
         }
@@ -300,7 +303,7 @@ fn offer(whole_wall_ms: i64) -> String {
 /// `offered` is empty, or ends with a comma and a space.
 pub(super) fn missing_advice(count: usize, offered: &str) -> String {
     format!(
-        "the bucket lacks {count} of this state's objects: put them back, {offered}or add --force to restore it without their \
+        "the bucket lacks {count} of this state's objects: put them back, {offered}or add --accept-loss to restore it without their \
          records"
     )
 }

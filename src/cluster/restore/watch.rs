@@ -11,7 +11,7 @@ use crate::services::bucket::Bucket;
 use crate::{Progress, Setup};
 
 const POLL_MS: i64 = 500;
-/// The command rather asks for `--force` than waits for longer.
+/// The command rather asks for `--skip-leader-check` than waits for longer.
 const LONGEST_WATCH_MS: i64 = 300_000;
 
 const RUNNING: &str = "a leader of this cluster is running on another database: check cluster.database and cluster.bucket. \
@@ -20,10 +20,10 @@ const CUT_OFF: &str = "a leader of this cluster is running, and waits for its da
                        brokers, so that the leader saves what it has, and then try again";
 const UNSIGNED: &str = "the cluster may be running on another database, because its last leader has left no readable \
     sign of life in the bucket (earlier releases write none). Make sure that all its brokers have stopped, and only \
-    then add --force";
+    then add --skip-leader-check";
 const TOO_SLOW: &str = "the cluster may be running on another database, because with its checkpoint interval and its lease \
                         a new leader can stay unseen for minutes. Make sure that all its brokers have stopped, and only \
-                        then add --force";
+                        then add --skip-leader-check";
 
 /// Each text tells the operator what to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -148,7 +148,7 @@ fn a_broker_that_starts_waits_for_a_restore() {
         let waiting = spawn_follower(&broker, 2, (broker.back_ends.connect(), Clock::system()), |_| {});
         assert_waits(&waiting, words);
         let dir = TempDir::new().unwrap();
-        let forced = RestoreRequest { force: true, ..RestoreRequest::default() };
+        let forced = RestoreRequest { skips_leader_check: true, accepts_loss: true, ..RestoreRequest::default() };
         restore(&broker.back_ends.setup(&dir), forced, &|_| {}).unwrap();
         eventually("a leader", || waiting.started.is_finished().then_some(()));
         assert_eq!(counts(&mut Client::connect(waiting.kafka)), [restored; 2], "{words}");

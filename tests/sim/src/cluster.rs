@@ -483,7 +483,7 @@ impl Cluster {
         Bucket::new(Arc::new(self.objects.clone()), ID).manifests().unwrap().pop()?;
         let restored = restore(
             &self.process().setup(),
-            RestoreRequest { at_wall_ms, force: true, ..RestoreRequest::default() },
+            RestoreRequest { at_wall_ms, skips_leader_check: true, accepts_loss: true, ..RestoreRequest::default() },
             &|_| {},
         );
         let restored = restored.unwrap_or_else(|error| panic!("a restore fails: {error}"));

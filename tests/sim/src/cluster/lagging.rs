@@ -32,7 +32,8 @@ const LOGS: [&str; 2] = ["debits-0/0.log", "credits-0/0.log"];
 const PACE: Pace = Pace { checkpoint_interval_ms: 1_000, lease_ms: 100 };
 const PLAIN: RestoreRequest = RestoreRequest {
     at_wall_ms: None,
-    force: false,
+    skips_leader_check: false,
+    accepts_loss: false,
     is_final: false,
     lease_ms: 0,
     checkpoint_interval_ms: 0,
@@ -40,7 +41,7 @@ const PLAIN: RestoreRequest = RestoreRequest {
     gap_size: oncelog_engine::log::loss::GapSize::Automatic,
     changelogs: &[],
 };
-const FORCED: RestoreRequest = RestoreRequest { force: true, ..PLAIN };
+const FORCED: RestoreRequest = RestoreRequest { skips_leader_check: true, accepts_loss: true, ..PLAIN };
 
 struct Transfer {
     /// The length of each log after it.
@@ -274,7 +275,7 @@ impl World {
         let mut request = FORCED;
         let mut whole = latest.clone();
         if latest.missing_objects > 0 {
-            let refusal = plain.expect_err("a restore without --force gives up objects");
+            let refusal = plain.expect_err("a restore without --accept-loss gives up objects");
             let Some(wall_ms) = latest.whole_wall_ms else {
                 return assert_eq!(remains.certain, None, "no whole state is offered");
             };

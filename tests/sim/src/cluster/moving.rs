@@ -35,7 +35,7 @@ pub(super) fn adopt(seed: u64, draft: Option<&Files>, files: &Files) -> Arc<Writ
     if let Some(draft) = draft {
         while try_adopt(&mut cluster, draft, true).is_err() {}
         assert!(!is_served(&mut cluster), "a draft is served");
-        let forced = RestoreRequest { force: true, ..RestoreRequest::default() };
+        let forced = RestoreRequest { skips_leader_check: true, accepts_loss: true, ..RestoreRequest::default() };
         let restored = oncelog_cluster::restore(&cluster.fork_bucket().process().setup(), forced, &|_| {});
         assert!(restored.is_err_and(|error| error.to_string().contains("the draft")), "a draft is restored");
         if cluster.dice.once_in(4) {

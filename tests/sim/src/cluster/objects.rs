@@ -379,7 +379,12 @@ impl World<'_> {
         self.skip(1_000);
         let mut cluster = self.cluster.borrow_mut();
         cluster.leader().writer.end(KILLED);
-        let request = RestoreRequest { force: true, chosen: chosen.leak(), ..RestoreRequest::default() };
+        let request = RestoreRequest {
+            skips_leader_check: true,
+            accepts_loss: true,
+            chosen: chosen.leak(),
+            ..RestoreRequest::default()
+        };
         let foreseen = preview(&cluster.process().setup(), request, None, &|_| {}).unwrap().outcome.repairs;
         let repairs = restore(&cluster.process().setup(), request, &|_| {}).unwrap().repairs;
         assert_eq!(foreseen, repairs, "the dry run differs");

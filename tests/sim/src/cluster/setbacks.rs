@@ -313,7 +313,8 @@ impl Setback<'_> {
 
     /// It needs `force` to skip the watch for a leader, but takes the whole state that is offered.
     fn restore_as_advised(&mut self, gap_size: GapSize) -> Result<Restored, StoreError> {
-        let mut request = RestoreRequest { force: true, gap_size, ..RestoreRequest::default() };
+        let mut request =
+            RestoreRequest { skips_leader_check: true, accepts_loss: true, gap_size, ..RestoreRequest::default() };
         self.cluster.journal.clear_faults();
         let said = preview(&self.cluster.process().setup(), request, None, &|_| {})?.outcome;
         if said.missing_objects > 0 {

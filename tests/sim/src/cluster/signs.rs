@@ -1,4 +1,4 @@
-//! Runs `cluster restore` without `--force` in simulated time, beside the server's own [`BucketHeartbeat`] and [`Checkpointer`].
+//! Runs `cluster restore` without `--skip-leader-check` in simulated time, beside the server's own [`BucketHeartbeat`] and [`Checkpointer`].
 //!
 //! It must take a cluster only if its leader has ended, whatever database and clock the command has.
 

@@ -28,7 +28,8 @@ pub(super) struct Rescues {
 }
 
 fn restore_at(cluster: &mut Cluster, at_wall_ms: Option<i64>) -> (Restored, State) {
-    let request = RestoreRequest { at_wall_ms, force: true, ..RestoreRequest::default() };
+    let request =
+        RestoreRequest { at_wall_ms, skips_leader_check: true, accepts_loss: true, ..RestoreRequest::default() };
     let restored = restore(&cluster.process().setup(), request, &|_| {}).expect("a restore from the bucket alone");
     assert_eq!(restored.missing_objects, 0, "objects are lost");
     assert_eq!(restored.fenced, Fenced::Everybody);
