@@ -158,7 +158,8 @@ impl Bench<'_> {
         let is_folder = settings.iter().any(|setting| setting.starts_with("cluster.bucket=file:"));
         environment.retain(|_| !is_folder);
         let variables: Vec<(&str, &str)> = environment.iter().map(|(name, value)| (*name, value.as_str())).collect();
-        Server::among(program, &[&[own[0].as_str(), own[1].as_str()], settings].concat(), &variables)
+        let trial: &[&str] = if database.standby.is_none() { &["cluster.database_replication=none"] } else { &[] };
+        Server::among(program, &[&[own[0].as_str(), own[1].as_str()], trial, settings].concat(), &variables)
     }
 
     fn speed(&self) {

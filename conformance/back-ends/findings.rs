@@ -1,6 +1,7 @@
 //! What a broker finds out about a server that works, but not as it should.
 
 use oncelog_backends::postgres::Database;
+use oncelog_cluster::backend::Row;
 use oncelog_cluster::findings::{DatabaseNeeds, Finding};
 use oncelog_test_support::child::eventually;
 use oncelog_test_support::servers::{Pooler, Postgres, PostgresServer, Standby};
@@ -17,6 +18,7 @@ const JOURNAL_MIB: u64 = 2_048;
 pub(crate) fn all() {
     let mut servers = Postgres::start(Standby::None);
     let database = Database::new(&servers.url(), None).unwrap();
+    check("no cluster is created where commits can be lost", || new_cluster(&mut servers.primary, &database));
     check("settings that endanger records are found", || settings(&mut servers.primary, &database));
     check("a pooler in transaction mode is refused, and gets no setting", || poolers(&servers));
     check("a slot that holds WAL back or has lost it is found", || slots(&mut servers.primary, &database));
@@ -25,6 +27,19 @@ pub(crate) fn all() {
 
 fn found(database: &Database) -> Vec<Finding> {
     database.inspect().unwrap().findings(DatabaseNeeds { standby: false, fsync: true })
+}
+
+fn new_cluster(server: &mut PostgresServer, database: &Database) {
+    let create = |standby, fsync| {
+        let first = Row { at: START, body: "first".into() };
+        database.clone().needing(Some(DatabaseNeeds { standby, fsync })).journal().create("id", &first)
+    };
+    assert_says(create(true, true), &["no synchronous standby", "For a trial"]);
+    server.set("fsync", "off");
+    assert_says(create(false, true), &["fsync = off"]);
+    assert_eq!(database.inspect().unwrap().cluster_id, None);
+    create(false, false).unwrap();
+    server.set("fsync", "on");
 }
 
 fn settings(server: &mut PostgresServer, database: &Database) {

@@ -372,8 +372,14 @@ def confirms_slow(stage: Stage) -> None:
 
 
 def no_standby(stage: Stage) -> None:
-    """The database was set up without a standby."""
-    primary = Cluster(stage, ["cluster.database_replication=standby"]).database
+    """A trial has become production, and its database still has no standby."""
+    cluster = Cluster(stage)
+    primary, service = cluster.database, cluster.service
+    change(service, "cluster.database_replication", "standby")
+    settings = service.folder / "oncelog.toml"
+    settings.write_text(settings.read_text().replace('replication = "none"', 'replication = "standby"'))
+    service.stop()
+    service.start()
     stage.fires()
 
     def start_standby() -> None:

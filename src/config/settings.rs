@@ -197,9 +197,9 @@ settings! {
             "file that contains the database password or an IAM token; it is read for every new connection";
         database_ca_file: Option<PathBuf>, FILE, "PEM CA certificates for the database; default: the system's CAs";
         database_replication: DatabaseReplication = "standby", Choice(DatabaseReplication::WORDS),
-            "how the database is replicated; standby: by a synchronous standby, and brokers warn if it is missing; storage: by the database's storage; none: not at all, for trials";
+            "how the database is replicated; standby: by a synchronous standby, without which no new cluster starts; storage: by the database's storage; none: not at all, for trials";
         database_needs_fsync: bool = true, Switch,
-            "report a database with fsync = off as a problem; set false if its storage is durable without fsync, as on Neon";
+            "start no new cluster on a database with fsync = off, and report that as a problem; set false if its storage is durable without fsync, as on Neon";
         fence_in_doubt: bool = false, Switch,
             "fence all clients if the leader is lost and the next leader finds a database that was promoted from a replica or recovered from a backup; cluster.database_replication = none implies it";
         bucket: Option<String>, Parsed(Syntax::PlainUrl("s3://NAME/PREFIX or file:///DIRECTORY")),

@@ -9,7 +9,7 @@ use oncelog_backends::postgres::{ConnectionString, Database, DatabaseSettings};
 use oncelog_clock::Clock;
 use oncelog_cluster::backend::Objects;
 use oncelog_cluster::{Connect, FORMAT, Limits, Setup, Sizes};
-use oncelog_config::{BucketCredentials, Cluster, Config};
+use oncelog_config::{BucketCredentials, Cluster, Config, DatabaseReplication};
 use oncelog_engine::TopicId;
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_runtime::cluster::{RealTiming, transfers};
@@ -18,6 +18,7 @@ use oncelog_store::names::{CACHE, CHUNKS, META, root_file};
 use oncelog_store::os_disk::OsDisk;
 
 use super::StartError;
+use super::service_watch::database_needs;
 
 const DEFAULT_CACHE_BYTES: u64 = 10 << 30;
 const DEFAULT_JOURNAL_BYTES: u64 = 4 << 30;
@@ -41,6 +42,12 @@ pub fn open_database(settings: &Cluster) -> Result<Database, String> {
         ca_file: settings.database_ca_file.as_deref(),
         env: &|name| settings.variables.get(name),
     })
+}
+
+/// Like [`open_database`], for a caller that may create a cluster. Only a trial may begin on a database that loses commits.
+pub(super) fn open_safe_database(settings: &Cluster) -> Result<Database, String> {
+    let is_trial = settings.database_replication == DatabaseReplication::None;
+    Ok(open_database(settings)?.needing((!is_trial).then(|| database_needs(settings))))
 }
 
 /// Validates the bucket's settings without a request.
@@ -71,6 +78,11 @@ impl BackEnds {
     /// Validates the settings without a request.
     pub fn of(settings: &Cluster) -> Result<Self, String> {
         Ok(Self::new(open_database(settings)?, open_bucket(settings)?))
+    }
+
+    /// Like [`Self::of`], but they refuse to create a cluster on a database that can lose commits.
+    pub fn for_new_cluster(settings: &Cluster) -> Result<Self, String> {
+        Ok(Self::new(open_safe_database(settings)?, open_bucket(settings)?))
     }
 
     pub(super) fn new(database: Database, objects: Arc<dyn Objects>) -> Self {

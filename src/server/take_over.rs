@@ -16,7 +16,7 @@
 //! Startup then starts the owners, and the ports hand their open connections to them. If a step after the claim fails, the
 //! confirmed state is saved to the bucket, and the process restarts as a follower or stops.
 
-use super::cluster::{BackEnds, open_bucket, open_database};
+use super::cluster::{BackEnds, open_bucket, open_safe_database};
 use super::following::{Member, NoLead};
 use super::leader::Leader;
 use super::recovery::{Inputs, Recovered, recover};
@@ -67,7 +67,7 @@ pub(super) async fn take_over(
 }
 
 fn watched_back_ends(member: &Member) -> Result<BackEnds, StartError> {
-    let database = open_database(&member.config.cluster).map_err(StartError)?;
+    let database = open_safe_database(&member.config.cluster).map_err(StartError)?;
     let objects = open_bucket(&member.config.cluster).map_err(StartError)?;
     service_watch::start(member, database.clone(), Arc::clone(&objects))?;
     Ok(BackEnds::new(database, objects))

@@ -31,7 +31,7 @@ const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 const CHECK_PAUSE: Duration = Duration::from_secs(2);
 
 pub(super) struct Connector {
-    database: Database,
+    pub(super) database: Database,
     connection: Option<Connection>,
     /// When the server was last checked, or connected to.
     checked_at: Option<Instant>,

@@ -56,6 +56,7 @@ impl SharedJournal for Journal {
     }
 
     fn create(&mut self, id: &str, first: &Row) -> Result<(), Unavailable> {
+        self.0.database.admit_new_cluster()?;
         self.install(id, first, Existing::Keep)
     }
 

@@ -27,7 +27,7 @@ use sql::Query;
 use warnings::Warnings;
 
 use oncelog_cluster::backend::{SharedJournal, Timeline, Unavailable};
-use oncelog_cluster::findings::ServerFacts;
+use oncelog_cluster::findings::{DatabaseNeeds, ServerFacts};
 
 /// Where the database is, and how to sign in. It holds no connection.
 #[derive(Clone)]
@@ -35,12 +35,30 @@ pub struct Database {
     source: Arc<Source>,
     chosen: Arc<Chosen>,
     warnings: Arc<Warnings>,
+    /// What the server must have before a cluster is created in it.
+    needs: Option<DatabaseNeeds>,
 }
 
 impl Database {
     /// Checks the settings and their files, without connecting.
     pub fn open(settings: &DatabaseSettings<'_>) -> Result<Self, String> {
-        Ok(Self { source: Arc::new(Source::new(settings)?), chosen: Arc::default(), warnings: Arc::default() })
+        Ok(Self {
+            source: Arc::new(Source::new(settings)?),
+            chosen: Arc::default(),
+            warnings: Arc::default(),
+            needs: None,
+        })
+    }
+
+    /// Makes its journals refuse to create a cluster on a server that lacks any of `needs`.
+    #[must_use]
+    pub fn needing(self, needs: Option<DatabaseNeeds>) -> Self {
+        Self { needs, ..self }
+    }
+
+    fn admit_new_cluster(&self) -> Result<(), Unavailable> {
+        let Some(needs) = self.needs else { return Ok(()) };
+        self.inspect()?.objection_to_new_cluster(needs).map_or(Ok(()), |why| Err(Unavailable::lasting(why)))
     }
 
     /// Like `open`, without variables.

@@ -118,7 +118,14 @@ fn with_cache<T>(
     config: &Config,
     work: impl FnOnce(&Setup, &dyn Fn(Progress<'_>)) -> Result<T, String>,
 ) -> Result<T, String> {
-    let back_ends = BackEnds::of(&config.cluster)?;
+    with_cache_of(BackEnds::of(&config.cluster)?, config, work)
+}
+
+fn with_cache_of<T>(
+    back_ends: BackEnds,
+    config: &Config,
+    work: impl FnOnce(&Setup, &dyn Fn(Progress<'_>)) -> Result<T, String>,
+) -> Result<T, String> {
     let dir = config.data_dir.join(format!("{CACHE_PREFIX}{}", std::process::id()));
     let lock =
         create_private_dir(&config.data_dir).and_then(|()| create_private_dir(&dir)).and_then(|()| DirLock::take(&dir));

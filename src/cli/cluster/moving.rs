@@ -9,6 +9,7 @@ use oncelog_clock::Clock;
 use oncelog_cluster::{Adoption, Progress, adopt, export};
 use oncelog_config::Config;
 use oncelog_engine::log::loss::LossNote;
+use oncelog_server::BackEnds;
 use oncelog_store::StoreError;
 use oncelog_store::dir_lock::{self, DirLock};
 use oncelog_store::disk::Disk;
@@ -20,7 +21,7 @@ use oncelog_store::os_disk::OsDisk;
 use oncelog_store::restored::{self, Completeness};
 use oncelog_store::unfinished::refuse_unfinished_copy;
 
-use super::{timestamp, with_cache};
+use super::{timestamp, with_cache, with_cache_of};
 use crate::cli::{backup, size, values, verify};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -68,7 +69,8 @@ impl Adopt {
         let paths = partition_files(&disk, root).map_err(failed)?;
         self.gaps.check_changelogs(root)?;
         let note = self.note(&disk).map_err(|error| format!("{label}: {error}"))?;
-        let (id, adopted, completeness) = with_cache(config, |setup, progress| {
+        let back_ends = BackEnds::for_new_cluster(&config.cluster)?;
+        let (id, adopted, completeness) = with_cache_of(back_ends, config, |setup, progress| {
             progress(Progress::Stage("verifying the files"));
             let completeness = match check_source(&disk, root)? {
                 Source::Backup | Source::Copy => backup::declared(self.is_final),

@@ -152,6 +152,15 @@ impl ServerFacts {
         all.into_iter().flatten().collect()
     }
 
+    /// Says why no new cluster may begin on this server. One that runs already only reports these findings.
+    pub fn objection_to_new_cluster(&self, needs: DatabaseNeeds) -> Option<String> {
+        let mut losing = self.findings(needs);
+        losing.retain(|finding| matches!(finding, Finding::FsyncOff | Finding::NoStandby));
+        let reasons: Vec<String> = losing.iter().map(Finding::to_string).collect();
+        let trial = "For a trial, set cluster.database_replication = \"none\"";
+        (!reasons.is_empty()).then(|| format!("no cluster is created, because {}. {trial}", reasons.join("; and ")))
+    }
+
     fn standby_finding(&self, wants_standby: bool) -> Option<Finding> {
         let needed = needed_standbys(&self.synchronous_standby_names);
         if needed == 0 {
