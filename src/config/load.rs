@@ -46,7 +46,8 @@ pub(super) fn load(flags: &Flags, environment: &Environment) -> Result<LoadedCon
         notes.extend(sources.on_single_node.transpose()?);
     }
     notes.extend(config.groups.warnings());
-    notes.extend(security::warnings(&config, &values)?);
+    notes.extend(security::warnings(&config));
+    config.ineffective_security = security::ineffective(&config, &values)?;
     Ok(LoadedConfig { values: effective_values(&values)?, config, notes })
 }
 

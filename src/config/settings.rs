@@ -41,6 +41,8 @@ settings! {
         given: SortedSet<&'static str>,
         /// A `server.properties` that is mounted into the image, and that `--config` does not name.
         unread_properties: Option<PathBuf>,
+        /// Why security settings would have no effect. Only a broker refuses them, since commands may get part of its settings.
+        ineffective_security: Vec<String>,
         build: super::BuildFacts,
     }
 
@@ -137,9 +139,9 @@ settings! {
         oauth.jwks, Parsed(Syntax::Jwks), "JSON Web Key Set that verifies OAUTHBEARER tokens";
         oauth.ca_file, FILE, "PEM CA certificates for the JWKS URL; default: the system's CAs";
         oauth.issuer, Parsed(Syntax::Text("an issuer's name")),
-            "value that a token's iss claim must have; default: any issuer is accepted";
+            "value that a token's iss claim must have, or any; OAUTHBEARER needs it";
         oauth.audience = "", Parsed(Syntax::Names),
-            "accepted values of a token's aud claim; default: only tokens without an audience are accepted";
+            "accepted values of a token's aud claim, or none for tokens without that claim; OAUTHBEARER needs it";
         oauth.subject_claim = "sub", Parsed(Syntax::Text("a claim's name")), "token claim with the user name";
         oauth.clock_skew_seconds = 30, count("seconds", 0, INT),
             "how far the token issuer's clock may differ from the broker's clock";

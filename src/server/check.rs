@@ -12,7 +12,7 @@ use super::{StartError, declared, declared_access, kafka_volume};
 
 /// Fails with the message that a startup would give.
 pub fn check(config: &Config) -> Result<(), StartError> {
-    refuse_unread_properties(config)?;
+    refuse_ignored_settings(config)?;
     data_dir(config)?;
     let listeners = || config.listeners.iter();
     let console = config.console.tls.as_ref().filter(|_| config.console.bind != ConsoleBind::Off);
@@ -29,8 +29,11 @@ pub fn check(config: &Config) -> Result<(), StartError> {
     config.cluster.is_enabled.then(|| BackEnds::of(&config.cluster)).transpose().map(drop).map_err(StartError)
 }
 
-/// The file may ask for SASL, ACLs or a longer retention. Only a broker refuses it, since commands need none of those.
-pub(super) fn refuse_unread_properties(config: &Config) -> Result<(), StartError> {
+/// Refuses settings that would not apply, such as SASL, ACLs or a longer retention. Commands need none of those.
+pub(super) fn refuse_ignored_settings(config: &Config) -> Result<(), StartError> {
+    if !config.ineffective_security.is_empty() {
+        return Err(StartError(config.ineffective_security.join("; and ")));
+    }
     let Some(path) = config.unread_properties.as_ref().map(|path| path.display()) else { return Ok(()) };
     Err(StartError(format!(
         "{path} is not read, so its retention, listeners and security would not apply: give the container the command \

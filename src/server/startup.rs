@@ -96,7 +96,7 @@ pub(super) async fn open(
     progress: &Progress,
 ) -> Result<Option<Running>, StartError> {
     let Dependencies { clock, wrap_disk, wrap_store, on_broken, traces, back_ends } = dependencies;
-    check::refuse_unread_properties(&config)?;
+    check::refuse_ignored_settings(&config)?;
 
     // 1. Bind.
     let sockets = BoundSockets::bind(&config)?;

@@ -1,5 +1,6 @@
 //! Settings of TLS, SASL, ACLs and the admin port, as the rest of the broker reads them.
 
+mod ineffective;
 mod resolve;
 mod stores;
 #[cfg(test)]
@@ -7,8 +8,9 @@ mod tests;
 
 use std::path::{Path, PathBuf};
 
-use super::{AdminAuth, ClientAuth, Config, Secret};
+use super::{AdminAuth, ClientAuth, Config, Listener, Secret};
 
+pub(super) use ineffective::ineffective;
 pub(super) use resolve::{resolve, warnings};
 pub use stores::{KeyPairFiles, Source, Store};
 
@@ -158,6 +160,17 @@ impl Config {
 
     pub fn admin_needs_credentials(&self) -> bool {
         self.is_secured() && self.admin.auth != AdminAuth::Off
+    }
+
+    /// Whether a user's password opens the admin port. Any client can create a user on an open listener without ACLs. A
+    /// password must then not give access to a port that a token or a certificate protects.
+    pub fn takes_http_passwords(&self) -> bool {
+        let client_auth = |tls: &Option<Tls>| tls.as_ref().map_or(ClientAuth::None, |tls| tls.client_auth);
+        let is_open =
+            |listener: &Listener| listener.mechanisms.is_empty() && client_auth(&listener.tls) != ClientAuth::Required;
+        let is_guarded = self.admin.token.is_some() || client_auth(&self.admin.tls) != ClientAuth::None;
+        let proves_nothing = !self.acl.enabled && self.listeners.iter().any(|(_, listener)| is_open(listener));
+        self.admin_needs_credentials() && !(is_guarded && proves_nothing)
     }
 
     /// Whether the HTTP ports admit a request from this machine without a credential.

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use super::ineffective::{ANY_ISSUER, NO_AUDIENCE};
 use crate::syntax::{self, Syntax};
 use crate::values::Values;
 use crate::{
@@ -119,12 +120,15 @@ fn is_set(values: &Values, key: &str) -> bool {
     values.get::<Vec<String>>(key).is_ok_and(|items| !items.is_empty())
 }
 
-/// Returns `None` if there are no keys. The settings under `prefix` override the general ones.
+/// The settings under `prefix` override the general ones.
+pub(super) fn oauth_key(values: &Values, prefix: &str, name: &str) -> String {
+    let general = format!("sasl.oauth.{name}");
+    Some(format!("{prefix}{general}")).filter(|key| values.entry(key).is_some()).unwrap_or(general)
+}
+
+/// Returns `None` if there are no keys.
 fn oauth(values: &Values, prefix: &str, environment: &Environment) -> Result<Option<OAuth>, ConfigError> {
-    let key = |name: &str| {
-        let general = format!("sasl.oauth.{name}");
-        Some(format!("{prefix}{general}")).filter(|key| values.entry(key).is_some()).unwrap_or(general)
-    };
+    let key = |name: &str| oauth_key(values, prefix, name);
     let Some(jwks) = values.get::<Option<String>>(&key("jwks"))? else { return Ok(None) };
     let variable = |name: &str| {
         let given = [name.to_lowercase(), name.to_owned()].map(|name| environment.vars.get(&name).cloned());
@@ -133,8 +137,10 @@ fn oauth(values: &Values, prefix: &str, environment: &Environment) -> Result<Opt
     Ok(Some(OAuth {
         jwks: syntax::jwks(&jwks).map_err(ConfigError)?,
         ca_file: values.get(&key("ca_file"))?,
-        issuer: values.get(&key("issuer"))?,
-        audience: values.get(&key("audience"))?,
+        issuer: values.get::<Option<String>>(&key("issuer"))?.filter(|issuer| issuer != ANY_ISSUER),
+        audience: Some(values.get::<Vec<String>>(&key("audience"))?)
+            .filter(|all| *all != [NO_AUDIENCE])
+            .unwrap_or_default(),
         subject_claim: values.get(&key("subject_claim"))?,
         clock_skew_seconds: values.get(&key("clock_skew_seconds"))?,
         refresh_ms: values.get(&key("refresh_ms"))?,
@@ -212,7 +218,7 @@ fn port_tls(values: &Values, port: &str, own: &str, client_auth: ClientAuth) -> 
 }
 
 /// Warnings about settings that are valid but protect less than they seem to.
-pub(crate) fn warnings(config: &Config, values: &Values) -> Result<Vec<String>, ConfigError> {
+pub(crate) fn warnings(config: &Config) -> Vec<String> {
     let mut notes = Vec::new();
     let requires_cert = |open: &Listener| open.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required);
     let authenticates = |open: &Listener| open.protocol().has_sasl() || requires_cert(open);
@@ -226,43 +232,8 @@ pub(crate) fn warnings(config: &Config, values: &Values) -> Result<Vec<String>, 
             )
         }));
     }
-    let has_tls = any(&|open| open.tls.is_some()) || config.admin.tls.is_some() || config.console.tls.is_some();
-    let offering = config.listeners.iter().filter(|(_, open)| open.mechanisms.contains(&Mechanism::OAuthBearer));
-    let oauth: Vec<&OAuth> =
-        offering.filter_map(|(_, open)| open.oauth.as_ref().or(config.sasl.oauth.as_ref())).collect();
-    let general = [
-        (
-            oauth.iter().any(|oauth| oauth.issuer.is_none()),
-            "sasl.oauth.issuer is not set, so a token of any issuer that signs with these keys is admitted, such as \
-             another tenant of the same provider",
-        ),
-        (
-            oauth.iter().any(|oauth| oauth.audience.is_empty()),
-            "sasl.oauth.audience is not set, so any token without an aud claim is admitted, whichever service it was \
-             issued for, and any token with one is refused",
-        ),
-        (
-            (values.entry("sasl.mechanisms").is_some() || config.sasl.oauth.is_some())
-                && !any(&|open| open.protocol().has_sasl()),
-            "no listener uses the SASL settings: set listeners.external.protocol to SASL_SSL or SASL_PLAINTEXT",
-        ),
-        (
-            !has_tls && (config.dev_certs.is_some() || values.entry("tls.cert_file").is_some()),
-            "no port uses the TLS certificate: set listeners.external.protocol to SSL or SASL_SSL",
-        ),
-        (
-            values.get::<ClientAuth>("tls.client_auth")? == ClientAuth::Required && !any(&requires_cert),
-            "tls.client_auth applies to SSL listeners only: a SASL_SSL listener needs listeners.NAME.tls.client_auth",
-        ),
-        (
-            !config.acl.enabled && !config.acl.super_users.is_empty(),
-            "acl.super_users has no effect, because every client may do everything: set acl.enabled = true",
-        ),
-        (
-            config.is_secured() && config.admin.auth == AdminAuth::Off && !config.admin.bind.is_loopback(),
-            "admin.auth is off: anybody who reaches the admin port may use it without a credential",
-        ),
-    ];
-    notes.extend(general.into_iter().filter(|(applies, _)| *applies).map(|(_, note)| note.to_owned()));
-    Ok(notes)
+    if config.is_secured() && config.admin.auth == AdminAuth::Off && !config.admin.bind.is_loopback() {
+        notes.push("admin.auth is off: anybody who reaches the admin port may use it without a credential".to_owned());
+    }
+    notes
 }

@@ -128,18 +128,6 @@ fn the_variables_of_the_compose_file_are_not_settings() {
 }
 
 #[test]
-fn a_missing_issuer_or_audience_is_warned_about() {
-    let with = |more: &str| {
-        note(&[], &format!("listeners.external.protocol = 'SASL_PLAINTEXT'\n[sasl.oauth]\njwks = 'k'\n{more}"))
-    };
-    let warned = |more| ["issuer is not set", "audience is not set"].map(|words| with(more).contains(words));
-    assert_eq!(warned(""), [true, true]);
-    assert_eq!(warned("issuer = 'i'"), [false, true]);
-    assert_eq!(warned("audience = 'a'"), [true, false]);
-    assert_eq!(warned("issuer = 'i'\naudience = 'a'"), [false, false]);
-}
-
-#[test]
 fn a_tls_property_that_cannot_be_used_changes_nothing() {
     let pem = "KAFKA_LISTENERS=SSL://:1 KAFKA_SSL_KEYSTORE_TYPE=PEM KAFKA_SSL_KEYSTORE_LOCATION=k KAFKA_SSL_TRUSTSTORE_TYPE=PEM \
                KAFKA_SSL_TRUSTSTORE_LOCATION=t";

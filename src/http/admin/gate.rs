@@ -9,7 +9,7 @@ use hyper::{Method, StatusCode};
 
 use oncelog_auth::tls::Acceptor;
 use oncelog_auth::{Passwords, same_secret};
-use oncelog_config::{ClientAuth, Config, Listener, Secret, Tls};
+use oncelog_config::{Config, Secret};
 use oncelog_engine::access::{Access, Permissions, Policy, Principal};
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::policy::policy_of;
@@ -43,23 +43,17 @@ pub(super) enum Purpose {
 enum Requirement {
     Nothing,
     AnyCredential,
-    /// Any client can create a user on an open listener without ACLs. A password must then not give access to a port
-    /// that a token or a certificate protects.
     TokenOrCertificate,
 }
 
 impl Requirement {
     fn of(config: &Config) -> Self {
-        let client_auth = |tls: &Option<Tls>| tls.as_ref().map_or(ClientAuth::None, |tls| tls.client_auth);
-        let is_open =
-            |listener: &Listener| listener.mechanisms.is_empty() && client_auth(&listener.tls) != ClientAuth::Required;
-        let is_guarded = config.admin.token.is_some() || client_auth(&config.admin.tls) != ClientAuth::None;
         if !config.admin_needs_credentials() {
             Self::Nothing
-        } else if is_guarded && !config.acl.enabled && config.listeners.iter().any(|(_, listener)| is_open(listener)) {
-            Self::TokenOrCertificate
-        } else {
+        } else if config.takes_http_passwords() {
             Self::AnyCredential
+        } else {
+            Self::TokenOrCertificate
         }
     }
 }

@@ -137,3 +137,51 @@ fn commands_that_end_by_themselves() {
     let ill = ask(&format!("127.0.0.1:{}", free_port()));
     assert!(ill.code == Some(1) && ill.stderr.starts_with("oncelog: not healthy: "), "{ill:?}");
 }
+
+#[test]
+fn a_security_setting_without_effect_stops_the_start_unless_that_is_meant() {
+    const SASL: &str = "listeners.external.protocol=SASL_PLAINTEXT";
+    const PLAINTEXT: &str = "listeners.external.protocol=PLAINTEXT";
+    const USERS: &str = "users=admin:secret";
+    const CERTS: &str = "tls.dev_certs=true";
+    const KEYS: &str = "sasl.oauth.jwks=https://127.0.0.1:1/keys";
+    let rows: &[(&[&str], &str, &[&str])] = &[
+        (&[SASL, "acl.super_users=User:admin"], "acl.super_users", &["acl.enabled=true", "acl.enabled=false"]),
+        (&[USERS], "users are declared", &[SASL, PLAINTEXT, "admin.auth=off", "admin.auth=always"]),
+        (&[USERS, "admin.token=the-admin-token-of-tests"], "users are declared", &["acl.enabled=true"]),
+        (&[USERS, CERTS, "listeners.external.protocol=SSL"], "users are declared", &["tls.client_auth=required"]),
+        (&["sasl.mechanisms=PLAIN"], "the SASL settings", &[SASL, PLAINTEXT]),
+        (&[CERTS], "the TLS certificate", &[PLAINTEXT, SASL, "admin.tls=true"]),
+        (&["tls.client_auth=required"], "tls.client_auth", &[PLAINTEXT]),
+        (
+            &[CERTS, "listeners.external.protocol=SASL_SSL", "tls.client_auth=required"],
+            "tls.client_auth",
+            &["listeners.external.tls.client_auth=none", "listeners.external.protocol=SSL"],
+        ),
+        (&["tls.client_ca_file=ca.crt"], "tls.client_ca_file", &["tls.client_auth=none"]),
+        (&["admin.metrics_token=the-metrics-token"], "admin.metrics_token", &[SASL, "admin.open_metrics=true"]),
+        (
+            &[SASL, KEYS, "sasl.oauth.audience=kafka"],
+            "oauth.issuer",
+            &["sasl.oauth.issuer=any", "sasl.mechanisms=PLAIN"],
+        ),
+        (&[SASL, KEYS, "sasl.oauth.issuer=idp"], "oauth.audience", &["listeners.external.sasl.oauth.audience=none"]),
+    ];
+    let dir = TempDir::new().unwrap();
+    for (settings, words, remedies) in rows {
+        let command = |name: &str, more: Option<&str>| {
+            let mut command = oncelog(dir.path());
+            let free = ["listeners.external.bind=127.0.0.1:0", "admin.bind=127.0.0.1:0", "console.bind=off"];
+            command.arg(name).args(free.iter().chain(*settings).copied().chain(more).flat_map(|it| ["--set", it]));
+            command
+        };
+        let checked = run(&mut command("config", None));
+        assert!(checked.code == Some(2) && checked.stderr.contains(words), "{settings:?}: {}", checked.stderr);
+        let started = run(&mut command("serve", None));
+        assert!(started.code == Some(1) && started.stderr.contains(words), "{settings:?}: {started:?}");
+        for remedy in *remedies {
+            let checked = run(&mut command("config", Some(remedy)));
+            assert_eq!(checked.code, Some(0), "{settings:?} with {remedy}: {}", checked.stderr);
+        }
+    }
+}

@@ -176,7 +176,7 @@ fn a_token_is_sent_with_oauthbearer() {
     }
     site.restart(&[
         SECURED,
-        "sasl.oauth = { jwks = 'keys', audience = 'kafka' }",
+        "sasl.oauth = { jwks = 'keys', issuer = 'idp', audience = 'kafka' }",
         "acls = 'allow carol Create topic t'",
     ]);
     site.fails(&["topic create t --token-file bad", CA], "SASL_AUTHENTICATION_FAILED");
@@ -337,7 +337,7 @@ fn settings_that_would_protect_nothing_are_pointed_out() {
         ("ONCELOG_USERS", r#"["a:hunter1"]"#, false, "no brackets"),
         ("ONCELOG_ADMIN__OPEN_METRICS", "false", false, "would not be enforced"),
         ("ONCELOG_ADMIN__TOKEN", "", true, "does not protect"),
-        ("ONCELOG_SASL__MECHANISMS", "PLAIN", true, "no listener uses"),
+        ("ONCELOG_SASL__MECHANISMS", "PLAIN", false, "no listener uses"),
     ] {
         let said = run(oncelog(dir.path()).arg("config").env(name, value));
         let text = format!("{said:?}");

@@ -157,8 +157,11 @@ fn keys_from_a_url_survive_outages_and_follow_rotation() {
 fn without_an_audience_only_tokens_without_one_are_accepted() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, jwks(1)).unwrap();
-    let server = broker(&[&format!("sasl.oauth.jwks={}", file.path().display()), "sasl.oauth.issuer=idp"]);
-    await_log(&server, "sasl.oauth.audience is not set");
+    let server = broker(&[
+        &format!("sasl.oauth.jwks={}", file.path().display()),
+        "sasl.oauth.issuer=idp",
+        "sasl.oauth.audience=none",
+    ]);
     for (changes, is_accepted) in [
         (vec![("aud", Value::Null)], true),
         (vec![("aud", Value::Null), ("iss", json!("other"))], false),
@@ -197,7 +200,13 @@ fn keys_come_through_the_proxy_unless_their_host_is_exempt() {
     runtime.spawn(proxy(tunnels, provider, Arc::clone(&asked)));
     let jwks = format!("sasl.oauth.jwks=https://{host}:{}/keys", provider.port());
     let ca = format!("sasl.oauth.ca_file={}", dir.path().join("certs/ca.crt").display());
-    let settings = ["listeners.external.protocol=SASL_PLAINTEXT", "sasl.oauth.audience=kafka", &jwks, &ca];
+    let settings = [
+        "listeners.external.protocol=SASL_PLAINTEXT",
+        "sasl.oauth.issuer=any",
+        "sasl.oauth.audience=kafka",
+        &jwks,
+        &ca,
+    ];
     for (variables, is_proxied) in [
         (vec![("HTTPS_PROXY", through.as_str())], true),
         (vec![("https_proxy", &through), ("NO_PROXY", "example.com")], true),

@@ -42,7 +42,7 @@ impl Certs {
 fn broker(dir: &Path, more: &[&str]) -> Server {
     let files = [("cert", "server.crt"), ("key", "server.key"), ("client_ca", "ca.crt")];
     let [cert, key, ca] = files.map(|(key, name)| format!("tls.{key}_file={}", dir.join(name).display()));
-    serve(&[&["listeners.external.protocol=SSL", NO_TIMEOUT, &cert, &key, &ca], more].concat())
+    serve(&[&["listeners.external.protocol=SSL", NO_TIMEOUT, "tls.client_auth=none", &cert, &key, &ca], more].concat())
 }
 
 #[test]
