@@ -390,6 +390,22 @@ fn a_follower_logs_clients_in_by_the_newest_password_and_forwards_their_principa
 }
 
 #[test]
+fn deleting_a_user_closes_its_connections_on_every_member_and_a_new_password_does_not() {
+    let leader = leader(secure);
+    let follower = follower(&leader, 2);
+    set_password(&leader, &follower.runtime, "first");
+    let mut clients = [leader.connect(), Client::connect(follower.kafka)];
+    assert_eq!(clients.each_mut().map(|client| log_in(client, "first")), [Some(0); 2]);
+    set_password(&leader, &follower.runtime, "second");
+    assert_eq!(clients.each_mut().map(|client| client.api_versions().error_code), [0; 2]);
+    let change = CredentialChange { user: "alice".to_owned(), mechanism: ScramMechanism::Sha256, credential: None };
+    follower.runtime.block_on(leader.running().broker.alter_credentials(&Author::settings(), vec![change])).unwrap();
+    for client in clients {
+        assert_eq!(client.ended().received, b"");
+    }
+}
+
+#[test]
 fn a_follower_that_is_cut_off_logs_nobody_in_once_a_change_is_answered() {
     // A follower that is trimmed away restarts.
     let mut leader = leader(|config| {

@@ -151,6 +151,10 @@ impl Service for Handlers {
         }))
     }
 
+    fn user_deleted<'a>(&'a self, user: &'a str) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
+        Box::pin(self.ctx.broker.router().user_deleted(user))
+    }
+
     fn hold(&self) -> Option<Pin<Box<dyn Future<Output = ()> + Send + '_>>> {
         Some(Box::pin(self.ctx.broker.leadership().filter(|leadership| leadership.holds_requests())?.released()))
     }

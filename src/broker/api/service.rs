@@ -1,6 +1,6 @@
 //! The interface between `net` and the handlers, which turn each request into a response, or into none.
 
-use oncelog_config::ListenerName;
+use oncelog_config::{ListenerName, Mechanism};
 use oncelog_engine::TransactionalId;
 use oncelog_engine::access::Principal;
 use oncelog_engine::coordinator::clients::TxnClient;
@@ -25,6 +25,7 @@ use std::borrow::Cow;
 use std::future::Future;
 use std::net::SocketAddr;
 use std::pin::Pin;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock, Weak};
 
 /// A request in a supported version, whose body has passed [`oncelog_wire::guard`].
@@ -82,6 +83,8 @@ pub struct ConnectionState {
     pub uncounted: Mutex<oncelog_engine::fetch::uncounted::Uncounted>,
     /// The SASL mechanism of its login, or the word for a certificate. An anonymous client has none.
     pub credential: OnceLock<&'static str>,
+    /// Whether its latest request changes passwords, and so may delete its own user.
+    pub changes_users: AtomicBool,
     /// Set once this broker has refused a Produce as a follower.
     pub has_refused_produce: OnceLock<()>,
 }
@@ -90,6 +93,12 @@ impl Peer {
     /// How the client has got its principal, as in [`Login::credential`].
     pub fn credential(&self) -> &'static str {
         self.state.credential.get().copied().unwrap_or(Login::ANONYMOUS)
+    }
+
+    /// Returns the user whose password the client has given.
+    pub(crate) fn password_user(&self) -> Option<&str> {
+        Mechanism::read(self.credential()).filter(|mechanism| *mechanism != Mechanism::OAuthBearer)?;
+        self.principal.as_str().strip_prefix("User:")
     }
 
     /// Returns the principal, which is `User:ANONYMOUS` without SASL or a client certificate (S-801).
@@ -191,6 +200,11 @@ pub trait Service: Send + Sync + 'static {
     /// Resolves with the reason once the connection must close, so that its client looks for its brokers again.
     fn cut_off<'a>(&'a self, _peer: &'a Peer) -> Option<Pin<Box<dyn Future<Output = String> + Send + 'a>>> {
         None
+    }
+
+    /// Resolves once this user has no password. A new password does not end it, or a rotation would be an outage.
+    fn user_deleted<'a>(&'a self, _user: &'a str) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
+        Box::pin(std::future::pending())
     }
 
     /// In cluster mode, returns a wait if no request may start now, because the database is away.

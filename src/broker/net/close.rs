@@ -228,6 +228,8 @@ pub enum ConnectionDenial {
         "the session has expired (sasl.max_reauth_ms, or the token's lifetime) and the client did not re-authenticate"
     )]
     Expired,
+    #[error("its user was deleted")]
+    UserDeleted,
     /// Authentication took too long (V-147).
     #[error("the client was not admitted within {0:?} (net.authentication_timeout_ms)")]
     Timeout(Duration),
@@ -249,7 +251,7 @@ impl ConnectionDenial {
             Self::Mechanism(_) => ("sasl_mechanism", ConnectionRefusal::Protocol),
             Self::Failed { .. } | Self::Changed(_) => ("credentials", ConnectionRefusal::Credentials),
             Self::NoKeys => ("token_keys", ConnectionRefusal::TokenKeys),
-            Self::Expired => ("session_expired", ConnectionRefusal::Expired),
+            Self::Expired | Self::UserDeleted => ("session_expired", ConnectionRefusal::Expired),
             Self::Timeout(_) => ("authentication_timeout", ConnectionRefusal::Timeout),
             Self::Displaced => ("displaced", ConnectionRefusal::Displaced),
             Self::AddressLimit(_) => ("address_limit", ConnectionRefusal::AddressLimit),

@@ -1,16 +1,18 @@
 //! Runs one connection: its reading and writing halves, its idle timeout, and the draining of requests at its close.
 
-use super::close::CloseReason;
+use super::close::{CloseReason, ConnectionDenial};
 use super::listener::Network;
 use super::pipeline::Pipeline;
 use super::requests::{self, FrameReader};
 use super::responses::{self, ResponseWriter};
 use super::session::SaslSession;
 use crate::api::service::Peer;
+use oncelog_runtime::waiting::futures::{unless, when_woken};
 use parking_lot::Mutex;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -65,7 +67,9 @@ where
     let pipeline = Pipeline::new(net.limits.max_ahead, net.service.rounds().cloned());
     let reading = async {
         let reader = FrameReader::new(read, &activity, &peer.state.presence);
-        let reason = requests::read(reader, session, peer, net, &pipeline, shutdown).await;
+        let deleted = pin!(when_woken(user_deleted(peer, net)));
+        let read = unless(deleted, pin!(requests::read(reader, session, peer, net, &pipeline, shutdown))).await;
+        let reason = read.unwrap_or_else(|| after_deletion(peer));
         pipeline.close();
         reason
     };
@@ -102,6 +106,21 @@ where
     match tokio::time::timeout(grace, writing).await {
         Ok(CloseReason::ClientClosed) | Err(_) => reason,
         Ok(other) => other,
+    }
+}
+
+async fn user_deleted(peer: &Peer, net: &Network) {
+    let Some(user) = peer.password_user() else { return std::future::pending().await };
+    net.service.user_deleted(user).await;
+}
+
+/// A user who deletes itself gets the response. Any other request is dropped, because a Fetch may wait for later records.
+fn after_deletion(peer: &Peer) -> CloseReason {
+    let denial = ConnectionDenial::UserDeleted;
+    if peer.state.changes_users.load(Ordering::Relaxed) {
+        denial.into()
+    } else {
+        CloseReason::Refused(denial.to_string().into())
     }
 }
 
@@ -176,7 +195,7 @@ async fn first_of<T>(mut parts: [Pin<&mut (dyn Future<Output = T> + Send)>; 3]) 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::atomic::{AtomicU64, Ordering};
+    use std::sync::atomic::AtomicU64;
 
     #[test]
     fn only_the_part_that_woke_itself_is_polled_again_up_to_the_limit() {

@@ -130,6 +130,20 @@ impl Service for Following {
         as_leader().or_else(|| Some(Box::pin(as_follower)))
     }
 
+    fn user_deleted<'a>(&'a self, user: &'a str) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
+        Box::pin(async move {
+            if self.0.handlers.get().is_none() {
+                tokio::select! {
+                    biased;
+                    _ = self.0.membership().view_when(|view| view.lead == Lead::Own) => {}
+                    () = self.0.membership().user_deleted(user) => return,
+                }
+            }
+            let Some(handlers) = self.0.handlers.get() else { return std::future::pending().await };
+            handlers.user_deleted(user).await;
+        })
+    }
+
     fn hold(&self) -> Option<Pin<Box<dyn Future<Output = ()> + Send + '_>>> {
         match self.0.handlers.get() {
             Some(handlers) => handlers.hold(),

@@ -19,6 +19,7 @@ use std::future::Future;
 use std::mem::take;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::sync::watch;
@@ -123,6 +124,7 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
             }
             if let Some(session) = &session {
                 session.admit(kind.api(), length)?;
+                peer.state.changes_users.store(kind.api() == Api::AlterUserScramCredentials, Ordering::Relaxed);
             }
             let (action, denial) = match (read_request(&mut reader, net, length, kind).await?, &mut session) {
                 // This request is alone in the pipeline, so earlier requests are complete and later ones stay unread.

@@ -124,6 +124,10 @@ impl Access {
     }
 
     /// The number of users that have a credential.
+    pub fn has_user(&self, user: &str) -> bool {
+        self.credentials(user).next().is_some()
+    }
+
     pub fn user_count(&self) -> usize {
         self.users.len()
     }

@@ -88,7 +88,7 @@ pub struct Membership {
     away: Mutex<SortedMap<i32, i64>>,
     /// The last known tunnel certificate of each registered broker, by node id.
     certificates: Mutex<SortedMap<i32, [u8; 32]>>,
-    rules: Mutex<Option<Arc<ClientRules>>>,
+    rules: watch::Sender<Option<Arc<ClientRules>>>,
     lease_end_mono_ms: AtomicI64,
     /// Until when this follower counts as up to date with the journal. Unlike a lease, this needs no row in the roster.
     current_until_mono_ms: AtomicI64,
@@ -126,7 +126,7 @@ impl Membership {
             logs: FollowedLogs::default(),
             away: Mutex::default(),
             certificates: Mutex::default(),
-            rules: Mutex::new(None),
+            rules: watch::Sender::new(None),
             lease_end_mono_ms: AtomicI64::new(i64::MIN),
             current_until_mono_ms: AtomicI64::new(i64::MIN),
             half_lease_mono_ms: AtomicI64::new(i64::MIN),
@@ -288,11 +288,16 @@ impl Membership {
     /// Returns this broker's copy of the ACLs and credentials, or `None` until the broker has joined the cluster.
     /// Before authenticating a client with them, also check for an [`outage`](Self::outage).
     pub fn rules(&self) -> Option<Arc<ClientRules>> {
-        self.rules.lock().clone()
+        self.rules.borrow().clone()
+    }
+
+    /// Resolves once the user has no password in those rules, which do not change while this broker leads.
+    pub async fn user_deleted(&self, user: &str) {
+        drop(self.rules.subscribe().wait_for(|rules| rules.as_ref().is_some_and(|it| !it.access.has_user(user))).await);
     }
 
     pub(super) fn set_rules(&self, rules: ClientRules) {
-        *self.rules.lock() = Some(Arc::new(rules));
+        self.rules.send_replace(Some(Arc::new(rules)));
     }
 
     pub(super) fn renew(&self, end_mono_ms: i64) {

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use oncelog_engine::{PartitionId, Refusal};
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use oncelog_engine::access::Access;
@@ -33,7 +33,7 @@ pub struct Router {
     pub rounds: Arc<Rounds>,
     pub compaction: Statuses,
     catalog: watch::Sender<Arc<Catalog>>,
-    access: RwLock<Arc<Access>>,
+    access: watch::Sender<Arc<Access>>,
     /// Whether `access` has a quota. It spares every Produce and Fetch the lock while there is none.
     has_quotas: AtomicBool,
     metrics: Arc<Metrics>,
@@ -65,7 +65,7 @@ impl Router {
             compaction: Statuses::default(),
             catalog,
             has_quotas: AtomicBool::new(!access.quotas.is_empty()),
-            access: RwLock::new(access),
+            access: watch::Sender::new(access),
             metrics,
             add_partitions,
             on_broken,
@@ -100,7 +100,7 @@ impl Router {
     #[cold]
     fn publish_access(&self, access: Arc<Access>) {
         self.has_quotas.store(!access.quotas.is_empty(), Ordering::Release);
-        *self.access.write() = access;
+        self.access.send_replace(access);
     }
 
     #[cold]
@@ -157,7 +157,12 @@ impl Router {
 
     /// Returns the ACLs and credentials as they are on disk.
     pub fn access(&self) -> Arc<Access> {
-        Arc::clone(&self.access.read())
+        Arc::clone(&self.access.borrow())
+    }
+
+    /// Resolves once the user has no password.
+    pub async fn user_deleted(&self, user: &str) {
+        drop(self.access.subscribe().wait_for(|access| !access.has_user(user)).await);
     }
 
     pub(crate) fn has_quotas(&self) -> bool {

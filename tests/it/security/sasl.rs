@@ -304,3 +304,15 @@ fn c97_an_expired_session_serves_nothing_until_it_is_renewed() {
     await_log(&server, "the session has expired");
     assert!(is_served(&mut idle.signed_in(SCRAM, "alice", "wonderland")));
 }
+
+#[test]
+fn a_deleted_user_loses_its_waiting_fetch_and_another_user_loses_nothing() {
+    let server = broker(&["create_topics=t:1"]);
+    let (mut alice, mut bob) = (alice(&server), server.connect().signed_in("PLAIN", "bob", "builder"));
+    alice.send(12, &fetch_request("t", 0, 0, Isolation::ReadCommitted).with_min_bytes(1).with_max_wait_ms(300_000));
+    let mut delete = crate::process::oncelog(server.dir());
+    delete.args(["user", "delete", "alice", "--user", "bob", "--bootstrap", &server.address().to_string()]);
+    assert_eq!(crate::process::child::run(delete.env("ONCELOG_CLIENT_PASSWORD", "builder")).code, Some(0));
+    assert_eq!(bob.produce("t", 0, None, &Batch::plain(1)).code, 0);
+    assert_eq!(alice.ended().received, b"");
+}
