@@ -73,9 +73,11 @@ impl Credentials {
     /// Returns the options for the admin port in `config`. Its token overrides the `ONCELOG_CLIENT_` variables, which
     /// may be meant for the Kafka listener. Without any credential, the token in the data directory is sent.
     pub(crate) fn local_admin(&self, config: &Config) -> Result<AdminPort, String> {
+        // A port that is bound to one address of the machine sees a remote caller, and may refuse the admin token.
+        let is_refused = config.admin.refuses_remote_passwords && !config.admin.bind.local().is_loopback();
         let authorization = match &config.admin.token {
             Some(token) if self.user.is_none() && self.token_file.is_none() => {
-                Some(Authorization::Bearer(token.clone()))
+                (!is_refused).then(|| Authorization::Bearer(token.clone()))
             }
             Some(_) | None => self.authorization()?,
         };

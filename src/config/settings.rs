@@ -75,7 +75,7 @@ settings! {
             "host names by which a browser may reach the admin port, besides localhost and IP addresses";
         tls = false, Switch, "serve the admin port over HTTPS with the broker's certificate";
         tls_proxy = false, Switch,
-            "a proxy ends TLS for the admin port and the console, so they accept passwords over plain HTTP although every listener has TLS";
+            "a proxy ends TLS for the admin port and the console, so they accept passwords and the admin token over plain HTTP although every listener has TLS";
         client_auth = "none", CLIENT_AUTH, "whether the admin port asks for client certificates";
         [resolved] {
             /// The bearer token that allows everything.

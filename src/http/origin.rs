@@ -63,9 +63,9 @@ pub(super) fn is_loopback(headers: &HeaderMap, peer: SocketAddr, bound: Option<&
 }
 
 /// `setting` turns on the TLS of the port that refuses.
-pub(super) fn password_needs_tls(setting: &str) -> ApiError {
+pub(super) fn needs_tls(secret: &str, setting: &str) -> ApiError {
     ApiError::forbidden(format!(
-        "Every listener has TLS, so a password from another machine needs TLS too. Set {setting} = true, or \
+        "Every listener has TLS, so {secret} from another machine needs TLS too. Set {setting} = true, or \
          admin.tls_proxy = true if a proxy ends TLS."
     ))
 }

@@ -18,7 +18,7 @@ use crate::ApiError;
 use crate::attempts::Attempts;
 use crate::caller::{Caller, Identity};
 use crate::connections::Remote;
-use crate::origin::{has_own_host, header, is_from_browser, is_from_other_page, is_loopback, password_needs_tls};
+use crate::origin::{has_own_host, header, is_from_browser, is_from_other_page, is_loopback, needs_tls};
 use crate::response::FullResponse;
 
 /// The admin port's TLS and authentication.
@@ -125,6 +125,7 @@ impl Gate {
     ) -> Result<Caller, ApiError> {
         let address = remote.address;
         let is_local = is_loopback(headers, address, Some(&self.settings.bind.host));
+        let is_in_clear = self.settings.refuses_remote_passwords && !is_local;
         let identity = if self.requires == Requirement::Nothing {
             Identity::Unchecked
         } else if remote.has_local_token {
@@ -132,11 +133,17 @@ impl Gate {
         } else if let Some(authorization) = header(headers, "authorization") {
             let (scheme, credential) = authorization.split_once(' ').unwrap_or((authorization, ""));
             let checked = if scheme.eq_ignore_ascii_case("bearer") {
-                self.attempts.throttle(address, async { self.check_token(credential.trim(), purpose) }).await?
+                let token = credential.trim();
+                let checked = self.attempts.throttle(address, async { self.check_token(token, purpose) }).await?;
+                // The metrics token can only scrape, and the local one is that of the broker's own commands.
+                if is_in_clear && matches_token(self.settings.token.as_ref(), token) {
+                    return Err(needs_tls("the admin token", "admin.tls"));
+                }
+                checked
             } else if !scheme.eq_ignore_ascii_case("basic") {
                 None
-            } else if self.settings.refuses_remote_passwords && !is_local {
-                return Err(password_needs_tls("admin.tls"));
+            } else if is_in_clear {
+                return Err(needs_tls("a password", "admin.tls"));
             } else {
                 self.attempts.throttle(address, self.check_password(credential.trim(), remote)).await?
             };
@@ -162,9 +169,7 @@ impl Gate {
 
     fn check_token(&self, sent: &str, purpose: Purpose) -> Option<Identity> {
         let settings = &self.settings;
-        let is = |token: &Option<Secret>| {
-            token.as_ref().is_some_and(|it| same_secret(it.expose().as_bytes(), sent.as_bytes()))
-        };
+        let is = |token: &Option<Secret>| matches_token(token.as_ref(), sent);
         if is(&settings.token) || purpose == Purpose::Scrape && is(&settings.metrics_token) {
             return Some(Identity::Token);
         }
@@ -181,4 +186,8 @@ impl Gate {
         let is_right = Passwords::new().check(&access, remote.address.ip(), user, password).await;
         is_right.then(|| Identity::User(Principal::user(user)))
     }
+}
+
+fn matches_token(token: Option<&Secret>, sent: &str) -> bool {
+    token.is_some_and(|token| same_secret(token.expose().as_bytes(), sent.as_bytes()))
 }

@@ -10,7 +10,7 @@ use oncelog_config::Console;
 
 use super::ApiError;
 use crate::caller::claimed_operator;
-use crate::origin::{has_own_host, header, is_from_other_page, is_loopback, password_needs_tls};
+use crate::origin::{has_own_host, header, is_from_other_page, is_loopback, needs_tls};
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -37,7 +37,7 @@ pub(crate) fn admit(request: &Parts, peer: SocketAddr, settings: &Console) -> Re
     }
     // The pages are refused too, so that nobody types a password into them.
     if settings.refuses_remote_passwords && !is_loopback(&request.headers, peer, None) {
-        return Err(password_needs_tls("console.tls"));
+        return Err(needs_tls("a password", "console.tls"));
     }
     // A link from another site may open the index page, which contains no data. Opening a URL never changes anything.
     if is_from_other_page(&request.headers, request.method == Method::GET && request.uri.path() == "/") {

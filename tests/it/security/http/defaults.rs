@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use oncelog_broker::net::tunnel::HttpPort;
 use oncelog_config::{AdminAuth, Config, Secret};
 
-use super::{REMOTE, admin, basic, console, ok, secure, text, try_sign_in};
+use super::{REMOTE, TOKEN, admin, basic, console, ok, secure, text, try_sign_in};
 use crate::broker::TestBroker;
 
 const LIST: &str = "GET /v1/transactions";
@@ -63,7 +63,7 @@ fn each_start_writes_another_token_that_only_its_user_can_read() {
 }
 
 #[test]
-fn a_remote_password_is_refused_without_tls_and_nothing_asks_for_one() {
+fn a_remote_password_or_admin_token_is_refused_without_tls_and_nothing_asks_for_one() {
     let broker = TestBroker::with(|config| {
         by_default(config);
         config.admin.refuses_remote_passwords = true;
@@ -75,6 +75,12 @@ fn a_remote_password_is_refused_without_tls_and_nothing_asks_for_one() {
     assert_eq!(console(&broker, &[REMOTE], "GET /", "").status, 403);
     assert!(!admin(&broker, &[REMOTE], LIST).head.contains("Basic"));
     assert_eq!(admin(&broker, &[REMOTE, SCRAPER], "GET /metrics").status, 200);
+    for line in [LIST, "GET /metrics"] {
+        assert!(text(admin(&broker, &[REMOTE, TOKEN], line)).contains("the admin token from another machine"));
+    }
+    let local = std::fs::read_to_string(broker.config().data_dir.join("admin.token")).unwrap();
+    ok(admin(&broker, &[REMOTE, &format!("Authorization: Bearer {local}")], LIST));
+    ok(admin(&broker, &[TOKEN], LIST));
     ok(admin(&broker, &[&password], LIST));
     ok(console(&broker, &[], "POST /v1/session", r#"{"user": "alice", "password": "p:w"}"#));
 }
