@@ -72,6 +72,7 @@ mod repair;
 mod restored;
 mod retention;
 mod rounds;
+mod route_memory;
 mod scrub;
 mod security;
 mod sessions;

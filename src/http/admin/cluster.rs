@@ -9,12 +9,12 @@ use oncelog_runtime::cluster::{Description, Leadership};
 use crate::ApiError;
 use crate::console::ApiResult;
 use crate::query::Query;
-use crate::routes::{ADMIN, Audit, Route, Sent, Site, change, read};
+use crate::routes::{ADMIN, Audit, Route, Sent, Site, bounded, change};
 use crate::v1::SHUTTING_DOWN;
 
 pub(super) const ROUTES: &[Route] = &[
     ADMIN.get("/v1/cluster", |site, caller, _, _| {
-        read(caller.needs_on_cluster(Operation::Describe), async { site.reply(ClusterView::of(leadership(site)?)) })
+        bounded(caller.needs_on_cluster(Operation::Describe), async { site.reply(ClusterView::of(leadership(site)?)) })
     }),
     ADMIN.post("/v1/cluster/handover", |site, caller, _, sent| {
         change(Audit::new("handover", "cluster"), caller.needs_on_cluster(Operation::Alter), hand_over(site, sent))

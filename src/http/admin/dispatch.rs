@@ -13,9 +13,9 @@ use crate::connections::Remote;
 use crate::console::ApiReply;
 use crate::console::parameters::Parameters;
 use crate::response::{FullResponse, build_response, text};
-use crate::routes::{self, Names, NoRoute, Sent, Site, Target, run_detached};
+use crate::routes::{self, Memory, Names, NoRoute, Reader, Sent, Site, Target, run_detached};
 use crate::v1::SHUTTING_DOWN;
-use crate::{ApiError, request_body};
+use crate::{ApiError, Caller, request_body};
 
 const NOT_FOUND: &str = "not found: /metrics, /livez, /readyz, /v1/transactions, /v1/partitions/blocked, /v1/listeners, \
                          /v1/history, /v1/lost-commits and /v1/client-metrics are here\n";
@@ -59,11 +59,10 @@ async fn admit(
         }
         Target::Read(reader) => {
             let caller = identify(Purpose::Other).await?;
-            let site = Site::Admin(state);
-            let mut parameters = Parameters::of(&head)?;
-            let read = reader(&site, &caller, &names, &mut parameters)?;
-            parameters.finish()?;
-            read.run().await?
+            // A disconnect must not end the turn of work that is still running.
+            let answered =
+                run_detached(async move { answer(&Site::Admin(state), reader, &caller, &names, &head).await });
+            return answered.await.unwrap_or_else(|| Err(ApiError::unavailable(SHUTTING_DOWN)));
         }
         Target::Change(changer) => {
             let caller = identify(Purpose::Other).await?;
@@ -91,8 +90,37 @@ async fn admit(
             return Err(NoRoute::UnknownPath.error(&head));
         }
     };
-    let ApiReply::Json(status, bytes) = reply else { return Err(ApiError::internal("the admin port sends only JSON")) };
+    let (status, bytes) = json_of(reply)?;
     Ok(build_response(status, "application/json", bytes))
+}
+
+async fn answer(
+    site: &Site,
+    reader: Reader<Site>,
+    caller: &Caller,
+    names: &Names,
+    head: &Parts,
+) -> Result<FullResponse, ApiError> {
+    let mut parameters = Parameters::of(head)?;
+    let read = reader(site, caller, names, &mut parameters)?;
+    parameters.finish()?;
+    // Without a broker there is no state.
+    let budget = site.ops().ok().map(|ops| &ops.budget);
+    let _turn = match budget.filter(|_| read.memory == Memory::State) {
+        Some(budget) => Some(budget.turn().await?),
+        None => None,
+    };
+    let (status, bytes) = json_of(read.run().await?)?;
+    let bytes = match budget {
+        Some(budget) => budget.count(bytes).await?,
+        None => bytes.into(),
+    };
+    Ok(build_response(status, "application/json", bytes))
+}
+
+fn json_of(reply: ApiReply) -> Result<(StatusCode, Vec<u8>), ApiError> {
+    let ApiReply::Json(status, bytes) = reply else { return Err(ApiError::internal("the admin port sends only JSON")) };
+    Ok((status, bytes))
 }
 
 #[cfg(test)]

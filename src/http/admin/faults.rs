@@ -15,14 +15,14 @@ use super::fault_request::FaultRequest;
 use super::transactions::unavailable;
 use super::verdicts::ProbeReport;
 use crate::console::ApiResult;
-use crate::routes::{ADMIN, Audit, Route, Sent, Site, change, read};
+use crate::routes::{ADMIN, Audit, Route, Sent, Site, bounded, change, read};
 use crate::v1::{ActionReport, OpsError, Page, Requester};
 use crate::{ApiError, Caller};
 
 /// Kafka has no such requests, so faults need Alter on the cluster, which can grant all other rights.
 pub(super) const ROUTES: &[Route] = &[
     ADMIN.get("/v1/faults", |site, caller, _, _| {
-        read(caller.needs_on_cluster(Operation::Alter), async { site.reply(Page::whole(active(site)?)) })
+        bounded(caller.needs_on_cluster(Operation::Alter), async { site.reply(Page::whole(active(site)?)) })
     }),
     ADMIN.get("/v1/faults/probe", |site, caller, _, _| read(caller.needs_on_cluster(Operation::Alter), verdicts(site))),
     ADMIN.post("/v1/faults/{name..}", |site, caller, [name, ..], sent| {

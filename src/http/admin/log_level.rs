@@ -8,7 +8,7 @@ use oncelog_engine::access::Operation;
 use crate::ApiError;
 use crate::console::ApiResult;
 use crate::query::Query;
-use crate::routes::{ADMIN, Audit, Route, Sent, Site, change, read};
+use crate::routes::{ADMIN, Audit, Route, Sent, Site, bounded, change};
 use crate::v1::Requester;
 
 pub const PATH: &str = "/v1/log-level";
@@ -17,7 +17,7 @@ const DEFAULT_DURATION_MS: i64 = 900_000;
 /// Kafka asks for the same rights for its loggers.
 pub(super) const ROUTES: &[Route] = &[
     ADMIN.get(PATH, |site, caller, _, _| {
-        read(caller.needs_on_cluster(Operation::DescribeConfigs), async { show(site) })
+        bounded(caller.needs_on_cluster(Operation::DescribeConfigs), async { show(site) })
     }),
     ADMIN.post(PATH, |site, caller, _, sent| {
         let audit = Audit::new("change log level", "").only_if_denied();

@@ -21,11 +21,11 @@ use super::scrapes::Scrapes;
 use super::services::Watch;
 use crate::ApiError;
 use crate::console::ApiReply;
-use crate::routes::{BOTH, Route, Site, read};
+use crate::routes::{BOTH, Budget, Route, Site, bounded};
 use crate::v1::ListenerView;
 
 pub(super) const ROUTES: &[Route] = &[BOTH.get("/v1/listeners", |site, caller, _, _| {
-    read(caller.needs_on_cluster(Operation::DescribeConfigs), async move {
+    bounded(caller.needs_on_cluster(Operation::DescribeConfigs), async move {
         let listeners = site.ops().map_or_else(|_| Vec::new(), |ops| ops.listeners());
         match site {
             Site::Admin(_) => site.reply(listeners),
@@ -56,6 +56,7 @@ pub struct Ops {
     pub timelines: Option<Arc<Timelines>>,
     pub(super) history_scans: Arc<Semaphore>,
     pub token_keys: KeyStatus,
+    pub(crate) budget: Budget,
 }
 
 impl Ops {
@@ -69,6 +70,7 @@ impl Ops {
         let started_wall_ms = broker.clock().now().wall_ms;
         let (last_high_watermarks, ends_cache, replays, token_keys) = Default::default();
         Self {
+            budget: Budget::of(config.memory.answer_bytes),
             broker,
             config,
             bound,

@@ -29,7 +29,7 @@ use super::stream::Piece;
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
 use crate::query::parse;
-use crate::routes::{CONSOLE, Route, read};
+use crate::routes::{CONSOLE, Route, bounded};
 
 pub(super) const MAX_EXPORTS: usize = 2;
 const PIECE_BYTES: usize = 128 << 10;
@@ -59,7 +59,7 @@ pub(super) const ROUTES: &[Route] = &[
         let from = given.start()?;
         let partition = given.partition()?;
         let rows = given.filter_of_rows()?;
-        read(caller.needs_on_topic(Operation::Read, topic), async move {
+        bounded(caller.needs_on_topic(Operation::Read, topic), async move {
             let begun = console.export(topic, partition, from, rows, asked, caller).await;
             if let Err(why) = &begun {
                 console.note_end(topic, asked.id, Some(why)).await;
@@ -69,7 +69,7 @@ pub(super) const ROUTES: &[Route] = &[
     }),
     CONSOLE.get("/v1/topics/{topic}/export/{id}", |console, caller, [topic, id, ..], _| {
         let id: u64 = parse("id", id, NUMBER)?;
-        read(caller.needs_on_topic(Operation::Read, topic), async move {
+        bounded(caller.needs_on_topic(Operation::Read, topic), async move {
             let ended = console.ended_exports.lock().await;
             let failure = ended.iter().rfind(|end| (&end.0, end.1) == (topic, id)).map(|(.., failure)| failure);
             console.reply(json!({ "ended": failure.is_some(), "failure": failure }))

@@ -22,7 +22,7 @@ use super::parameters::NUMBER;
 use super::stream::{Piece, event};
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
-use crate::routes::{CONSOLE, Route, read};
+use crate::routes::{CONSOLE, Route, bounded};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const PROGRESS_EVERY: Duration = Duration::from_millis(250);
@@ -35,13 +35,13 @@ pub(super) const ROUTES: &[Route] = &[
             until_unix_ms: given.take("until_unix_ms", NUMBER)?,
             declared: given.take("match", "trace, key, or a field of the JSON values")?,
         });
-        read(job.allowed(caller), console.start(job, caller))
+        bounded(job.allowed(caller), console.start(job, caller))
     }),
     CONSOLE.get("/v1/trace", |console, caller, _, given| {
         let record = given.take("record", "TOPIC:PARTITION:OFFSET")?;
         let job =
             Job::Trace(record.ok_or_else(|| ApiError::invalid("Name a record with record=TOPIC:PARTITION:OFFSET."))?);
-        read(job.allowed(caller), console.start(job, caller))
+        bounded(job.allowed(caller), console.start(job, caller))
     }),
 ];
 

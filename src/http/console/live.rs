@@ -20,7 +20,7 @@ use super::scan::{Cursor, Direction};
 use super::stream::{Piece, event};
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
-use crate::routes::{CONSOLE, Route, read};
+use crate::routes::{CONSOLE, Route, bounded};
 
 pub(super) const MAX_STREAMS: usize = 16;
 /// The rate limit allows one row in this time (200 a second), with bursts of up to one page.
@@ -34,7 +34,7 @@ pub(super) const ROUTES: &[Route] = &[CONSOLE.get("/v1/topics/{topic}/live", |co
     let resume = given.resume()?;
     let partition = given.partition()?;
     let cut = given.cut()?;
-    read(
+    bounded(
         caller.needs_on_topic(Operation::Read, topic),
         Arc::clone(console).follow(topic, partition, cut, resume, caller),
     )

@@ -3,7 +3,6 @@
 use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -12,12 +11,10 @@ use hyper::body::{Bytes, Incoming};
 use hyper::header::{ACCEPT_ENCODING, CONTENT_DISPOSITION, CONTENT_ENCODING, HeaderMap, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
 use tokio::net::TcpListener;
-use tokio::sync::{Semaphore, SemaphorePermit, watch};
-use tokio::time::timeout;
+use tokio::sync::{Semaphore, watch};
 
 use oncelog_auth::tls::Acceptor;
 use oncelog_broker::net::tunnel::HttpPort;
-use oncelog_runtime::reading::log_reads::Reads;
 
 use super::parameters::{Parameters, Waiting};
 use super::sign_in::SignIn;
@@ -25,7 +22,7 @@ use super::{ApiError, ApiReply, Console, files, guard, stream};
 use crate::connections::{self, Listening, Remote};
 use crate::request_body::read;
 use crate::response::build_response;
-use crate::routes::{self, NoRoute, Sent, Site, Target, run_detached};
+use crate::routes::{self, Memory, NoRoute, Sent, Site, Target, acquire, run_detached};
 use crate::v1::SHUTTING_DOWN;
 
 /// A browser keeps up to six connections open.
@@ -37,8 +34,6 @@ const CHANGES_AT_ONCE: usize = 4;
 const MAX_BODY_BYTES: usize = 1 << 20;
 /// An unauthenticated client may send this much on each connection.
 const MAX_SIGN_IN_BYTES: usize = 16 << 10;
-/// How long a request waits for a permit, and a response for memory.
-const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 const COMPRESSED_FROM_BYTES: usize = 4_096;
 
 pub(crate) type Body = Either<Full<Bytes>, stream::Stream>;
@@ -50,8 +45,6 @@ pub(crate) struct Port {
     /// Searches wait for one another, and other reads must not wait for them.
     searches: Semaphore,
     changes: Semaphore,
-    /// The memory budget for unsent responses. Consumers have a separate budget and never wait for this one.
-    unsent: Reads,
 }
 
 /// Serves until `stop` becomes true.
@@ -66,12 +59,11 @@ impl Port {
     pub(crate) fn new(console: Console) -> Arc<Self> {
         let config = Arc::clone(&console.ops.config);
         Arc::new(Self {
-            sign_in: SignIn::new(Arc::clone(&config), Arc::clone(&console.broker)),
+            sign_in: SignIn::new(config, Arc::clone(&console.broker)),
             console: Arc::new(console),
             queries: Semaphore::new(QUERIES_AT_ONCE),
             searches: Semaphore::new(QUERIES_AT_ONCE),
             changes: Semaphore::new(CHANGES_AT_ONCE),
-            unsent: Reads::of(config.memory.answer_bytes / 2),
         })
     }
 
@@ -145,7 +137,11 @@ impl Port {
                 | Target::ConsoleChange(_) => return Err(NoRoute::UnknownPath.error(&head)),
             };
             parameters.finish()?;
-            let _permit = acquire(if query.is_search { &self.searches } else { &self.queries }).await?;
+            let _permit = match query.memory {
+                Memory::State => self.console.ops.budget.turn().await?,
+                Memory::Bounded => acquire(&self.queries).await?,
+                Memory::Search => acquire(&self.searches).await?,
+            };
             self.respond(query.run().await?, &head.headers).await
         } else {
             Ok(files::serve(&head)?.map(Either::Left))
@@ -175,13 +171,7 @@ impl Port {
                 Some((CONTENT_DISPOSITION, attachment(&file_name)?)),
             ),
         };
-        let mut bytes = Bytes::from(bytes);
-        // Small responses bypass the budget, so other browsers cannot block them. The connection limit bounds them.
-        if bytes.len() >= COMPRESSED_FROM_BYTES {
-            bytes =
-                timeout(QUEUE_TIMEOUT, self.unsent.reserve_exact(bytes.len())).await.map_err(|_| busy())?.bind(bytes);
-        }
-        let mut response = build_response(status, kind, bytes);
+        let mut response = build_response(status, kind, self.console.ops.budget.count(bytes).await?);
         response.headers_mut().extend(header);
         Ok(response.map(Either::Left))
     }
@@ -189,14 +179,6 @@ impl Port {
 
 fn attachment(file_name: &str) -> Result<HeaderValue, ApiError> {
     format!("attachment; filename=\"{file_name}\"").parse().map_err(ApiError::internal)
-}
-
-async fn acquire(permits: &Semaphore) -> Result<SemaphorePermit<'_>, ApiError> {
-    timeout(QUEUE_TIMEOUT, permits.acquire()).await.map_err(|_| busy())?.map_err(ApiError::internal)
-}
-
-fn busy() -> ApiError {
-    ApiError::unavailable("The console has too many requests at once; try again.")
 }
 
 pub(super) fn accepts_gzip(headers: &HeaderMap) -> bool {

@@ -26,7 +26,7 @@ use super::scan::{Cursor, Direction, EndedBy, Scan, Scanned};
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
 use crate::query::parse;
-use crate::routes::{CONSOLE, Names, NoRoute, Route, read};
+use crate::routes::{CONSOLE, Memory, Names, NoRoute, Route, bounded};
 
 /// How long a scan may take, and how long a request waits for a permit.
 const SCAN_TIME: Duration = Duration::from_secs(2);
@@ -48,14 +48,18 @@ pub(super) const ROUTES: &[Route] = &[
         let rows = given.rows()?;
         let operation = if rows.limit == 0 { Operation::Describe } else { Operation::Read };
         let is_search = !rows.filter.is_empty();
-        let mut page =
-            read(caller.needs_on_topic(operation, topic), console.list_records(topic, partition, from, rows, caller))?;
-        page.is_search = is_search;
+        let mut page = bounded(
+            caller.needs_on_topic(operation, topic),
+            console.list_records(topic, partition, from, rows, caller),
+        )?;
+        if is_search {
+            page.memory = Memory::Search;
+        }
         Ok(page)
     }),
     CONSOLE.get("/v1/topics/{topic}/partitions/{partition}/records/{offset}", |console, caller, names, _| {
         let at = RecordAt::of(names)?;
-        read(caller.needs_on_topic(Operation::Read, &at.topic), console.get_record(at, caller))
+        bounded(caller.needs_on_topic(Operation::Read, &at.topic), console.get_record(at, caller))
     }),
     CONSOLE.get(
         "/v1/topics/{topic}/partitions/{partition}/records/{offset}/{field..}",
@@ -67,7 +71,7 @@ pub(super) const ROUTES: &[Route] = &[
                 "value" => Field::Value,
                 _ => return Err(NoRoute::UnknownPath.error(given.request)),
             };
-            read(caller.needs_on_topic(Operation::Read, &at.topic), console.download(at, field))
+            bounded(caller.needs_on_topic(Operation::Read, &at.topic), console.download(at, field))
         },
     ),
 ];

@@ -3,7 +3,10 @@
 //! A row names its ports. It parses its request, and returns the right that it needs, its audit line if it changes
 //! something, and its work, which has not begun. The right is that of the corresponding Kafka request. It is checked before
 //! anything is looked up, so a refusal does not tell whether a name exists.
+//!
+//! A row that reads also says what bounds its memory, by `read`, `bounded` or `search`. Use `read` if in doubt.
 
+mod budget;
 mod site;
 mod work;
 
@@ -17,8 +20,11 @@ use crate::console::Console;
 use crate::console::parameters::Parameters;
 use crate::query::decoded;
 use crate::{ApiError, Caller, admin, console};
+pub(crate) use budget::{Budget, acquire};
 pub(crate) use site::Site;
-pub(crate) use work::{Audit, Change, FILTERED, Pending, Read, Sent, change, read, run_detached, search};
+pub(crate) use work::{
+    Audit, Change, FILTERED, Memory, Pending, Read, Sent, bounded, change, read, run_detached, search,
+};
 
 pub(crate) const ADMIN: OnPorts = OnPorts(&[HttpPort::Admin]);
 pub(crate) const BOTH: OnPorts = OnPorts(&[HttpPort::Admin, HttpPort::Console]);
@@ -26,7 +32,7 @@ pub(crate) const CONSOLE: OnConsole = OnConsole;
 
 /// The variable segments of a path, decoded and in order, followed by empty strings.
 pub(crate) type Names = [String; 4];
-type Reader<S> = for<'a> fn(&'a S, &'a Caller, &'a Names, &mut Parameters<'_>) -> Result<Read<'a>, ApiError>;
+pub(crate) type Reader<S> = for<'a> fn(&'a S, &'a Caller, &'a Names, &mut Parameters<'_>) -> Result<Read<'a>, ApiError>;
 type Changer<S> = for<'a> fn(&'a S, &'a Caller, &'a Names, Sent<'a>) -> Result<Change<'a>, ApiError>;
 
 pub struct Route {

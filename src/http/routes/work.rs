@@ -29,19 +29,37 @@ pub(crate) const FILTERED: Allowed = Ok(());
 pub(crate) struct Read<'a> {
     allowed: Allowed,
     work: Pending<'a, ApiResult>,
-    pub(crate) is_search: bool,
+    pub(crate) memory: Memory,
+}
+
+/// What bounds the memory of a read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Memory {
+    /// Its answer or its work grows with the broker's state, so it needs a turn of the [`Budget`](super::Budget).
+    State,
+    /// Its answer has a fixed size, or it reads records within a budget of its own. It must not wait for lists.
+    Bounded,
+    /// The same, but it may take long, and must not keep the pages' other requests waiting.
+    Search,
 }
 
 pub(crate) fn read<'a>(
     allowed: Allowed,
     work: impl Future<Output = ApiResult> + Send + 'a,
 ) -> Result<Read<'a>, ApiError> {
-    Ok(Read { allowed, work: Box::pin(work), is_search: false })
+    Ok(Read { allowed, work: Box::pin(work), memory: Memory::State })
 }
 
-/// A read that may take long, and checks its rights itself. It must not keep the pages' other requests waiting.
+pub(crate) fn bounded<'a>(
+    allowed: Allowed,
+    work: impl Future<Output = ApiResult> + Send + 'a,
+) -> Result<Read<'a>, ApiError> {
+    Ok(Read { allowed, work: Box::pin(work), memory: Memory::Bounded })
+}
+
+/// A search checks its rights itself.
 pub(crate) fn search<'a>(work: impl Future<Output = ApiResult> + Send + 'a) -> Result<Read<'a>, ApiError> {
-    Ok(Read { allowed: FILTERED, work: Box::pin(work), is_search: true })
+    Ok(Read { allowed: FILTERED, work: Box::pin(work), memory: Memory::Search })
 }
 
 impl Read<'_> {
