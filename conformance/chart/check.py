@@ -300,7 +300,7 @@ USERS = {"users": {"existingSecret": "users"}}
 CLIENT_CA = {"tls": TLS["tls"] | {"clientCaSecret": "ca"}}
 ISSUER = {"certManager": {"issuerRef": {"name": "ca"}}}
 MUTUAL = {"listeners": {"internal": {"clientAuth": "required"}}}
-NODE_PORT = {"listeners": {"external": {"enabled": True, "service": {"type": "NodePort", "nodePort": 30094}}}}
+NODE_PORT = {"listeners": {"external": {"enabled": True, "openToAll": True, "service": {"type": "NodePort", "nodePort": 30094}}}}
 KEYS = {"url": "s3://oncelog/orders", "existingSecret": "keys"}
 WEB_IDENTITY = {"url": KEYS["url"], "credentials": "web-identity"}
 
@@ -314,7 +314,7 @@ def three(**more: object) -> dict[str, object]:
 
 
 def outside(service: dict[str, object] | None = None, **per_pod: object) -> dict[str, object]:
-    return {"listeners": {"external": {"enabled": True, "service": service or {}, "perPod": per_pod}}}
+    return {"listeners": {"external": {"enabled": True, "openToAll": True, "service": service or {}, "perPod": per_pod}}}
 
 
 ON_NODES = {"type": "NodePort", "nodePort": 30094}
@@ -344,8 +344,10 @@ REFUSED = [
     ({"config": {"data_dir": "/elsewhere"}}, "data_dir"),
     ({"config": {"topics": {"default_partitions": 0}}}, "default_partitions"),
     ({"listeners": {"internal": {"advertised": "0.0.0.0:9092"}}}, "advertised"),
-    ({"listeners": {"external": {"enabled": True}}}, "set listeners.external.advertised"),
-    ({"listeners": {"external": {"enabled": True, "service": {"type": "NodePort"}}}}, "service.nodePort"),
+    ({"listeners": {"external": {"enabled": True, "openToAll": True}}}, "set listeners.external.advertised"),
+    ({"listeners": {"external": {"enabled": True, "openToAll": True, "service": {"type": "NodePort"}}}}, "service.nodePort"),
+    ({"listeners": {"external": {"enabled": True, "advertised": "a.example"}}}, "loadBalancerSourceRanges or networkPolicy"),
+    ({"listeners": {"external": {"enabled": True, "service": ON_NODES}}}, "set listeners.external.openToAll"),
     ({"metrics": {"serviceMonitor": {"scheme": "HTTP"}}}, "scheme"),
     ({"persistence": {"size": "ten gigabytes"}}, "size"),
     ({"terminationGracePeriodSeconds": 0}, "terminationGracePeriodSeconds"),
@@ -397,7 +399,7 @@ REFUSED = [
     (three() | {"config": {"cluster": {"node_id": "2"}}}, "node_id"),
     (three() | {"listeners": {"internal": {"advertised": "kafka.example.com"}}}, "all brokers the same address"),
     (three() | {"listeners": {"internal": {"advertised": "{node_ip}:9092"}}}, "all brokers the same address"),
-    (three() | {"listeners": {"external": {"enabled": True, "advertised": "a.example"}}}, "perPod.advertised"),
+    (three() | {"listeners": {"external": {"enabled": True, "openToAll": True, "advertised": "a.example"}}}, "perPod.advertised"),
     (three() | NODE_PORT, "perPod.nodePort"),
     (three() | outside(advertised="kafka.example.com:9094"), "all brokers the same address"),
     (three() | outside(advertised="kafka.example.com:9094{ordinal}"), "above 65535"),

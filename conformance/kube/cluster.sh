@@ -52,6 +52,7 @@ replicas: 3
 listeners:
   external:
     enabled: true
+    openToAll: true
     service: {type: NodePort}
     perPod: {nodePort: "3001{ordinal}"}
 test: {external: true}

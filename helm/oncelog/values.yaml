@@ -74,6 +74,8 @@ listeners:
     # As for the internal listener.
     protocol: ""
     clientAuth: none
+    # Allows a LoadBalancer or NodePort that has neither authentication, nor source ranges, nor networkPolicy.externalClients.
+    openToAll: false
     service:
       # LoadBalancer, NodePort or ClusterIP.
       type: LoadBalancer
@@ -83,7 +85,7 @@ listeners:
       annotations: {}
       # Selects the load balancer controller if the cluster has several.
       loadBalancerClass: ""
-      # The CIDRs that may connect. An empty list allows all.
+      # The CIDRs that may connect. An empty list allows all, which needs authentication or openToAll.
       loadBalancerSourceRanges: []
       # Cluster or Local; the cluster's default unless set.
       externalTrafficPolicy: ""

@@ -339,9 +339,7 @@ spec:
 #
 # Who can reach the broker: there is no authentication, so anyone who reaches a port may read, write and delete.
 # - Every Pod of this cluster, also at port 9644, where transactions are administered. networkPolicy.enabled restricts this.
-#
-# WARNING: the Service orders-oncelog-external is open to anyone who can reach its NodePort, perhaps to the whole internet.
-# Restrict access with networkPolicy.enabled and networkPolicy.externalClients.
+# - Clients outside: anyone who reaches the NodePort, without a credential (listeners.external.openToAll).
 #
 # Test the advertised address and a transaction from another Pod:
 #

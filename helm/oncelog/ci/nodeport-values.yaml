@@ -4,6 +4,7 @@ listeners:
     advertise: service
   external:
     enabled: true
+    openToAll: true
     service:
       type: NodePort
       nodePort: 30094

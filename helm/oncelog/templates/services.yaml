@@ -87,6 +87,12 @@ spec:
 {{- with .Values.listeners.external }}
 {{- if .enabled }}
 {{- $service := .service }}
+{{- $ranges := and (eq $service.type "LoadBalancer") $service.loadBalancerSourceRanges }}
+{{- $peers := and $.Values.networkPolicy.enabled $.Values.networkPolicy.externalClients }}
+{{- $anonymous := (include "oncelog.security" $ | fromYaml).listeners.external.anonymous }}
+{{- if and $anonymous (ne $service.type "ClusterIP") (not (or $ranges $peers .openToAll)) }}
+  {{- fail (printf "anyone who reaches the external listener's %s could use the broker without a credential: make its clients authenticate, set %snetworkPolicy.externalClients, or set listeners.external.openToAll if that is meant" $service.type (ternary "listeners.external.service.loadBalancerSourceRanges or " "" (eq $service.type "LoadBalancer"))) }}
+{{- end }}
 {{- $bootstrap := dict "name" (printf "%s-external" (include "oncelog.fullname" $)) "annotations" $service.annotations "nodePort" $service.nodePort }}
 {{- range prepend ((include "oncelog.perPod" $ | fromYaml).services | default list) $bootstrap }}
 ---
