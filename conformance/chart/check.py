@@ -323,6 +323,13 @@ OWN_FOLDER = {
     "extraVolumeMounts": [{"name": "own", "mountPath": "/own"}],
 }
 REFUSED = [
+    ({"security": USERS | {"acl": {"superUsers": ["User:admin"]}}}, "set security.acl.enabled, to false if"),
+    ({"security": USERS | TLS, "listeners": {"internal": {"protocol": "SSL"}}}, "no port asks for the passwords"),
+    ({"config": {"sasl": {"mechanisms": "PLAIN"}}}, "no listener uses config.sasl"),
+    ({"security": CLIENT_CA}, "clientCaSecret has no effect"),
+    ({"security": {"metricsToken": {"existingSecret": "own"}}}, "metricsToken has no effect"),
+    ({"config": {"sasl": {"oauth": {"jwks": "/keys", "audience": "kafka"}}}}, "set config.sasl.oauth.issuer"),
+    ({"config": {"sasl": {"oauth": {"jwks": "/keys", "issuer": "idp"}}}}, "set config.sasl.oauth.audience"),
     ({"replicaCount": 3}, "replicaCount"),
     ({"job": {"args": ["leave"]}}, "job.args needs cluster.enabled"),
     (clustered() | {"job": {"args": ["export", "/claim/a"]}}, "export needs job.claim"),
@@ -514,7 +521,7 @@ def console_case(chart, given, wanted, words):
     return objects, notes
 
 
-OAUTH = {"sasl": {"oauth": {"jwks": "https://login.example.com/keys", "audience": "kafka"}}}
+OAUTH = {"sasl": {"oauth": {"jwks": "https://login.example.com/keys", "issuer": "idp", "audience": "kafka"}}}
 # Values, the protocol of both listeners, and words of the notes.
 SECURED = [
     ({}, None, "there is no authentication"),
@@ -562,7 +569,7 @@ SCRAPES: list[tuple[dict[str, Any], dict[str, str] | None, list[str]]] = [
     ),
     ({"security": USERS, "config": {"admin": {"open_metrics": True}}}, None, []),
     ({"security": USERS | OWN_TOKEN}, {"name": "own", "key": "bearer"}, []),
-    ({"security": OWN_TOKEN}, {"name": "own", "key": "bearer"}, []),
+    ({"security": OWN_TOKEN, "config": {"admin": {"open_metrics": True}}}, {"name": "own", "key": "bearer"}, []),
 ]
 
 

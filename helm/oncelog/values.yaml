@@ -164,8 +164,8 @@ security:
     # A Secret whose keys are user names and whose values are passwords. It is read at startup.
     existingSecret: ""
   acl:
-    # If true, a client may do only what a rule allows.
-    enabled: false
+    # If true, a client may do only what a rule allows. Off by default, but with superUsers you must write true or false.
+    enabled: null
     # Principals that may do everything, such as User:admin.
     superUsers: []
     # Rules applied at startup, such as: allow shop Read,Write topic orders-*

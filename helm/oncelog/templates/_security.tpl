@@ -17,6 +17,8 @@ defaults.
 {{- end -}}
 {{- $needsCertificate := or $tls.admin $tls.console $tls.clientCaSecret -}}
 {{- $authenticates := false -}}
+{{- $protocols := list -}}
+{{- $checksCertificates := false -}}
 listeners:
 {{- range $name := list "internal" "external" }}
   {{- /* An external listener that is not enabled still listens on the Pod's loopback, so it is secured like the other. */}}
@@ -31,6 +33,8 @@ listeners:
   {{- end }}
   {{- $needsCertificate = or $needsCertificate (hasSuffix "SSL" $protocol) }}
   {{- $authenticates = or $authenticates (hasPrefix "SASL" $protocol) (ne $clientAuth "none") }}
+  {{- $protocols = append $protocols $protocol }}
+  {{- $checksCertificates = or $checksCertificates (ne $clientAuth "none") }}
   {{- $offered := dig "listeners" $name "sasl" "mechanisms" (dig "sasl" "mechanisms" "" $config) $config }}
   {{- $mechanism := "OAUTHBEARER" }}
   {{- range list "PLAIN" "SCRAM-SHA-256" "SCRAM-SHA-512" }}
@@ -53,9 +57,36 @@ listeners:
 {{- $auth := dig "admin" "auth" "auto" $config }}
 {{- $asksForCertificate := ne (dig "admin" "client_auth" "none" $config) "none" }}
 {{- $secured := not (empty (or $authenticates $acl.enabled $token $asksForCertificate (has $auth (list "required" "always")))) }}
+{{- /* The broker refuses these too, but only once its Pod has been replaced. */}}
+{{- if and $acl.superUsers (kindIs "invalid" $acl.enabled) }}
+  {{- fail "security.acl.superUsers has no effect, because every client may do everything: set security.acl.enabled, to false if that is meant" }}
+{{- end }}
+{{- $hasSasl := or (has "SASL_SSL" $protocols) (has "SASL_PLAINTEXT" $protocols) }}
+{{- $saysPlaintext := and (has "PLAINTEXT" $protocols) (or $secured $secret $sasl) }}
+{{- if and (or (dig "sasl" "mechanisms" "" $config) (dig "sasl" "oauth" "jwks" "" $config)) (not $hasSasl) (not $saysPlaintext) }}
+  {{- fail "no listener uses config.sasl: set security.users.existingSecret and a SASL protocol, or remove it" }}
+{{- end }}
+{{- $guardsHttp := and $secured (or $acl.enabled (not (or $token $asksForCertificate))) }}
+{{- if and $users (not $hasSasl) (not $guardsHttp) (not (has "PLAINTEXT" $protocols)) (ne $auth "off") }}
+  {{- fail "no port asks for the passwords of security.users: set listeners.internal.protocol to SASL_SSL, or config.admin.auth to off if that is meant" }}
+{{- end }}
+{{- if and $tls.clientCaSecret (not $checksCertificates) (not $asksForCertificate) }}
+  {{- fail "security.tls.clientCaSecret has no effect: set a listener's clientAuth, or remove it" }}
+{{- end }}
+{{- if and $hasSasl (dig "sasl" "oauth" "jwks" "" $config) (contains "OAUTHBEARER" (dig "sasl" "mechanisms" "OAUTHBEARER" $config | toString | upper)) }}
+  {{- range $name, $meant := dict "issuer" "any" "audience" "none" }}
+    {{- if not (dig "sasl" "oauth" $name "" $config) }}
+      {{- fail (printf "tokens that are meant for others would be admitted: set config.sasl.oauth.%s, to %s if that is meant" $name $meant) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
 {{- $guardsMetrics := and $secured (ne $auth "off") (not (dig "admin" "open_metrics" false $config)) }}
 {{- $ownMetricsToken := dig "metricsToken" "existingSecret" "" $given }}
+{{- if and $ownMetricsToken (not $secured) (ne $auth "off") (not (dig "admin" "open_metrics" false $config)) }}
+  {{- fail "security.metricsToken has no effect on a broker that is not secured: set security.adminToken, or config.admin.open_metrics if that is meant" }}
+{{- end }}
 secured: {{ $secured }}
+namesProtocols: {{ not (empty (or $secured $secret $sasl)) }}
 {{- /* A command serves no metrics, and may run before the release has made the Secret. */}}
 {{- if and (or $ownMetricsToken $guardsMetrics) (not .isCommand) }}
 metricsToken:
@@ -98,7 +129,7 @@ metrics: {secretName: {{ quote .name }}, items: [{key: {{ quote .key }}, path: t
 {{- define "oncelog.securitySettings" -}}
 {{- $s := include "oncelog.security" . | fromYaml -}}
 listeners:
-  {{- if or $s.secured $s.tlsSecret }}
+  {{- if $s.namesProtocols }}
   {{- range $name, $listener := $s.listeners }}
   {{ $name }}:
     protocol: {{ $listener.protocol }}
