@@ -13,7 +13,14 @@ spec:
         spec:
           restartPolicy: Never
           enableServiceLinks: false
+          automountServiceAccountToken: false
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 65532
+            runAsGroup: 65532
+            seccompProfile: {type: RuntimeDefault}
           containers:
             - name: audit
               image: registry.example.com/team/oncelog:VERSION
               command: [/oncelog, group, audit, billing, --since, 25h, --bootstrap, "orders-oncelog:9092"]
+              securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

@@ -19,7 +19,14 @@ spec:
         spec:
           restartPolicy: Never
           enableServiceLinks: false
-          securityContext: {runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch}
+          automountServiceAccountToken: false
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 65532
+            runAsGroup: 65532
+            fsGroup: 65532
+            fsGroupChangePolicy: OnRootMismatch
+            seccompProfile: {type: RuntimeDefault}
           affinity:
             podAffinity:
               requiredDuringSchedulingIgnoredDuringExecution:
@@ -31,6 +38,7 @@ spec:
               imagePullPolicy: Always
               command: [/bin/sh, /script/oncelog-backup, /backup, --data-dir, /var/lib/oncelog, --admin, "orders-oncelog-admin:9644"]
               env: [{name: PATH, value: "/:/bin"}]      # the binary is /oncelog
+              securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
               volumeMounts:
                 - {name: script, mountPath: /script}
                 - {name: data, mountPath: /var/lib/oncelog, readOnly: true}

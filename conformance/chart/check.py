@@ -843,10 +843,18 @@ def dashboards(chart: helm.Chart) -> None:
     shown("dashboards", len(paths))
 
 
+def example_jobs() -> None:
+    for name in ("audit", "backup"):
+        *_, job = yaml.safe_load_all(pathlib.Path(f"examples/{name}-cronjob.yaml").read_text())
+        valid(f"the example {name}", job)
+        restricted(f"the example {name}", job["spec"]["jobTemplate"]["spec"]["template"]["spec"])
+
+
 def main():
     if sys.argv[1:] not in ([], ["--update"]):
         sys.exit("usage: conformance/run chart [--update]")
     generated()
+    example_jobs()
     with helm.Chart.load(CHART) as chart:
         lint()
         rendered(chart)
