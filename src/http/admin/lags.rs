@@ -27,30 +27,33 @@ const ACTIVE_MS: i64 = 600_000;
 const OPENED_AT_ONCE: usize = 4;
 /// How long a scrape waits for partitions to be opened.
 const OPEN_TIMEOUT: Duration = Duration::from_millis(500);
+/// A whole snapshot takes more memory than its group. So a scrape keeps only this many, and asks again for the few other
+/// groups that get their own series.
+const KEPT_SNAPSHOTS: usize = 1_000;
 
 /// A group's subscriptions and committed offsets.
 #[derive(Debug)]
-struct GroupOffsets<'a> {
+struct GroupOffsets {
     /// The topics whose partitions all count, because the group assigns them to its members.
     topics: SortedSet<TopicName>,
-    offsets: &'a SortedMap<PartitionId, VisibleOffset>,
+    offsets: SortedMap<PartitionId, VisibleOffset>,
     /// The partitions whose offsets an old open transaction carries.
     held: SortedSet<PartitionId>,
     is_active: bool,
     assigned: AssignmentMode,
 }
 
-impl<'a> GroupOffsets<'a> {
+impl GroupOffsets {
     /// Returns `None` for a group that reads nothing.
-    fn of(group: &'a GroupProgress, catalog: &Catalog, wall_ms: i64) -> Option<Self> {
+    fn of(group: &GroupProgress, catalog: &Catalog, wall_ms: i64) -> Option<Self> {
         let GroupProgress { offsets, pending, reads, .. } = group;
         let topics = group.whole_topics(catalog);
         let held = pending.iter().filter(|(_, txn)| txn.age_ms >= LONG_HELD_MS).map(|(part, _)| *part).collect();
         let is_active =
             reads.has_members || offsets.values().any(|seen| wall_ms.saturating_sub(seen.at_wall_ms) < ACTIVE_MS);
-        (!topics.is_empty() || !offsets.is_empty()).then_some(Self {
+        (!topics.is_empty() || !offsets.is_empty()).then(|| Self {
             topics,
-            offsets,
+            offsets: offsets.clone(),
             held,
             is_active,
             assigned: reads.assigned,
@@ -98,12 +101,19 @@ impl Ops {
     /// Sets the group lag gauges, and returns the groups that have their own series. Returns `None` if the coordinator
     /// does not reply, as during shutdown.
     pub(super) async fn set_lag_gauges(&self) -> Option<Services> {
-        let mut all = self.broker.progress_of_all_groups().await.ok()?;
         let catalog = self.broker.catalog();
         let wall_ms = self.broker.clock().wall_ms();
-        let reading =
-            all.iter().filter_map(|group| Some((group.id.clone(), GroupOffsets::of(group, &catalog, wall_ms)?)));
-        let groups: SortedMap<GroupId, GroupOffsets<'_>> = reading.collect();
+        let mut ids = Vec::new();
+        let mut snapshots = Vec::new();
+        let mut groups = SortedMap::new();
+        let scan = self.broker.scan_groups(|group| {
+            ids.push(group.id.clone());
+            groups.extend(GroupOffsets::of(&group, &catalog, wall_ms).map(|offsets| (group.id.clone(), offsets)));
+            if snapshots.len() < KEPT_SNAPSHOTS {
+                snapshots.push(group);
+            }
+        });
+        scan.await.ok()?;
         let topics: SortedSet<&TopicName> = groups.values().flat_map(|group| &group.topics).collect();
         let shared = topics.into_iter().filter_map(|name| catalog.topic(name.as_str())).flat_map(|topic| &topic.parts);
         let committed = groups.values().filter(|group| group.topics.is_empty()).flat_map(|group| group.offsets.keys());
@@ -115,11 +125,17 @@ impl Ops {
             SortedSet::new()
         });
         drop(groups);
-        if let Err(error) = self.broker.metrics().keep_groups(|id| all.binary_search_by(|it| it.id.cmp(id)).is_ok()) {
+        if let Err(error) = self.broker.metrics().keep_groups(|id| ids.binary_search(id).is_ok()) {
             tracing::warn!(%error, "cannot remove the series of deleted groups");
         }
-        all.retain(|group| labeled.contains(&group.id));
-        Some(Services { groups: all, ends, catalog })
+        snapshots.retain(|group| labeled.contains(&group.id));
+        let others: Vec<GroupId> = ids.into_iter().skip(KEPT_SNAPSHOTS).filter(|id| labeled.contains(id)).collect();
+        if !others.is_empty() {
+            snapshots.extend(self.broker.group_progress(others).await.ok()?);
+            // Their offsets may have passed the ends that were read before.
+            ends.extend(self.known_ends(&ends.keys().copied().collect::<Vec<_>>()));
+        }
+        Some(Services { groups: snapshots, ends, catalog })
     }
 
     /// Returns the start and end offsets of partitions. Those that are not known in time are omitted, and are opened in
@@ -202,7 +218,7 @@ impl Ops {
 fn unfinished(
     catalog: &Catalog,
     ends: &SortedMap<PartitionId, LogEnds>,
-    groups: &SortedMap<GroupId, GroupOffsets<'_>>,
+    groups: &SortedMap<GroupId, GroupOffsets>,
 ) -> Vec<PartitionId> {
     let mut subscribers: SortedMap<&TopicName, usize> = SortedMap::new();
     let mut with_commit: SortedMap<PartitionId, usize> = SortedMap::new();
@@ -211,7 +227,7 @@ fn unfinished(
         for topic in &group.topics {
             *subscribers.entry(topic).or_default() += 1;
         }
-        for (part, seen) in group.offsets {
+        for (part, seen) in &group.offsets {
             if group.assigned == AssignmentMode::ByGroup {
                 *with_commit.entry(*part).or_default() += 1;
             }
@@ -235,7 +251,7 @@ fn unfinished(
 fn lags(
     catalog: &Catalog,
     ends: &SortedMap<PartitionId, LogEnds>,
-    groups: &SortedMap<GroupId, GroupOffsets<'_>>,
+    groups: &SortedMap<GroupId, GroupOffsets>,
 ) -> Vec<(GroupId, GroupGauges)> {
     let mut topics: SortedMap<&TopicName, Option<GroupLag>> = SortedMap::new();
     for name in groups.values().flat_map(|group| &group.topics) {
@@ -245,7 +261,7 @@ fn lags(
             parts.iter().map(|part| ends.get(part).map(|ends| behind(ends, ends.log_start))).sum()
         });
     }
-    let lag = |group: &GroupOffsets<'_>| {
+    let lag = |group: &GroupOffsets| {
         if group.assigned != AssignmentMode::ByGroup {
             let left = |(part, seen): (&PartitionId, &VisibleOffset)| Some(lag_of(ends.get(part)?, seen));
             return group.offsets.iter().map(left).sum();
@@ -259,7 +275,7 @@ fn lags(
         });
         Some(whole.without(read.sum()))
     };
-    let to_metric = |group: &GroupOffsets<'_>| GroupGauges {
+    let to_metric = |group: &GroupOffsets| GroupGauges {
         lag: lag(group),
         held_records: held_records(catalog, ends, group),
         is_active: group.is_active,
@@ -268,7 +284,7 @@ fn lags(
 }
 
 /// Returns the part of the group's lag that is in its held partitions.
-fn held_records(catalog: &Catalog, ends: &SortedMap<PartitionId, LogEnds>, group: &GroupOffsets<'_>) -> u64 {
+fn held_records(catalog: &Catalog, ends: &SortedMap<PartitionId, LogEnds>, group: &GroupOffsets) -> u64 {
     let mut records = 0;
     for part in &group.held {
         let Some(ends) = ends.get(part) else { continue };
@@ -302,7 +318,7 @@ mod tests {
     }
 
     /// Builds a group that subscribes to `topics`. Without topics, it assigns its partitions itself.
-    fn group<'a>(topics: &[&str], offsets: &'a SortedMap<PartitionId, VisibleOffset>) -> GroupOffsets<'a> {
+    fn group(topics: &[&str], offsets: SortedMap<PartitionId, VisibleOffset>) -> GroupOffsets {
         let assigned = if topics.is_empty() { AssignmentMode::ByMember } else { AssignmentMode::ByGroup };
         let topics = topics.iter().map(|name| TopicName::from(*name)).collect();
         GroupOffsets { topics, offsets, held: SortedSet::new(), is_active: true, assigned }
@@ -334,7 +350,7 @@ mod tests {
         ] {
             let seen = |offset| VisibleOffset { offset, at_wall_ms: 0, share: None };
             let offsets = offsets.iter().map(|(part, offset)| (PartitionId(*part), seen(*offset))).collect();
-            let groups = SortedMap::from([(GroupId::from("g"), group(topics, &offsets))]);
+            let groups = SortedMap::from([(GroupId::from("g"), group(topics, offsets))]);
             let lag = lags(&catalog(), &known, &groups)[0].1.lag;
             assert_eq!(lag.map(|lag| (lag.to_stable, lag.to_high_watermark)), expected, "{what}");
         }

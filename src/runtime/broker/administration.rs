@@ -231,16 +231,19 @@ impl Broker {
         Ok(self.with_rewinds(expect_reply!(Reply::Progress, self.query(StateQuery::Progress(ids)).await?)?))
     }
 
-    /// Returns all groups in order. They are read in pages, so that no commit waits for the whole scan.
-    pub async fn progress_of_all_groups(&self) -> Result<Vec<GroupProgress>, Refusal> {
-        let mut all: Vec<GroupProgress> = Vec::new();
+    /// Passes on all groups in order. They are read in pages, so that no commit waits for the whole scan, and so that the
+    /// caller need not hold them all.
+    pub async fn scan_groups(&self, mut each: impl FnMut(GroupProgress) + Send) -> Result<(), Refusal> {
+        let rewinds = self.connected.clients.rewinds(self.clock().mono_ms());
+        let mut after = None;
         loop {
-            let after = all.last().map(|group| group.id.clone());
             let page = expect_reply!(Reply::Progress, self.query(StateQuery::ProgressAfter(after)).await?)?;
-            if page.is_empty() {
-                return Ok(self.with_rewinds(all));
+            let Some(last) = page.last() else { return Ok(()) };
+            after = Some(last.id.clone());
+            for mut group in page {
+                group.note_rewinds(&rewinds);
+                each(group);
             }
-            all.extend(page);
         }
     }
 
