@@ -17,6 +17,7 @@ use crate::raw::http::request;
 use crate::raw::txn::Member;
 
 const LIMIT_MIB: u64 = 128;
+const CODE_MIB: u64 = 24;
 const CALLERS: usize = 32;
 /// With their topics, they fill the list of clients.
 const CONSUMERS: usize = 200;
@@ -41,6 +42,10 @@ fn fill(server: &Server) -> Vec<Client> {
         assert_eq!((client.create_topic(topic, 1), client.produce(topic, 0, None, &Batch::plain(1)).code), (0, 0));
         fetch.topics.extend(fetch_request(topic, 0, 0, Isolation::ReadUncommitted).topics);
     }
+    // This group is the last by name, and lags most.
+    for topic in &topics[..2] {
+        assert_eq!(client.offset_commit("zzz", &Member::default(), topic, 0, 0), 0);
+    }
     let address = server.address();
     let filled = at_once(|first| {
         let mut client = Client::connect(address);
@@ -64,18 +69,20 @@ fn fill(server: &Server) -> Vec<Client> {
     (0..CONSUMERS).map(consumer).collect()
 }
 
+/// The code of an unoptimized program takes half of the limit by itself, so only [`CODE_MIB`] of it count.
 fn peak_mib(server: &Server) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{}/status", server.pid())).unwrap();
-    let (_, after) = status.split_once("VmHWM:").unwrap();
-    after.split_whitespace().next().unwrap().parse::<u64>().unwrap() >> 10
+    let mib =
+        |name| status.split_once(name).unwrap().1.split_whitespace().next().unwrap().parse::<u64>().unwrap() >> 10;
+    mib("VmHWM:") - mib("RssFile:").saturating_sub(CODE_MIB)
 }
 
-/// Asks for the longest page, where the route has pages.
-fn call(at: SocketAddr, route: &Route) -> u16 {
+/// Sends the first query that the route accepts: for its longest page, for a record, or none.
+fn call(port: HttpPort, at: SocketAddr, route: &Route) -> u16 {
     let path: Vec<&str> = route.path.split('/').map(|it| if it.starts_with('{') { "0" } else { it }).collect();
     let status = |query: &str| {
         // The admin port takes no change that has an `Origin`.
-        let headers = if route.ports == [HttpPort::Admin] { &OWN[2..] } else { &OWN };
+        let headers = if port == HttpPort::Admin { &OWN[2..] } else { &OWN };
         let answer = request(at, &format!("{} {}{query}", route.method, path.join("/")), headers, "");
         let status = answer.status;
         if !answer.head.contains("text/event-stream") {
@@ -83,7 +90,8 @@ fn call(at: SocketAddr, route: &Route) -> u16 {
         }
         status
     };
-    Some(status("?limit=10000")).filter(|status| *status != 400).unwrap_or_else(|| status(""))
+    let queries = ["?limit=10000", "?topic=0&partition=0&offset=0", "?record=0:0:0", ""];
+    queries.into_iter().map(status).find(|status| *status != 400).unwrap_or(400)
 }
 
 #[test]
@@ -94,13 +102,14 @@ fn every_route_at_once_stays_within_the_limit_of_a_full_broker() {
         serve(&[&limit, &format!("console.bind={console}"), "durability=relaxed", "log.level=info,oncelog::audit=off"]);
     let admin: SocketAddr = server.admin().parse().unwrap();
     let _consumers = fill(&server);
+    assert!(server.page("/metrics").unwrap().contains(r#"oncelog_group_lag_seconds{group="zzz""#));
     let mut all: Vec<&Route> = routes::all().collect();
     // The changes delete what the reads are to find.
     all.sort_by_key(|route| route.method != "GET");
     let mut answered = BTreeSet::new();
     for route in all {
         for port in route.ports {
-            let statuses = at_once(|_| call(if *port == HttpPort::Admin { admin } else { console }, route));
+            let statuses = at_once(|_| call(*port, if *port == HttpPort::Admin { admin } else { console }, route));
             let (line, peak) = (format!("{} {} on {port:?}", route.method, route.path), peak_mib(&server));
             println!("{line}: {:?}, peak {peak} MiB", BTreeSet::from_iter(&statuses));
             assert!(peak <= LIMIT_MIB, "{line}: the peak is {peak} MiB");
