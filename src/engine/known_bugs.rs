@@ -47,6 +47,10 @@ pub enum Bug {
     OldGenerationRead,
     /// A new batch with the sequences of an aborted one is acknowledged as its duplicate.
     AbortedBatchRepeated,
+    /// A batch with the sequences of a stored one is acknowledged as its duplicate, although it has other records.
+    OtherRecordsTakenForDuplicate,
+    /// A transaction commits although such a batch of it was refused.
+    CommitWithoutRefusedBatch,
     /// DeleteRecords is answered before the new log start is stored.
     LogStartToldEarly,
     /// A request is executed although another connection of its producer has overtaken it.

@@ -3,6 +3,7 @@
 mod add;
 mod back_to_back;
 mod crash;
+mod duplicates;
 mod end;
 mod epoch_exhaustion;
 mod failures;

@@ -142,6 +142,13 @@ func timeout(a *app) string {
 	return fmt.Sprintf("aborted after %.1f s of 2", took.Seconds())
 }
 
+// stamp adds a header whenever Sarama dispatches a record, so a retry has more headers than its original.
+type stamp struct{}
+
+func (stamp) OnSend(message *sarama.ProducerMessage) {
+	message.Headers = append(message.Headers, sarama.RecordHeader{Key: []byte("sent"), Value: []byte(time.Now().String())})
+}
+
 // idempotence: connections break before responses arrive, so batches are retried. Case C-61.
 func idempotence(a *app) string {
 	const records = 3000
@@ -152,6 +159,7 @@ func idempotence(a *app) string {
 	config.Net.MaxOpenRequests = 1
 	config.Producer.Idempotent = true
 	config.Producer.Flush.MaxMessages = 20
+	config.Producer.Interceptors = []sarama.ProducerInterceptor{stamp{}}
 	config.Producer.Retry.Max = 100
 	config.Producer.Retry.Backoff = 10 * time.Millisecond
 	config.Metadata.Retry.Max, config.Metadata.Retry.Backoff = 100, 10*time.Millisecond

@@ -13,6 +13,7 @@ pub mod marker;
 pub mod recompress;
 pub mod records;
 pub mod remains;
+pub mod repeat;
 #[allow(
     clippy::unwrap_used,
     clippy::indexing_slicing,

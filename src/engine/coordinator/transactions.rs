@@ -17,6 +17,7 @@ use super::offsets::{LastMove, Mover, OffsetKey, OffsetMask, StoredOffset, moved
 use super::rows::{IdCounters, RowKey, RowValue};
 use super::{CoordinatorState, LimitKind, PRODUCER_ID_BLOCK};
 use crate::group::{Group, commit_to_unknown};
+use crate::known_bugs::{Bug, is_in};
 use crate::partition::TxnProtocol;
 use crate::txn::end::{
     EndCheck, MarkerState, PendingMarker, PendingMarkers, Resolution, check_end, check_end_by_epoch, end,
@@ -262,6 +263,18 @@ impl CoordinatorState {
         let next = txn.stage(producer, group, staged, now)?;
         self.txns.put(id.clone(), next);
         Ok(())
+    }
+
+    /// Lets transaction `number` only abort, if it is still open (T-352a).
+    pub fn forbid_commit(&mut self, id: &TransactionalId, number: u64) {
+        if let Some(mut txn) = self.txns.get(id).cloned()
+            && let TxnState::Ongoing(open) = &mut txn.state
+            && open.number == number
+            && !is_in(Bug::CommitWithoutRefusedBatch)
+        {
+            open.lacks_records = true;
+            self.put_txn(id, txn);
+        }
     }
 
     /// Removes these staged offsets from every open transaction (T-824).

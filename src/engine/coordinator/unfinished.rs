@@ -120,7 +120,8 @@ impl Rank {
 
 impl CoordinatorState {
     /// Keeps the transaction that was open in `before` and that this turn has aborted. `stage` says why. One without
-    /// records has nothing to lose. At the limit, others make room in the order of their rank and age.
+    /// records has nothing to lose, and one that lacks some must not be replayed.
+    /// At the limit, others make room in the order of their rank and age.
     pub fn keep_unfinished(
         &mut self,
         id: &TransactionalId,
@@ -129,7 +130,9 @@ impl CoordinatorState {
         records: &dyn Fn(PartitionId) -> TxnRecords,
         now: Now,
     ) {
-        let Some(open) = before.ongoing().filter(|_| replayed_by(id).is_none()) else { return };
+        let Some(open) = before.ongoing().filter(|open| replayed_by(id).is_none() && !open.lacks_records) else {
+            return;
+        };
         let parts = open.parts.iter().map(|part| (*part, records(*part)));
         let number = self.next_order();
         let mut offsets = Vec::new();

@@ -154,6 +154,11 @@ impl Partition {
         self.grants.set_state(producer_id, txn_no, GrantState::Sealed)
     }
 
+    /// Returns the number of the transaction for which the producer has a grant.
+    pub fn granted_txn(&self, producer_id: i64) -> Option<u64> {
+        self.grants.get(producer_id).map(|known| known.grant.txn_no)
+    }
+
     /// Whether all records of the producer's open transaction are below `offset`.
     pub fn is_transaction_below(&self, producer_id: i64, offset: Offset) -> bool {
         let open = self.producers.get(&producer_id).filter(|entry| entry.open.is_some());

@@ -17,6 +17,7 @@
 //! | INVALID_PRODUCER_ID_MAPPING | The grant is for another transactional id. | `check_grant` |
 //! | OUT_OF_ORDER_SEQUENCE_NUMBER | The sequence is not the next one. | `check_sequence`, `retries.rs` |
 //! | OUT_OF_ORDER_SEQUENCE_NUMBER | The sequences are those of an aborted batch. | `check_duplicate` |
+//! | OUT_OF_ORDER_SEQUENCE_NUMBER | The sequences are those of a batch with other records. | `batch/repeat.rs` |
 //! | KAFKA_STORAGE_ERROR | An earlier batch got this error, and has not been sent again. | `retries.rs` |
 //! | NOT_ENOUGH_REPLICAS | The batch may be one that its client has given up. | `check_origin` |
 //! | POLICY_VIOLATION | The partition has too many producers. | `check_limit` |

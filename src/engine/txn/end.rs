@@ -63,11 +63,14 @@ pub enum EndCheck {
 ///
 /// # Errors
 /// The errors of [`Txn::check_producer`] come first. `InvalidTxnState` means that no transaction was begun, or that it
-/// completed with the opposite outcome.
+/// completed with the opposite outcome. `TransactionAbortable` means that it lacks records, and cannot commit.
 pub fn check_end(txn: &Txn, claimed: Producer, requested: Outcome, completing: bool) -> Result<EndCheck, Refusal> {
     txn.check_producer(claimed)?;
     match txn.state {
         TxnState::Empty => Err(Refusal::InvalidTxnState),
+        TxnState::Ongoing(Ongoing { lacks_records: true, .. }) if requested == Outcome::Commit => {
+            Err(Refusal::TransactionAbortable)
+        }
         TxnState::Ongoing(_) => Ok(EndCheck::Decide),
         TxnState::Ended { outcome, .. } if completing => Ok(EndCheck::InProgress { same: outcome == requested }),
         TxnState::Ended { outcome, .. } if outcome == requested => Ok(EndCheck::Repeated),

@@ -69,6 +69,8 @@ pub struct Ongoing {
     pub started_wall_ms: i64,
     /// The start of the timeout. For a recovered transaction, this is the time of startup.
     pub since_mono_ms: i64,
+    /// Set once a batch was refused for having the sequences of other records. The transaction can then only abort (T-352a).
+    pub lacks_records: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -122,7 +124,7 @@ impl Ongoing {
         // The empty collections are shared until they change.
         static EMPTY: LazyLock<Ongoing> = LazyLock::new(|| {
             let (parts, groups, staged) = Default::default();
-            Ongoing { number: 0, parts, groups, staged, started_wall_ms: 0, since_mono_ms: 0 }
+            Ongoing { number: 0, parts, groups, staged, started_wall_ms: 0, since_mono_ms: 0, lacks_records: false }
         });
         Self { number, started_wall_ms: now.wall_ms, since_mono_ms: now.mono_ms, ..EMPTY.clone() }
     }

@@ -30,6 +30,7 @@ fn ongoing(parts: &[i64], groups: &[&str]) -> Ongoing {
         staged: Arc::default(),
         started_wall_ms: 1_000_010,
         since_mono_ms: 10,
+        lacks_records: false,
     }
 }
 

@@ -6,6 +6,7 @@ mod backup;
 mod consumer_groups;
 pub mod declared;
 pub mod disk_use;
+mod duplicates;
 mod faults;
 pub mod group_lags;
 mod history;

@@ -16,7 +16,7 @@ use oncelog_store::space::SpaceLevel;
 
 use super::{Broker, unexpected_reply};
 use crate::events::sequence_error;
-use crate::messages::{Append, Outgoing, PartitionMessage, Produced, Reply};
+use crate::messages::{Append, Duplicate, Outgoing, PartitionMessage, Produced, Reply};
 use crate::scheduler::pending_replies::PendingReply;
 
 /// One validated batch to store.
@@ -43,10 +43,10 @@ pub struct AppendRefusal {
 /// How many times a Produce asks the coordinator for its grant before the client is told to retry.
 const MAX_VERIFICATIONS: u32 = 3;
 
-/// Where a batch is on its way. Only one that lacks its grant needs an allocation.
+/// Where a batch is on its way. Only a duplicate, or one that lacks its grant, needs an allocation.
 enum Storing<'a> {
     Appending(PendingReply<'a>),
-    Verifying(Pin<Box<dyn Future<Output = Result<Produced, AppendRefusal>> + Send + 'a>>),
+    Checking(Pin<Box<dyn Future<Output = Result<Produced, AppendRefusal>> + Send + 'a>>),
     DiskLow,
 }
 
@@ -74,29 +74,43 @@ impl Broker {
             loop {
                 storing = match &mut storing {
                     Storing::Appending(reply) => match appended(ready!(Pin::new(reply).poll(context)))? {
-                        Some(produced) => return Poll::Ready(Ok(produced)),
-                        None => Storing::Verifying(Box::pin(self.verify_and_append(part, batch.clone(), origin))),
+                        Appended::Stored(produced) => return Poll::Ready(Ok(produced)),
+                        doubt @ (Appended::Duplicate(_) | Appended::Unverified) => {
+                            Storing::Checking(Box::pin(self.check(part, batch.clone(), origin, doubt)))
+                        }
                     },
-                    Storing::Verifying(rest) => return rest.as_mut().poll(context),
+                    Storing::Checking(rest) => return rest.as_mut().poll(context),
                     Storing::DiskLow => return Poll::Ready(Err(refused(Refusal::KafkaStorageError))),
                 };
             }
         })
     }
 
-    async fn verify_and_append(
+    /// Asks for a missing grant and appends again, and compares the records of a duplicate. The broker's own batches need
+    /// no comparison, because it never uses a sequence for other records.
+    async fn check(
         &self,
         part: PartitionId,
         batch: Batch,
         origin: Option<Origin>,
+        mut last: Appended,
     ) -> Result<Produced, AppendRefusal> {
         for _ in 0..MAX_VERIFICATIONS {
-            self.verify_partition(part, &batch).await?;
-            if let Some(produced) = appended(self.append(part, &batch, origin).await)? {
-                return Ok(produced);
+            if !matches!(last, Appended::Unverified) {
+                break;
             }
+            self.verify_partition(part, &batch).await?;
+            last = appended(self.append(part, &batch, origin).await)?;
         }
-        Err(refused(Refusal::ConcurrentTransactions))
+        match last {
+            Appended::Stored(produced) => Ok(produced),
+            Appended::Duplicate(duplicate) if origin.is_none() => Ok(duplicate.produced),
+            Appended::Duplicate(duplicate) => self
+                .confirm_duplicate(part, batch, *duplicate)
+                .await
+                .map_err(|refusal| AppendRefusal { refusal, log_start: Some(duplicate.produced.log_start) }),
+            Appended::Unverified => Err(refused(Refusal::ConcurrentTransactions)),
+        }
     }
 
     fn append(&self, part: PartitionId, batch: &Batch, origin: Option<Origin>) -> PendingReply<'_> {
@@ -142,12 +156,20 @@ fn refused(refusal: Refusal) -> AppendRefusal {
     AppendRefusal { refusal, log_start: None }
 }
 
-/// `None` means that the partition has no grant for the batch.
+/// What a partition has done with a batch that it has not refused.
+enum Appended {
+    Stored(Produced),
+    Duplicate(Box<Duplicate>),
+    /// The partition has no grant for it.
+    Unverified,
+}
+
 #[expect(clippy::wildcard_enum_match_arm, reason = "the other replies belong to other requests")]
-fn appended(reply: Reply) -> Result<Option<Produced>, AppendRefusal> {
+fn appended(reply: Reply) -> Result<Appended, AppendRefusal> {
     match reply {
-        Reply::Produced(produced) => Ok(Some(produced)),
-        Reply::Unverified => Ok(None),
+        Reply::Produced(produced) => Ok(Appended::Stored(produced)),
+        Reply::Duplicate(duplicate) => Ok(Appended::Duplicate(duplicate)),
+        Reply::Unverified => Ok(Appended::Unverified),
         Reply::RefusedAt(refusal, log_start) => Err(AppendRefusal { refusal, log_start: Some(log_start) }),
         Reply::Refused(refusal) => Err(refused(refusal)),
         _ => Err(refused(unexpected_reply())),

@@ -91,6 +91,15 @@ impl WarningLog {
         }
     }
 
+    pub(crate) fn sequence_reused(&self, part: PartitionId, producer_id: i64, now: Now) {
+        let what = "a batch was refused with OUT_OF_ORDER_SEQUENCE_NUMBER, because it has the sequence numbers of an \
+                    earlier batch with other records, as KafkaJS sends after a failed send(); its transaction cannot \
+                    commit, and a KafkaJS application must create a new producer";
+        if let Some(silenced) = self.admits(what, now) {
+            tracing::warn!(part = part.0, producer_id, silenced, "{what}");
+        }
+    }
+
     pub(crate) fn timeout_refused(&self, id: &TransactionalId, timeout_ms: i32, max_ms: i32, now: Now) {
         let what = "a producer was refused with INVALID_TRANSACTION_TIMEOUT; lower its transaction.timeout.ms, or allow \
                     more for the prefix of its id in transactions.max_timeout_ms_by_prefix";

@@ -205,7 +205,7 @@ impl Harness {
 
     /// Takes the reply to an append. Unlike the broker, it does not retry an unverified batch.
     pub fn produced(&mut self, to: ReplyTo) -> Result<Produced, Refusal> {
-        match self.take_reply(to) {
+        match uncompared(self.take_reply(to)) {
             Reply::Produced(produced) => Ok(produced),
             Reply::Refused(refusal) | Reply::RefusedAt(refusal, _) => Err(refusal),
             other => panic!("{to:?}: {other:?}"),
@@ -351,6 +351,11 @@ impl Harness {
             })
             .collect()
     }
+}
+
+/// Acknowledges a duplicate without comparing its records, for clients that never use a sequence for other records.
+pub fn uncompared(reply: Reply) -> Reply {
+    if let Reply::Duplicate(duplicate) = reply { Reply::Produced(duplicate.produced) } else { reply }
 }
 
 /// As [`Harness::read_span`], for any log.

@@ -197,6 +197,11 @@ pub enum Command {
         producer: Producer,
         part: PartitionId,
     },
+    /// A batch of transaction `number` had the sequences of other records, and is refused once this is stored.
+    ForbidCommit {
+        id: TransactionalId,
+        number: u64,
+    },
     /// The client of a transaction that was open at startup has reconnected. There is no reply.
     Reconnected {
         id: TransactionalId,
@@ -423,6 +428,8 @@ pub enum Reply {
     Gauges(Box<CoordinatorGauges>),
     /// Produce.
     Produced(Produced),
+    /// The batch has the sequences of one that is on disk. The caller must compare their records.
+    Duplicate(Box<Duplicate>),
     /// The partition has no grant for a transactional batch. The caller must send [`Command::Verify`].
     Unverified,
     /// DescribeProducers.
@@ -451,6 +458,13 @@ pub struct Produced {
     /// The broker's timestamp on LogAppendTime topics, otherwise -1.
     pub append_time_ms: i64,
     pub log_start: Offset,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Duplicate {
+    pub produced: Produced,
+    /// The number of the transaction for which the producer has a grant.
+    pub txn_no: Option<u64>,
 }
 
 /// A snapshot of the coordinator's state for the metrics.

@@ -144,7 +144,8 @@ pub(super) fn put_txn(out: &mut Writer, txn: &Txn) {
             for group in ongoing.groups.iter() {
                 out.text(group.as_str());
             }
-            out
+            // This field comes last because release 0.7.0 stops reading after the groups.
+            if ongoing.lacks_records { out.u8(1) } else { out }
         }
         TxnState::Ended { outcome, started_wall_ms } => out.u8(2).u8(outcome_byte(*outcome)).i64(*started_wall_ms),
     };
@@ -184,6 +185,7 @@ fn ongoing(from: &mut Reader<'_>) -> Option<Ongoing> {
         staged: Arc::default(),
         started_wall_ms,
         since_mono_ms: 0,
+        lacks_records: !from.is_empty() && from.u8()? == 1,
     })
 }
 

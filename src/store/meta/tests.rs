@@ -60,6 +60,7 @@ fn open_txn() -> TxnState {
         staged: Arc::default(),
         started_wall_ms: -1,
         since_mono_ms: 0,
+        lacks_records: true,
     })
 }
 
@@ -560,7 +561,10 @@ fn bodies_cut_short_anywhere_are_refused() {
         body::Owed::History(row) => panic!("{row:?}"),
     };
     assert!(body::txn(&txn).is_some() && decoded(&markers).is_some());
-    assert!((0..txn.len()).all(|cut| body::txn(&txn[..cut]).is_none()));
+    let unflagged = txn.len() - 1;
+    assert!((0..unflagged).all(|cut| body::txn(&txn[..cut]).is_none()));
+    let may_commit = body::txn(&txn[..unflagged]).and_then(|txn| Some(!txn.ongoing()?.lacks_records));
+    assert_eq!(may_commit, Some(true), "the row of a transaction that lacks nothing, as every release writes it");
     let undated = markers.len() - 8;
     assert!((0..markers.len()).filter(|cut| *cut != undated).all(|cut| decoded(&markers[..cut]).is_none()));
     let earlier = decoded(&markers[..undated]).map(|markers| (markers.parts.len(), markers.decided_wall_ms));

@@ -135,6 +135,7 @@ pub(crate) fn every_row() -> Vec<(RowKey, RowValue)> {
         staged: Arc::default(),
         started_wall_ms: 1,
         since_mono_ms: 0,
+        lacks_records: false,
     });
     let txn = Txn { producer, last_epoch: 1, previous_producer_id: -1, timeout_ms: 9, state, updated_wall_ms: 1 };
     let client = Arc::new(TxnClient::new(Some("c"), "127.0.0.1:1".to_owned()));

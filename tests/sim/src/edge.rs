@@ -1,14 +1,15 @@
 //! The simulated network and API layer. It carries requests and responses. Like the real API layer, it verifies a batch
-//! with the coordinator and retries it if the partition has no grant for it.
+//! with the coordinator and retries it if the partition has no grant for it, and compares a duplicate with its original.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use oncelog_engine::batch::Header;
 use oncelog_engine::batch::check::TimestampType;
+use oncelog_engine::batch::repeat::Repeat;
 use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
+use oncelog_engine::batch::{CodecBudget, Header};
 use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
@@ -22,9 +23,10 @@ use oncelog_engine::{
     TransactionalId,
 };
 use oncelog_runtime::harness::Harness;
+use oncelog_runtime::harness::requests::try_read_span;
 use oncelog_runtime::messages::{
-    Append, Command, CommitOffsets, CoordinatorMessage, Outgoing, PartitionMessage, Reply, StageOffsets, TopicKey,
-    TxnSender,
+    Append, Command, CommitOffsets, CoordinatorMessage, Duplicate, Outgoing, PartitionMessage, Reply, StageOffsets,
+    TopicKey, TxnSender,
 };
 
 use crate::connections::{ConnectionId, Connections};
@@ -158,6 +160,8 @@ pub struct Exchange {
     pub fenced: bool,
     /// For an operator's abort, the attempt that was certainly open when the request arrived.
     pub open: Option<usize>,
+    /// For a Produce, whether the broker has found that it has the sequences of other records.
+    pub has_other_records: bool,
     verifications: u32,
     /// Whether the request is waiting for verification by the coordinator.
     verifying: bool,
@@ -217,6 +221,7 @@ impl Edge {
             log_end: 0,
             fenced: false,
             open: None,
+            has_other_records: false,
             verifications: 0,
             verifying: false,
         };
@@ -346,6 +351,8 @@ impl Edge {
 
     fn reply(&mut self, harness: &mut Harness, exchange: &mut Exchange, answer: Reply) -> Option<ClientReply> {
         Some(match answer {
+            Reply::Done if exchange.has_other_records => ClientReply::Refused(Refusal::OutOfOrderSequence),
+            Reply::Duplicate(duplicate) => return self.compare(harness, exchange, *duplicate),
             Reply::Group(answer) if exchange.verifying => match group_reply(*answer) {
                 // Like the real check, this accepts a rebalance in progress.
                 ClientReply::Done | ClientReply::Refused(Refusal::RebalanceInProgress) => {
@@ -397,6 +404,40 @@ impl Edge {
             other => panic!("{exchange:?} is answered {other:?}"),
         })
     }
+}
+
+impl Edge {
+    /// Like the real API layer, acknowledges a duplicate only if it has the stored records.
+    fn compare(&mut self, harness: &mut Harness, exchange: &Exchange, duplicate: Duplicate) -> Option<ClientReply> {
+        let Request::Produce { id, producer, sequence, records, part, batch } = &exchange.request else {
+            panic!("{exchange:?} is a duplicate")
+        };
+        let from = duplicate.produced.base_offset;
+        let Some(stored) = original(harness, *part, from, *records) else {
+            return Some(ClientReply::Refused(Refusal::KafkaStorageError));
+        };
+        let sent = append(ReplyTo(0), id.as_deref(), *producer, *sequence, *records, *batch, exchange.protocol).batch;
+        if (Repeat { stored: &stored, sent: &sent }).has_same_records(CodecBudget::MAX).unwrap() {
+            return Some(ClientReply::Produced(from));
+        }
+        let (Some(id), Some(number)) = (id, duplicate.txn_no) else {
+            return Some(ClientReply::Refused(Refusal::OutOfOrderSequence));
+        };
+        let to = harness.send(Command::ForbidCommit { id: id.as_str().into(), number });
+        self.waiting.insert(to, Exchange { has_other_records: true, ..exchange.clone() });
+        None
+    }
+}
+
+/// Returns what the log has at these offsets, unless it cannot be read now.
+fn original(harness: &Harness, part: PartitionId, from: Offset, records: i32) -> Option<Vec<u8>> {
+    let shared = &harness.parts.get(&part)?.shared;
+    let reader = shared.reader().filter(|_| harness.broken.is_none() && !harness.disk.power().is_off())?;
+    if from < shared.published().log_start {
+        return Some(Vec::new());
+    }
+    let found = harness.without_faults(|| try_read_span(&reader, from, from + Offset::from(records))).ok()?;
+    Some(found.first().map_or_else(Vec::new, |batch| assemble(&batch.header, &batch.payload)))
 }
 
 fn nobody() -> MemberClaim {

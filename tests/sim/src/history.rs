@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer};
 
 use crate::connections::ConnectionId;
-use crate::edge::{ClientId, is_acks_one};
+use crate::edge::{ClientId, Request, is_acks_one};
 
 /// A batch that a client created. Its records contain its number.
 #[derive(Debug, Clone)]
@@ -53,6 +53,8 @@ pub struct Attempt {
     pub successor: Option<Producer>,
     /// Whether an operator's abort was acknowledged.
     pub aborted: bool,
+    /// Whether a batch was refused for having other records than the stored one, before an outcome was requested.
+    pub lacks_records: bool,
 }
 
 #[derive(Debug, Default)]
@@ -163,6 +165,7 @@ impl History {
         let attempt = &mut self.attempts[attempt];
         assert_eq!(attempt.asked, Some(outcome), "P2: {attempt:?} is told {outcome:?}");
         assert!(!attempt.aborted || outcome == Outcome::Abort, "P2: {attempt:?} was aborted by an operator");
+        assert!(!attempt.lacks_records || outcome == Outcome::Abort, "T-352a: {attempt:?} lacks a refused batch");
         attempt.reported = Some(outcome);
     }
 
@@ -180,6 +183,22 @@ impl History {
     pub fn aborted(&mut self, attempt: usize) {
         let attempt = &mut self.attempts[attempt];
         attempt.aborted |= attempt.asked.is_none();
+    }
+
+    pub fn lacks_records(&mut self, attempt: usize) {
+        let attempt = &mut self.attempts[attempt];
+        attempt.lacks_records |= attempt.asked.is_none();
+    }
+
+    /// Returns a request with the sequences of this batch, and other records.
+    pub fn reuse_sequences(&mut self, given_up: &Request) -> Request {
+        let mut next = given_up.clone();
+        let Request::Produce { batch, .. } = &mut next else { panic!("{given_up:?} has no sequences") };
+        *batch = self.batch(Batch { acked: None, ..self.of(*batch).clone() });
+        if let Origin::Attempt(attempt) = self.of(*batch).of {
+            self.attempts[attempt].batches.push(*batch);
+        }
+        next
     }
 
     /// Records a successful InitProducerId.

@@ -40,6 +40,8 @@ pub struct Plain {
     asleep_until_ms: i64,
     /// A partition may then lack the batches that its next sequence follows.
     pub has_seen_restore: bool,
+    /// Whether the present epoch has given up a batch for one with the same sequences. No other batch may be refused.
+    has_reused_sequences: bool,
 }
 
 /// The topics that are created and deleted during a run.
@@ -47,7 +49,15 @@ pub const TEMPORARY_TOPICS: [&str; 3] = ["s0", "s1", "s2"];
 
 impl Plain {
     fn new(who: ClientId, trade: Role) -> Self {
-        Self { who, trade, pending: None, again: None, asleep_until_ms: 0, has_seen_restore: false }
+        Self {
+            who,
+            trade,
+            pending: None,
+            again: None,
+            asleep_until_ms: 0,
+            has_seen_restore: false,
+            has_reused_sequences: false,
+        }
     }
 
     #[must_use]
@@ -94,7 +104,10 @@ impl Plain {
             if context.now_ms - since_ms <= RETRY_AFTER_MS {
                 return;
             }
-            self.again = Some(request.clone());
+            let reuses = matches!(request, Request::Produce { producer: Some(_), .. })
+                && context.dice.once_in(context.swarm.reused);
+            self.again = Some(if reuses { context.history.reuse_sequences(request) } else { request.clone() });
+            self.has_reused_sequences |= reuses;
             self.pending = None;
         }
         let Some(request) = self.again.take().or_else(|| self.next(parts, context)) else { return };
@@ -200,6 +213,7 @@ impl Plain {
             Refusal::OutOfOrderSequence if self.has_seen_restore && matches!(self.trade, Role::Idempotent { .. }) => {
                 self.give_up_batch();
             }
+            Refusal::OutOfOrderSequence if self.has_reused_sequences => self.give_up_batch(),
             Refusal::InvalidTxnState
             | Refusal::InvalidProducerEpoch
             | Refusal::InvalidProducerIdMapping
@@ -218,12 +232,13 @@ impl Plain {
         }
     }
 
-    /// A batch that was given up may still be stored, and the broker would take another one with its sequence for a
-    /// retry. So, like the stock clients, an idempotent producer raises its epoch and begins all sequences again
+    /// A batch that was given up may still be stored, and the broker would refuse another one with its sequence. So, like
+    /// most stock clients, an idempotent producer raises its epoch and begins all sequences again
     /// (KIP-360).
     fn give_up_batch(&mut self) {
         if let Role::Idempotent { producer: Some(producer), next } = &mut self.trade {
             producer.epoch += 1;
+            self.has_reused_sequences = false;
             next.clear();
         }
     }

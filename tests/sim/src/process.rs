@@ -42,6 +42,8 @@ struct Tx {
     outcome: Outcome,
     /// Whether requests are sent without waiting for responses.
     pipelined: bool,
+    /// Whether it has given up a batch for one with the same sequences. Such an application commits despite errors.
+    is_careless: bool,
 }
 
 #[derive(Debug)]
@@ -182,12 +184,24 @@ impl Process {
             let asked = self.tx.as_ref().and_then(|tx| context.history.attempts[tx.attempt].asked);
             match request {
                 Request::Produce { .. } if asked == Some(Outcome::Abort) => {}
+                Request::Produce { .. } if self.reuses_sequences(context) => self.give_up_batch(&request, context),
                 // The next heartbeat or commit reveals whether the process is still a member.
                 Request::Heartbeat { .. } => {}
                 Request::Join { .. } | Request::Sync { .. } => self.leave(),
                 request => self.send(request, context),
             }
         }
+    }
+
+    fn reuses_sequences(&self, context: &mut Context<'_>) -> bool {
+        self.tx.as_ref().is_some_and(|tx| !tx.pipelined) && context.dice.once_in(context.swarm.reused)
+    }
+
+    fn give_up_batch(&mut self, request: &Request, context: &mut Context<'_>) {
+        let Request::Produce { batch, .. } = context.history.reuse_sequences(request) else { return };
+        let tx = self.tx.as_mut().expect("in a transaction");
+        tx.steps[0] = Step::Produce(batch);
+        tx.is_careless = true;
     }
 
     fn leave(&mut self) {
@@ -289,8 +303,9 @@ impl Process {
             reported: None,
             successor: None,
             aborted: false,
+            lacks_records: false,
         });
-        self.tx = Some(Tx { attempt: number, steps, outcome, pipelined });
+        self.tx = Some(Tx { attempt: number, steps, outcome, pipelined, is_careless: false });
     }
 
     fn step(&self, step: &Step, history: &History) -> Request {
@@ -417,7 +432,11 @@ impl Process {
             {
                 self.abort(context)
             }
+            Refusal::OutOfOrderSequence if self.tx.as_ref().is_some_and(|tx| tx.is_careless) => {
+                self.done(request, context);
+            }
             Refusal::ProducerFenced
+            | Refusal::TransactionAbortable
             | Refusal::InvalidProducerEpoch
             | Refusal::InvalidProducerIdMapping
             | Refusal::InvalidTxnState

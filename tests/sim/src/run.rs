@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::log::Retention;
-use oncelog_engine::{Outcome, PartitionId, ReplyTo};
+use oncelog_engine::{Outcome, PartitionId, Refusal, ReplyTo};
 use oncelog_runtime::harness::{Db, Harness};
 use oncelog_runtime::messages::{Outgoing, PartitionMessage, Reply};
 use oncelog_runtime::owners::partition::published::Availability;
@@ -110,6 +110,7 @@ impl Run {
         vfs::begin_again();
         let mut dice = Dice::new(seed);
         let mut swarm = Swarm::new(&mut dice);
+        swarm.reused = if seed % 4 == 2 { 2 } else { 0 };
         let cluster = mode.cluster(&mut dice);
         if cluster.is_some() {
             (swarm.how.journal_bytes, swarm.switches_journal) = (0, false);
@@ -401,6 +402,11 @@ impl Run {
                 if !over {
                     self.history.acked(*batch, *at);
                     self.note_acked(*batch);
+                }
+            }
+            (Request::Produce { .. }, ClientReply::Refused(Refusal::OutOfOrderSequence)) => {
+                if let Some(attempt) = attempt.filter(|_| answered.exchange.has_other_records) {
+                    self.history.lacks_records(attempt);
                 }
             }
             (Request::End { outcome, .. }, ClientReply::Done) => {

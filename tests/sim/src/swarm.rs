@@ -61,6 +61,8 @@ pub struct Swarm {
     pub pipelined: u64,
     /// One in this many transactions is aborted by its client.
     pub abort: u64,
+    /// One in this many batches without a response is given up for other records with the same sequence, as by KafkaJS.
+    pub reused: u64,
     /// Topic creation and deletion.
     pub topics: u64,
     /// Aborts by an operator, by id or with a marker in one partition.
@@ -116,6 +118,7 @@ impl Swarm {
             takeover,
             pipelined,
             abort: dice.pick(&[3, 6, 20]),
+            reused: 0,
             topics,
             operator,
             trims,
@@ -159,6 +162,7 @@ impl Swarm {
             takeover: 0,
             pipelined: 0,
             abort: 0,
+            reused: 0,
             topics: 0,
             operator: 0,
             trims: 0,

@@ -22,6 +22,7 @@ fn open(number: u64, parts: &[PartitionId]) -> TxnState {
         staged: Arc::default(),
         started_wall_ms: 5,
         since_mono_ms: 0,
+        lacks_records: false,
     })
 }
 

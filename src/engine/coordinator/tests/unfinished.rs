@@ -18,12 +18,16 @@ impl Bench {
             self.add(id, producer, &[], &[group]);
             self.stage(id, producer, group, (part, offset));
         }
+        self.time_out_open(id, number);
+        producer
+    }
+
+    fn time_out_open(&mut self, id: &str, number: u64) {
         let before = self.coordinator.txn(&id.into()).unwrap().clone();
         self.decide_with(id, number, Outcome::Abort, EndCause::Timeout, &SortedMap::from([(P, Some(10))]));
         let records = |_| TxnRecords::Between { first: 3, last: 9 };
         self.coordinator.keep_unfinished(&id.into(), &before, Stage::TimedOut, &records, now(self.ms));
         self.coordinator.commit();
-        producer
     }
 
     fn commit_late(&mut self, id: &str, producer: Producer) -> bool {
@@ -50,6 +54,16 @@ fn at_the_limit_the_oldest_makes_room_unless_its_commit_is_lost() {
     assert!(bench.commit_late("c", third) && bench.commit_late("d", fourth));
     bench.time_out("e");
     assert_eq!((bench.kept().as_str(), bench.coordinator.unfinished_bytes()), ("acd", 3 * each));
+}
+
+#[test]
+fn a_transaction_that_lacks_records_is_not_kept_for_a_replay() {
+    let mut bench = Bench::new();
+    let producer = bench.init("a");
+    let number = bench.add("a", producer, &[P], &[]);
+    bench.coordinator.forbid_commit(&"a".into(), number);
+    bench.time_out_open("a", number);
+    assert!(!bench.commit_late("a", producer), "T-352a");
 }
 
 #[test]

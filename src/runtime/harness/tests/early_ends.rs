@@ -43,7 +43,10 @@ fn a_commit_takes_one_turn_unless_something_of_its_own_comes_first() {
         assert_eq!((harness.happened("mark at"), harness.happened("seal")), (decides, !decides), "{name}");
         let late = harness.send_produce("a", (a, i32::try_from(records).unwrap()), p);
         harness.run_until_idle();
-        assert!(!matches!(harness.take_reply(late), Reply::Produced(_)), "{name}: a batch after the seal is refused");
+        assert!(
+            !matches!(harness.take_reply(late), Reply::Produced(_) | Reply::Duplicate(_)),
+            "{name}: a batch after the seal is refused"
+        );
         assert_eq!(harness.status(ended), Ok(()), "{name}");
         assert_eq!(harness.end("b", b, Outcome::Abort), Ok(()), "{name}");
         assert_eq!(harness.read_committed(p).len(), records, "{name}");

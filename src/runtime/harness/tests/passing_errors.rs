@@ -118,7 +118,7 @@ fn an_orphan_is_aborted_even_if_its_log_stayed_closed_for_a_whole_run() {
     harness.add("a", a, &[p]);
     let again = harness.send_produce("a", (a, 0), p);
     harness.run_until_idle();
-    assert!(!matches!(harness.take_reply(again), Reply::Produced(_)));
+    assert!(!matches!(harness.take_reply(again), Reply::Produced(_) | Reply::Duplicate(_)));
 }
 
 #[test]

@@ -33,6 +33,10 @@ impl Coordinator {
             Command::Verify { id, producer, part } => {
                 self.verify_partition(to, command, TxnClaim { id, producer: *producer }, *part, now, effects);
             }
+            Command::ForbidCommit { id, number } => {
+                self.state.forbid_commit(id, *number);
+                effects.reply(to, Reply::Done);
+            }
             Command::Reconnected { id, producer, client } => {
                 self.record_reconnect(TxnClaim { id, producer: *producer }, client, now);
             }

@@ -349,6 +349,7 @@ fn client_of(command: &Command) -> Option<&Arc<TxnClient>> {
         | Command::StageOffsets(StageOffsets { client, .. }) => client.as_ref().map(|sender| &sender.client),
         Command::Reconnected { client, .. } => Some(client),
         Command::Verify { .. }
+        | Command::ForbidCommit { .. }
         | Command::Confirm
         | Command::WriteMarkers { .. }
         | Command::AbortTxn { .. }

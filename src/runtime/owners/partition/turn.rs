@@ -30,8 +30,8 @@ use super::traffic::Counted;
 use super::{PartitionOwner, PartitionTurn, PendingFlush};
 use crate::events::Event;
 use crate::messages::{
-    Append, CoordinatorMessage, DecisionIds, MarkerStatus, Outgoing, PartitionMessage, Produced, Reply, SealReport,
-    SealState, Sealed,
+    Append, CoordinatorMessage, DecisionIds, Duplicate, MarkerStatus, Outgoing, PartitionMessage, Produced, Reply,
+    SealReport, SealState, Sealed,
 };
 use crate::owners::group_commit::publish_flushed;
 use crate::owners::partition::LIGHT_BYTES;
@@ -318,9 +318,9 @@ impl PartitionOwner {
                 (produced, if is_durable { Until::Synced } else { Until::Written })
             }
             Ok(Admission::Duplicate { base_offset, .. }) => {
-                self.settings.events.metrics().duplicate_batch();
-                let log_start = self.engine.log_start();
-                (Reply::Produced(Produced { base_offset, append_time_ms: -1, log_start }), Until::Synced)
+                let produced = Produced { base_offset, append_time_ms: -1, log_start: self.engine.log_start() };
+                let txn_no = self.engine.granted_txn(append.header.producer_id);
+                (Reply::Duplicate(Box::new(Duplicate { produced, txn_no })), Until::Synced)
             }
             Err(NotAdmitted::Refused(refusal)) => {
                 self.settings.events.count_refused_batch(refusal);

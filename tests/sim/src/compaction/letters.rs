@@ -56,7 +56,10 @@ impl BrokerCalls for Counter<Request, Answer> {
 
     async fn append(&self, to: PartitionId, batch: Batch) -> Result<(), Refusal> {
         let answer = self.unless_refused(Request::Append(to, batch)).await?;
-        assert!(matches!(answer, Answer::Reply(Reply::Produced(_))), "an append has another reply");
+        assert!(
+            matches!(answer, Answer::Reply(Reply::Produced(_) | Reply::Duplicate(_))),
+            "an append has another reply"
+        );
         Ok(())
     }
 

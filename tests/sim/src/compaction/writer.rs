@@ -6,6 +6,7 @@ use oncelog_engine::batch::Header;
 use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, ReplyTo};
 use oncelog_runtime::harness::Harness;
+use oncelog_runtime::harness::requests::uncompared;
 use oncelog_runtime::messages::Reply;
 
 use crate::dice::Dice;
@@ -48,7 +49,7 @@ impl Writer {
     pub(super) fn act(&mut self, harness: &mut Harness, part: PartitionId, dice: &mut Dice) -> Vec<Offset> {
         let answered = match self.asked {
             Some((_, to)) if !harness.has_reply(to) => return Vec::new(),
-            asked => asked.map(|(asked, to)| (asked, harness.take_reply(to))),
+            asked => asked.map(|(asked, to)| (asked, uncompared(harness.take_reply(to)))),
         };
         let next = match answered {
             Some((Asked::Init, Reply::Producer(producer))) => {

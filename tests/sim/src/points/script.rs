@@ -8,6 +8,7 @@ use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::coordinator::describe::KafkaTxnState as State;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId};
 use oncelog_runtime::harness::Harness;
+use oncelog_runtime::harness::requests::uncompared;
 use oncelog_runtime::messages::{Command, Outgoing, PartitionMessage, Reply, StateQuery};
 
 use super::play::Play;
@@ -208,7 +209,7 @@ impl Play {
     /// has no grant.
     fn send(&mut self, producer: Producer, part: PartitionId, sequence: i32, bytes: usize) -> Result<Offset, Refusal> {
         for _ in 0..5 {
-            match self.ask(|harness| append(harness, producer, part, sequence, bytes))? {
+            match uncompared(self.ask(|harness| append(harness, producer, part, sequence, bytes))?) {
                 Reply::Produced(produced) => {
                     self.acked(part, sequence);
                     return Ok(produced.base_offset);
@@ -229,7 +230,7 @@ impl Play {
             .collect();
         for (sequence, to) in asked {
             match self.harness.has_reply(to).then(|| self.harness.take_reply(to)).or_else(|| self.take_response(to)) {
-                Some(Reply::Produced(_)) => self.acked(part, sequence),
+                Some(Reply::Produced(_) | Reply::Duplicate(_)) => self.acked(part, sequence),
                 Some(_) | None => self.send(producer, part, sequence, 10).map(drop)?,
             }
         }
@@ -253,7 +254,7 @@ impl Play {
         let value = format!("plain {}", self.plain.len());
         self.plain.push((value.clone(), false));
         let answer = self.ask(|harness| harness.send_plain(&value, part));
-        assert!(matches!(answer, Ok(Reply::Produced(_))), "{answer:?}");
+        assert!(matches!(answer, Ok(Reply::Produced(_) | Reply::Duplicate(_))), "{answer:?}");
         self.plain.last_mut().expect("one").1 = true;
     }
 

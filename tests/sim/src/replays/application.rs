@@ -122,7 +122,7 @@ impl Application {
             }
             (Next::AddGroup(group), Reply::Done) => Next::Stage(group),
             (Next::Stage(_), Reply::Done) => Next::Produce(0),
-            (Next::Produce(index), Reply::Produced(_)) => {
+            (Next::Produce(index), Reply::Produced(_) | Reply::Duplicate(_)) => {
                 let parts = &works[self.serial].parts;
                 *self.sequences.entry(parts[index]).or_default() += 1;
                 match dice.roll(12) {

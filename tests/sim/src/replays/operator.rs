@@ -51,7 +51,9 @@ impl ReplayCalls for Counter<Request, Answer> {
 
     async fn append(&self, part: PartitionId, batches: Vec<Batch>) -> Result<(), Refusal> {
         // The broker would ask the coordinator about a batch without a grant, and be refused.
-        let is_stored = |reply| matches!(reply, Reply::Produced(_)).then_some(()).ok_or(Refusal::InvalidTxnState);
+        let is_stored = |reply| {
+            matches!(reply, Reply::Produced(_) | Reply::Duplicate(_)).then_some(()).ok_or(Refusal::InvalidTxnState)
+        };
         self.replies(Request::Append(part, batches)).await.into_iter().try_for_each(|reply| is_stored(reply?))
     }
 

@@ -11,6 +11,7 @@ use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::{Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId};
 use oncelog_runtime::harness::Harness;
+use oncelog_runtime::harness::requests::uncompared;
 use oncelog_runtime::harness::requests::{at, committed_of, split};
 use oncelog_runtime::messages::{Command, Outgoing, PartitionMessage, Reply};
 use oncelog_runtime::owners::partition::published::Availability;
@@ -126,7 +127,7 @@ impl Client {
         let entry = Entry { key: Some(key.clone()), value: Some(value.clone()), ..Entry::default() };
         let batch = Bytes::from(assemble(&front, &encode(&[entry])));
         for _ in 0..PAUSES_MAX {
-            match self.broker.ask(|harness| harness.send_batch(batch.clone(), Some(ID), part))? {
+            match uncompared(self.broker.ask(|harness| harness.send_batch(batch.clone(), Some(ID), part))?) {
                 Reply::Produced(produced) => {
                     self.sequences.insert(part, sequence + 1);
                     self.open.entry(part).or_default().insert(produced.base_offset, (key, value));
