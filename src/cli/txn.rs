@@ -62,7 +62,7 @@ pub(crate) enum TxnCommand {
     Abort(Id),
     /// Fence the current producer of a transactional id
     Fence(Id),
-    /// List lost commits: commits that arrived after a timeout had aborted their transaction
+    /// List lost commits: commits that arrived after a timeout or an operator had aborted their transaction
     Lost,
     /// Write the records of a transactional id's lost commits again, for applications such as Flink that do not resend
     /// them

@@ -249,6 +249,8 @@ pub enum LostState {
     Restored,
     /// No commit has arrived since its timeout.
     TimedOut,
+    /// No commit has arrived since an operator's abort.
+    Aborted,
     Lost,
     Replayed,
 }

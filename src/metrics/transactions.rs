@@ -249,14 +249,14 @@ impl Transactions {
             )?,
             commits_lost: registrar
                 .counter("late_commits_total", "Commits that arrived after a timeout had aborted their transaction, except where the application had already repeated the work")?,
-            lost_commits: registrar.int_gauge("lost_commits", "Commits that arrived after their transaction timed out, carried no consumer offsets, and are neither replayed nor dismissed")?,
+            lost_commits: registrar.int_gauge("lost_commits", "Commits that arrived after a timeout or an operator had aborted their transaction, carried no consumer offsets, and are neither replayed nor dismissed")?,
             newest_lost: registrar.gauge(
                 "lost_commit_newest_timestamp_seconds",
                 "When the newest lost commit without consumer offsets arrived, as a Unix timestamp; 0 if there is none",
             )?,
             unfinished_bytes: registrar.int_gauge(
                 "timed_out_transactions_bytes",
-                "Memory used to remember where the records of timed-out transactions are, at most a sixteenth of memory.state_bytes",
+                "Memory used to remember where the records of timed-out transactions are, and of those that an operator has aborted, at most a sixteenth of memory.state_bytes",
             )?,
             waiting_history_bytes: registrar.int_gauge(
                 "history_waiting_bytes",

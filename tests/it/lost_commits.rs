@@ -1,4 +1,4 @@
-//! Commits that arrive after their timeout, their replays (T-620 to T-624), and longer timeouts for a prefix of ids.
+//! Commits that arrive after a timeout or an operator's abort, their replays (T-620 to T-624), and longer timeouts for a prefix of ids.
 
 use std::ops::Range;
 
@@ -96,6 +96,28 @@ fn lost_commits_of_one_id_are_reported_and_replayed_once_through_crashes() {
     assert_eq!([committed(&mut client, "first"), committed(&mut client, "second")], [[4, 2]; 2]);
     assert_eq!(client.read_all("t", 1, ReadCommitted)[..2], client.read_all("t", 1, ReadUncommitted)[..2]);
     assert_eq!(series(&broker, "oncelog_lost_commits"), 0.0);
+}
+
+#[test]
+fn a_commit_after_an_operators_abort_is_lost_and_one_after_a_takeover_is_not() {
+    let (mut broker, mut client, clock) = with_clock(|_| {});
+    let owners = ["aborted", "fenced", "marked", "taken"].map(|id| (id, begin(&mut client, id, id)));
+    for line in [["abort", "aborted"], ["fence", "fenced"]] {
+        assert!(txn(broker.admin(), &line).0, "{line:?}");
+    }
+    assert_eq!(client.write_markers(owners[2].1, false, &[("t", 0)]), [0]);
+    client.patient_owner("taken");
+    broker.crash();
+    broker.start_again(|parts| parts.clock = clock.clone());
+    let mut client = broker.connect();
+    assert_eq!(broker.get("lost-commits?transactional_id=aborted")["items"][0]["state"], "aborted");
+    says(&broker, "replay aborted --yes", false, "has not tried to commit it");
+    for (id, owner) in owners {
+        assert_eq!(client.end_txn(id, owner, true), PRODUCER_FENCED, "{id}");
+        let is_lost = id != "taken";
+        says(&broker, &format!("replay {id} --yes"), is_lost, if is_lost { "is replayed" } else { "no lost commit" });
+        assert_eq!(committed(&mut client, id), if is_lost { [4, 2] } else { [0, 0] }, "T-621: {id}");
+    }
 }
 
 #[test]

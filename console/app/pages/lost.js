@@ -1,4 +1,4 @@
-// Commits that arrived after their timeout, and what can be done with them.
+// Commits that arrived after their transaction was aborted, and what can be done with them.
 import { ask, change, now, useAsk, useAttempt } from '../api.js';
 import { html, useEffect, useState } from '../html.js';
 import { Link } from '../router.js';
@@ -27,7 +27,7 @@ export function LostCommits({ id }) {
   /** @type {T.Column<T.LostCommit>[]} */
   const columns = [...COLUMNS, { head: 'Actions', act: true, cell: (each) => html`<button type="button" class="quiet" onClick=${() => replay(each)}>Replay…</button> <button type="button" class="quiet" onClick=${() => dismiss(each)}>Dismiss…</button>` }];
   return html`${items.length > 0 && html`<h2 class="section">Lost commits</h2>
-      <${Notice} kind=${items.every((each) => each.has_offsets) ? '' : 'bad'}><p>These commits arrived after a timeout had aborted their transactions, so read_committed consumers never got their records. If a transaction included consumer offsets, it leaves this list once the group has read the same input again.</p></${Notice}>
+      <${Notice} kind=${items.every((each) => each.has_offsets) ? '' : 'bad'}><p>These commits arrived after a timeout or an operator had aborted their transactions, so read_committed consumers never got their records. If a transaction included consumer offsets, it leaves this list once the group has read the same input again.</p></${Notice}>
       <${Table} stack caption="Lost commits" columns=${columns} items=${items} keyOf="number" /><${Shortened} page=${answer} />`}
     ${replayed && html`<${Replay} lost=${replayed} onClose=${() => replay(null)} />`}
     ${dismissed && html`<${Confirm} title="Dismiss lost commit ${dismissed.number}?" action="Dismiss" onClose=${() => dismiss(null)} onDo=${() => change('POST', `/v1/lost-commits/${dismissed.number}/dismiss`)}>

@@ -1,4 +1,4 @@
-//! `oncelog txn lost`, `replay` and `dismiss`: the commits that arrived after their transaction's timeout.
+//! `oncelog txn lost`, `replay` and `dismiss`: the commits that arrived after a timeout or an operator had aborted their transaction.
 
 use std::time::Duration;
 
@@ -128,7 +128,7 @@ impl LostCommits<'_> {
             Some(LostCommit { state: LostState::Restored, .. }) => {
                 "a restore has aborted its transaction, and may have removed some of its records"
             }
-            Some(_) => "its transaction timed out, but its producer has not tried to commit it",
+            Some(_) => "its transaction is aborted, but its producer has not tried to commit it",
             None => "`oncelog txn lost` lists all lost commits",
         };
         let which = number.map(|number| format!(" with the number {number}")).unwrap_or_default();

@@ -76,7 +76,7 @@ pub(crate) const PRODUCER_ID_BLOCK: i64 = 1_000;
 /// | Job | Module |
 /// |---|---|
 /// | A transaction from InitProducerId to its last marker | [`transactions`] |
-/// | Timeouts whose commit may still come, and lost commits | [`unfinished`] |
+/// | Aborted transactions whose commit may still come, and lost commits | [`unfinished`] |
 /// | Entries that wait for the topic `__transactions` | [`history`] |
 /// | The moves of offsets that the history records | [`moves`] |
 /// | Group membership | [`groups`], `consumer_groups`, `streams_groups` |
@@ -204,7 +204,7 @@ pub enum ReachedLimit {
     Count(LimitKind),
     Bytes(StateKind),
     ClassicGroupBytes,
-    /// A transaction that timed out is forgotten. Nothing is refused.
+    /// An aborted transaction whose commit may still come is forgotten. Nothing is refused.
     Unfinished,
 }
 

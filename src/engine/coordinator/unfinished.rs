@@ -187,11 +187,12 @@ impl CoordinatorState {
         true
     }
 
-    /// Handles a commit that is refused. If a timeout has aborted its transaction, the commit is lost, and is returned
-    /// the first time (T-621).
+    /// Handles a commit that is refused. If a timeout or an operator has aborted its transaction, the commit is lost, and is
+    /// returned the first time (T-621).
     pub fn note_refused_commit(&mut self, claimed: TxnClaim<'_>, now: Now) -> Option<Numbered> {
         let number = *self.unfinished.by_producer.get(&claimed.producer)?;
-        let txn = self.unfinished(number).filter(|txn| txn.id == *claimed.id && txn.stage == Stage::TimedOut)?;
+        let txn =
+            self.unfinished(number).filter(|txn| txn.id == *claimed.id && matches!(txn.stage, Stage::Aborted(_)))?;
         if self.is_repeated(txn) {
             return None;
         }
@@ -203,7 +204,7 @@ impl CoordinatorState {
         Some(Numbered { number, txn: self.put_unfinished(number, lost) })
     }
 
-    /// Whether the application has done the work of a timed-out transaction again (T-624). Its groups must have reached all
+    /// Whether the application has done the work of an aborted transaction again (T-624). Its groups must have reached all
     /// of its offsets, and have committed one of them since the abort. The others may be those of partitions without new input.
     pub fn is_repeated(&self, txn: &UnfinishedTxn) -> bool {
         let mut has_later_commit = false;
@@ -215,7 +216,7 @@ impl CoordinatorState {
                 Some(_) | None => return false,
             }
         }
-        has_later_commit && matches!(txn.stage, Stage::TimedOut | Stage::Lost { .. })
+        has_later_commit && matches!(txn.stage, Stage::Aborted(_) | Stage::Lost { .. })
     }
 
     /// Whether a restore has aborted this producer's transaction.

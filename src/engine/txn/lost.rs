@@ -1,8 +1,8 @@
 //! Transactions that the broker has aborted although their producer may still commit them (T-620 to T-623).
 //!
 //! ```text
-//! timeout            the commit arrives          a replay commits
-//! ───────→ Aborted ─────────────────────→ Lost ──────────────────→ Replayed
+//! timeout or operator           the commit arrives          a replay commits
+//! ───────────────────→ Aborted ─────────────────────→ Lost ──────────────────→ Replayed
 //! ```
 //!
 //! An application such as Flink counts records as written before it commits them, and never writes them again. Only a
@@ -67,8 +67,8 @@ pub struct UnfinishedTxn {
 pub enum Stage {
     /// A restore has aborted it, and may have taken some of its records.
     Restored,
-    /// Its timeout has aborted it, and no commit has arrived.
-    TimedOut,
+    /// No commit has arrived since the abort.
+    Aborted(AbortedBy),
     Lost {
         commit_wall_ms: i64,
     },
@@ -76,6 +76,13 @@ pub enum Stage {
         commit_wall_ms: i64,
         replayed_wall_ms: i64,
     },
+}
+
+/// A takeover is not among these, because the new producer usually repeats the work of the old one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AbortedBy {
+    Timeout,
+    Operator,
 }
 
 /// Why a transaction is not replayed.
@@ -114,7 +121,7 @@ impl UnfinishedTxn {
     pub fn check_replay(&self, forced: bool) -> Result<(), NoReplay> {
         match self.stage {
             Stage::Restored => Err(NoReplay::Restored),
-            Stage::TimedOut => Err(NoReplay::NoCommit),
+            Stage::Aborted(_) => Err(NoReplay::NoCommit),
             Stage::Replayed { .. } => Err(NoReplay::Replayed),
             Stage::Lost { .. } if self.has_offsets && !forced => Err(NoReplay::HasOffsets),
             Stage::Lost { .. } => Ok(()),

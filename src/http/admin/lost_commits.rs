@@ -8,7 +8,7 @@ use serde::Deserialize;
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::unfinished::Numbered;
-use oncelog_engine::txn::lost::{NoReplay, Stage, TxnRecords, replay_id};
+use oncelog_engine::txn::lost::{AbortedBy, NoReplay, Stage, TxnRecords, replay_id};
 use oncelog_engine::{PartitionId, Refusal, SortedMap};
 use oncelog_metrics::OperatorAction;
 use oncelog_runtime::replay::{Found, Replay, ReplayError};
@@ -235,7 +235,7 @@ impl Ops {
                 "a restore has aborted this transaction, and may have removed some of its records"
             }
             ReplayError::Refused(NoReplay::NoCommit) => {
-                "this transaction timed out, but its producer has not tried to commit it"
+                "this transaction is aborted, but its producer has not tried to commit it"
             }
             ReplayError::Refused(NoReplay::Replayed) => "this commit is replayed already",
             ReplayError::Refused(NoReplay::HasOffsets) => {
@@ -261,7 +261,8 @@ impl Ops {
 fn view(Numbered { number, txn }: &Numbered, found: &[Found], catalog: &Catalog, caller: &Caller) -> LostCommit {
     let (state, commit_unix_ms, replayed_unix_ms) = match txn.stage {
         Stage::Restored => (LostState::Restored, None, None),
-        Stage::TimedOut => (LostState::TimedOut, None, None),
+        Stage::Aborted(AbortedBy::Timeout) => (LostState::TimedOut, None, None),
+        Stage::Aborted(AbortedBy::Operator) => (LostState::Aborted, None, None),
         Stage::Lost { commit_wall_ms } => (LostState::Lost, Some(commit_wall_ms), None),
         Stage::Replayed { commit_wall_ms, replayed_wall_ms } => {
             (LostState::Replayed, Some(commit_wall_ms), Some(replayed_wall_ms))

@@ -292,16 +292,16 @@ impl Events {
             Event::CommitLost(Numbered { number, txn }) if txn.has_offsets => tracing::info!(
                 transactional_id = txn.id.as_str(),
                 number,
-                "a commit was refused, because its transaction had timed out. It carried offsets, so its application most \
-                 likely reads its input again"
+                "a commit was refused, because a timeout or an operator had aborted its transaction. It carried offsets, so \
+                 its application most likely reads its input again"
             ),
             Event::CommitLost(Numbered { number, txn }) => tracing::warn!(
                 transactional_id = txn.id.as_str(),
                 number,
                 partitions = txn.parts.len(),
                 has_offsets = txn.has_offsets,
-                "a commit was lost, because its transaction had timed out and was aborted. Most applications write such \
-                 records again. If this one does not, like Flink, `oncelog txn replay` can write them"
+                "a commit was lost, because a timeout or an operator had aborted its transaction. Most applications \
+                 write such records again. If this one does not, like Flink, `oncelog txn replay` can write them"
             ),
             Event::CommitAfterRestore { id, now } => self.warnings.commit_after_restore(id, *now),
             Event::EntryDropped { now } => self.warnings.entry_dropped(*now),

@@ -44,7 +44,7 @@ impl WarningLog {
                  to store within a lease; use group.protocol=consumer, split the group or raise cluster.lease_ms"
             }
             ReachedLimit::Unfinished => {
-                "a transaction that timed out is forgotten, so a late commit of it would be neither reported nor replayed; \
+                "an aborted transaction is forgotten, so a late commit of it would be neither reported nor replayed; \
                  replay or dismiss the lost commits, end the timeouts, or raise memory.state_bytes"
             }
             ReachedLimit::Bytes(kind) => return self.state_is_full(kind, name, now),

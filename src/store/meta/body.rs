@@ -11,7 +11,7 @@ use oncelog_engine::group::GroupOverrides;
 use oncelog_engine::group::share::{Cause, DeadRun, Fate, GivenUp, PendingBatch, WindowRow};
 use oncelog_engine::history::WaitingRow;
 use oncelog_engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
-use oncelog_engine::txn::lost::{AbortedOffset, Stage, TxnRecords, UnfinishedTxn};
+use oncelog_engine::txn::lost::{AbortedBy, AbortedOffset, Stage, TxnRecords, UnfinishedTxn};
 use oncelog_engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
 use oncelog_engine::{GroupId, Outcome, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
 
@@ -359,7 +359,8 @@ pub(super) fn put_unfinished(out: &mut Writer, txn: &UnfinishedTxn) {
     }
     match txn.stage {
         Stage::Restored => out.u8(0),
-        Stage::TimedOut => out.u8(1),
+        Stage::Aborted(AbortedBy::Timeout) => out.u8(1),
+        Stage::Aborted(AbortedBy::Operator) => out.u8(4),
         Stage::Lost { commit_wall_ms } => out.u8(2).i64(commit_wall_ms),
         Stage::Replayed { commit_wall_ms, replayed_wall_ms } => out.u8(3).i64(commit_wall_ms).i64(replayed_wall_ms),
     };
@@ -393,9 +394,10 @@ pub(super) fn owed(number: u64, body: &[u8]) -> Option<Owed> {
     }
     let stage = match from.u8()? {
         0 => Stage::Restored,
-        1 => Stage::TimedOut,
+        1 => Stage::Aborted(AbortedBy::Timeout),
         2 => Stage::Lost { commit_wall_ms: from.i64()? },
         3 => Stage::Replayed { commit_wall_ms: from.i64()?, replayed_wall_ms: from.i64()? },
+        4 => Stage::Aborted(AbortedBy::Operator),
         _ => return None,
     };
     let mut offsets = Vec::new();

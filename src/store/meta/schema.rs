@@ -41,6 +41,7 @@ pub(super) struct Version(i64);
 pub enum RowFormat {
     /// Declarations, groups that are on record, and the history's moves and takeovers.
     Release070,
+    /// Transactions that an operator has aborted.
     Release080,
 }
 

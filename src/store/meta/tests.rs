@@ -892,9 +892,15 @@ fn large_commits_do_not_make_the_write_ahead_log_long() {
 
 #[test]
 fn unfinished_transactions_share_the_table_of_decisions() {
-    use oncelog_engine::txn::lost::{AbortedOffset, Stage, TxnRecords, UnfinishedTxn};
+    use oncelog_engine::txn::lost::{AbortedBy, AbortedOffset, Stage, TxnRecords, UnfinishedTxn};
     let replayed = Stage::Replayed { commit_wall_ms: 8, replayed_wall_ms: 9 };
-    for stage in [Stage::Restored, Stage::TimedOut, Stage::Lost { commit_wall_ms: 8 }, replayed] {
+    for stage in [
+        Stage::Restored,
+        Stage::Aborted(AbortedBy::Timeout),
+        Stage::Aborted(AbortedBy::Operator),
+        Stage::Lost { commit_wall_ms: 8 },
+        replayed,
+    ] {
         let txn = UnfinishedTxn {
             id: "sink".into(),
             producer: Producer { id: 7, epoch: 3 },

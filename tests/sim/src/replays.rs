@@ -374,7 +374,7 @@ impl World<'_> {
                 Some(Stage::Lost { .. }) => {
                     !self.model.promised.contains(serial) && !self.model.dismissed.contains(serial)
                 }
-                Some(Stage::TimedOut | Stage::Restored) => false,
+                Some(Stage::Aborted(_) | Stage::Restored) => false,
                 None => {
                     self.model.unwanted.contains(producer)
                         || self.successors(*serial).next().is_some() && !self.model.skipped.contains(serial)

@@ -546,7 +546,7 @@ tests:
               job: oncelog
               instance: a
             exp_annotations:
-              summary: A commit arrived after its transaction had timed out
+              summary: A commit arrived after the broker had aborted its transaction
               description: >-
                 a: records that an application wanted to commit are aborted. Lost commits: 2. "oncelog txn lost" lists
                 them. Replay them only for an application that, like Flink, does not repeat the work. Most other

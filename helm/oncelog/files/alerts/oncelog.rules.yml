@@ -348,7 +348,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A commit arrived after its transaction had timed out
+          summary: A commit arrived after the broker had aborted its transaction
           description: >-
             {{ or $labels.instance "The cluster" }}: records that an application wanted to commit are aborted. Lost
             commits: {{ $value }}. "oncelog txn lost" lists them. Replay them only for an application that, like

@@ -1,7 +1,7 @@
 //! How long, and within how much memory, timed-out transactions are kept.
 
 use super::*;
-use crate::txn::lost::{NoReplay, Stage, TxnRecords, replay_id};
+use crate::txn::lost::{AbortedBy, NoReplay, Stage, TxnRecords, replay_id};
 
 type GroupOffset = (&'static str, PartitionId, Offset);
 
@@ -26,7 +26,13 @@ impl Bench {
         let before = self.coordinator.txn(&id.into()).unwrap().clone();
         self.decide_with(id, number, Outcome::Abort, EndCause::Timeout, &SortedMap::from([(P, Some(10))]));
         let records = |_| TxnRecords::Between { first: 3, last: 9 };
-        self.coordinator.keep_unfinished(&id.into(), &before, Stage::TimedOut, &records, now(self.ms));
+        self.coordinator.keep_unfinished(
+            &id.into(),
+            &before,
+            Stage::Aborted(AbortedBy::Timeout),
+            &records,
+            now(self.ms),
+        );
         self.coordinator.commit();
     }
 

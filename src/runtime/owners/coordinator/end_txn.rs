@@ -42,7 +42,7 @@ use oncelog_engine::sorted::Entry;
 use oncelog_engine::txn::end::{
     EndCause, EndCheck, MarkerState, PendingMarkers, RETRY_FIRST_MS, RETRY_MAX_MS, Resolution, after_failure,
 };
-use oncelog_engine::txn::lost::TxnRecords;
+use oncelog_engine::txn::lost::{AbortedBy, TxnRecords};
 use oncelog_engine::txn::{Addition, Ongoing, Txn, TxnClaim};
 use oncelog_engine::{Now, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, SortedMap, TransactionalId};
 
@@ -344,9 +344,14 @@ impl Ending {
         aborts.min_by_key(|request| request.resolution.protocol == TxnProtocol::EpochPerTransaction)
     }
 
-    /// Whether the timeout is among the reasons for the abort. A new producer may have come while it was being decided.
-    pub(super) fn has_timed_out(&self) -> bool {
-        self.requests.iter().any(|request| request.resolution.cause == EndCause::Timeout)
+    /// Returns the first reason for the abort that makes a later commit a lost one. A new producer may have come too while it
+    /// was being decided.
+    pub(super) fn aborted_by(&self) -> Option<AbortedBy> {
+        self.requests.iter().find_map(|request| match request.resolution.cause {
+            EndCause::Timeout => Some(AbortedBy::Timeout),
+            EndCause::Admin => Some(AbortedBy::Operator),
+            EndCause::Client | EndCause::NewOwner => None,
+        })
     }
 
     /// Returns false if the turn has a `Decide` step for this transaction already.

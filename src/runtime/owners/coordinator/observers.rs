@@ -5,10 +5,11 @@ use oncelog_engine::coordinator::clients::LastAbort;
 use oncelog_engine::history::Entry;
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::end::{EndCause, Resolution};
-use oncelog_engine::txn::lost::Stage;
+use oncelog_engine::txn::lost::{AbortedBy, Stage};
 use oncelog_engine::txn::{Ongoing, Txn};
 use oncelog_engine::{GroupId, Now, Outcome, PartitionId, Producer, TransactionalId};
 use oncelog_metrics::{FencingReason, PreviousClient};
+use oncelog_store::meta::RowFormat;
 
 use super::end_txn::Ending;
 use super::history::EntrySpace;
@@ -24,7 +25,8 @@ pub(super) struct BeforeDecision {
     producer: Option<Producer>,
     entry: Option<Entry>,
     aborted: Option<Box<Ongoing>>,
-    timed_out: Option<Txn>,
+    /// Set if its producer may still try to commit it.
+    unfinished: Option<(Txn, AbortedBy)>,
     pub(super) group: Option<GroupId>,
 }
 
@@ -53,7 +55,7 @@ impl Coordinator {
             producer: txn.map(|txn| txn.producer),
             entry: self.state.entry_of(id, outcome, cause.into(), &records, now),
             aborted: open.filter(|_| outcome == Outcome::Abort).cloned().map(Box::new),
-            timed_out: txn.filter(|_| ending.has_timed_out()).cloned(),
+            unfinished: ending.aborted_by().and_then(|by| Some((txn?.clone(), by))),
             group: open.and_then(|open| open.groups.iter().next()).cloned(),
         }
     }
@@ -70,10 +72,12 @@ impl Coordinator {
     ) -> Decision {
         let Decision { cause, now, .. } = before.decision;
         effects.after_commit.extend(before.aborted.map(|open| AfterCommit::Aborted(id.clone(), open)));
-        if let Some(txn) = before.timed_out
+        if let Some((txn, by)) = before.unfinished
             && let Some(ending) = self.endings.get(id)
         {
-            self.state.keep_unfinished(id, &txn, Stage::TimedOut, &|part| ending.records(part), now);
+            // The rows of earlier formats know only timeouts, and a commit is lost after either.
+            let by = if self.store.can_store(RowFormat::Release080) { by } else { AbortedBy::Timeout };
+            self.state.keep_unfinished(id, &txn, Stage::Aborted(by), &|part| ending.records(part), now);
         }
         if let Some(entry) = before.entry {
             self.record(entry, space, now);

@@ -10,7 +10,7 @@ use oncelog_engine::batch::Header;
 use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
 use oncelog_engine::{MemberClaim, Outcome, PartitionId, Producer, Refusal, ReplyTo};
 use oncelog_runtime::harness::Harness;
-use oncelog_runtime::messages::Reply;
+use oncelog_runtime::messages::{Command, Reply};
 
 use super::Record;
 use crate::dice::Dice;
@@ -50,6 +50,8 @@ enum Next {
     Stage(&'static str),
     /// The record with this index.
     Produce(usize),
+    /// An operator aborts the transaction just before its commit.
+    OperatorsAbort,
     /// Not before this time.
     Commit(i64),
     PlainCommit,
@@ -129,9 +131,11 @@ impl Application {
                     _ if index + 1 < parts.len() => Next::Produce(index + 1),
                     0 => Next::Init,
                     1..=7 => Next::Commit(harness.now.mono_ms + dice.ms(2 * i64::from(TIMEOUT_MS))),
+                    8 => Next::OperatorsAbort,
                     _ => Next::Commit(0),
                 }
             }
+            (Next::OperatorsAbort, _) => Next::Commit(0),
             (Next::Commit(_), Reply::Done) => {
                 ended = Some(Ended::Committed(self.serial as u64));
                 Next::Add
@@ -162,6 +166,7 @@ impl Application {
                 harness.send_commit_as(self.member.clone()?, self.group?, parts[0], self.serial.try_into().unwrap())
             }
             Next::Produce(index) => self.produce(harness, works[self.serial].parts[index], index),
+            Next::OperatorsAbort => harness.send(Command::AbortTxn { id: self.name.into(), seen: Default::default() }),
             Next::Commit(at_mono_ms) if harness.now.mono_ms < at_mono_ms => return None,
             Next::Commit(_) => {
                 works[self.serial].has_sent_commit = true;
