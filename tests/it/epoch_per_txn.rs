@@ -10,6 +10,7 @@ use oncelog_test_support::error_codes::{
 };
 
 use crate::broker::TestBroker;
+use crate::lost_commits::{TIMEOUT_MS, time_out, with_clock};
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::{Isolation, produce_request};
 use crate::raw::{Client, http, text};
@@ -70,6 +71,37 @@ fn late_requests_leave_the_next_transaction_untouched() {
         end(&mut client, second, !commit).unwrap();
         assert_eq!(committed(&mut client), if commit { vec!["a-0"] } else { vec!["b-0", "c-0"] });
     }
+}
+
+/// T-258.
+#[test]
+fn an_empty_commit_succeeds_and_raises_the_epoch() {
+    let (_broker, mut client) = start();
+    let mut producer = client.owner("id");
+    for (after, commit) in [("a commit", true), ("an abort", false), ("the last", true)] {
+        let next = Pid { epoch: producer.epoch + 1, ..producer };
+        assert_eq!(
+            [end(&mut client, producer, true), end(&mut client, producer, true)],
+            [Ok(next); 2],
+            "before {after}"
+        );
+        assert_eq!(write(&mut client, producer, 0, "late"), INVALID_PRODUCER_EPOCH);
+        assert_eq!(write(&mut client, next, 0, "a"), 0);
+        producer = end(&mut client, next, commit).unwrap();
+    }
+    assert_eq!(committed(&mut client), ["a-0", "a-0"]);
+}
+
+/// T-607e, T-607f.
+#[test]
+fn a_commit_after_the_timeout_is_fenced_and_lost() {
+    let (broker, mut client, clock) = with_clock(|config| config.transactions.version = 2);
+    let (_, producer) = client.init_producer(Some("id"), TIMEOUT_MS.cast_signed());
+    assert_eq!(write(&mut client, producer, 0, "a"), 0);
+    time_out(&mut client, &clock, "id");
+    assert_eq!(end(&mut client, producer, true), Err(PRODUCER_FENCED));
+    assert_eq!(broker.get("lost-commits")["items"][0]["transactional_id"], "id");
+    assert_eq!(end(&mut client, producer, false), Ok(Pid { epoch: producer.epoch + 1, ..producer }));
 }
 
 /// A batch overtakes another only in a race, which is most likely on a new broker. So the test starts many of them.

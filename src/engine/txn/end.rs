@@ -50,8 +50,8 @@ impl Resolution {
 pub enum EndCheck {
     /// The transaction is open. The caller seals its partitions and then decides.
     Decide,
-    /// No transaction is open, but the producer aborts to get a new epoch (T-258). The caller begins an empty one.
-    AbortEmpty,
+    /// No transaction is open, but the producer commits or aborts to get a new epoch (T-258). The caller begins an empty one.
+    EndEmpty,
     /// The transaction has already completed with this outcome, so the retry succeeds.
     Repeated,
     /// Markers of a decision are pending. A request for the `same` outcome waits for them for a limited time. Otherwise
@@ -87,13 +87,18 @@ pub(crate) fn check_end_by_epoch(
     completing: bool,
 ) -> Result<EndCheck, Refusal> {
     match txn.state {
+        // Clients take `InvalidTxnState` for a bug of theirs, while Kafka Streams recovers from being fenced (T-607f).
+        TxnState::Ended { outcome: Outcome::Abort, .. }
+            if requested == Outcome::Commit && !completing && is_previous(txn, claimed) =>
+        {
+            Err(Refusal::ProducerFenced)
+        }
         TxnState::Ended { .. } if is_previous(txn, claimed) => check_end(txn, txn.producer, requested, completing),
         TxnState::Ongoing(_) => check_end(txn, claimed, requested, completing),
-        TxnState::Empty | TxnState::Ended { .. } => txn.check_producer(claimed).and(match requested {
-            _ if completing => Ok(EndCheck::InProgress { same: false }),
-            Outcome::Abort => Ok(EndCheck::AbortEmpty),
-            Outcome::Commit => Err(Refusal::InvalidTxnState),
-        }),
+        TxnState::Empty | TxnState::Ended { .. } => {
+            txn.check_producer(claimed)?;
+            Ok(if completing { EndCheck::InProgress { same: false } } else { EndCheck::EndEmpty })
+        }
     }
 }
 

@@ -95,7 +95,7 @@ impl Coordinator {
         }
         match checked {
             Ok((EndCheck::Decide, number)) => self.request_end(id, number, request(), effects),
-            Ok((EndCheck::AbortEmpty, _)) => match self.add(command, claimed, &Addition::of_parts([]), now, effects) {
+            Ok((EndCheck::EndEmpty, _)) => match self.add(command, claimed, &Addition::of_parts([]), now, effects) {
                 Ok(begun) => self.request_end(id, begun.number, request(), effects),
                 Err(refusal) => effects.reply(to, Reply::Refused(refusal)),
             },
