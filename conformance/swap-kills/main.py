@@ -1,5 +1,6 @@
 """Traces one compaction, and then repeats it with a SIGKILL at each of its changes to the partition's directory."""
 
+import os
 import re
 import shutil
 import subprocess
@@ -46,6 +47,7 @@ def compacting(broker: Client, *options: str) -> Iterator["subprocess.Popen[byte
     """Starts the broker on the saved directory, and has it compact the topic under strace."""
     shutil.rmtree(DATA)
     shutil.copytree(SAVED, DATA)
+    subprocess.run([os.environ["BROKER_BIN"], "verify", "--accept-copy", "--final", DATA], check=True, capture_output=True)
     broker.start()
     broker.read(TOPIC)
     command = ["strace", "-f", "-o", str(TRACE), "-p", str(broker.leader.pid), *options]

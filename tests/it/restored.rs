@@ -44,9 +44,12 @@ enum Way {
     Bucket,
     FinalRestore,
     FinalCopy,
+    /// The files of a stopped broker, declared final.
+    Move,
 }
 
-const FENCING_WAYS: [Way; 5] = [Way::Restore, Way::CopiedBackup, Way::AcceptedCopy, Way::MarkedCopy, Way::Bucket];
+const FENCING_WAYS: [Way; 6] =
+    [Way::Restore, Way::CopiedBackup, Way::AcceptedCopy, Way::MarkedCopy, Way::UnmarkedCopy, Way::Bucket];
 
 struct Stage {
     way: Way,
@@ -83,7 +86,7 @@ impl Stage {
                 self.broker.crash();
                 self.copy_and_start();
             }
-            Way::MarkedCopy | Way::UnmarkedCopy => {
+            Way::MarkedCopy | Way::UnmarkedCopy | Way::Move => {
                 self.broker.stop();
                 self.copy_and_start();
             }
@@ -117,7 +120,7 @@ impl Stage {
             Way::Restore => says(&["restore", text(&saved), text(&data)], FENCES),
             Way::FinalRestore => says(&["restore", text(&saved), text(&data), "--final"], FENCES_NOBODY),
             Way::AcceptedCopy => says(&["verify", "--accept-copy", text(&data)], FENCES),
-            Way::FinalCopy => says(&["verify", "--accept-copy", "--final", text(&data)], FENCES_NOBODY),
+            Way::FinalCopy | Way::Move => says(&["verify", "--accept-copy", "--final", text(&data)], FENCES_NOBODY),
             Way::MarkedCopy => says(&["mark-restored", text(&data)], FENCES),
             Way::CopiedBackup | Way::UnmarkedCopy => {}
             Way::Bucket => {
@@ -277,7 +280,7 @@ fn an_idempotent_producers_records_are_stored_or_refused() {
 
 #[test]
 fn a_final_move_fences_nobody() {
-    for way in [Way::FinalRestore, Way::FinalCopy] {
+    for way in [Way::FinalRestore, Way::FinalCopy, Way::Move] {
         let mut stage = Stage::new(way);
         let mut client = stage.broker.connect();
         let producer = client.owner("open");

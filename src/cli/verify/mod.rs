@@ -19,7 +19,7 @@ use oncelog_store::dir_lock::{self, DirLock};
 use oncelog_store::disk::Disk;
 use oncelog_store::journal;
 use oncelog_store::log::{Finding, FindingKind};
-use oncelog_store::meta::{InspectedMeta, accept_copy, inspect};
+use oncelog_store::meta::{Birth, InspectedMeta, accept_copy, inspect};
 use oncelog_store::names::{META, REPAIR_UNFINISHED};
 use oncelog_store::os_disk::OsDisk;
 use oncelog_store::restored;
@@ -38,8 +38,8 @@ pub(crate) struct Verify {
     /// A stopped broker's data directory, a backup or a copy (default: data_dir)
     #[arg(value_name = "DIR")]
     pub dir: Option<PathBuf>,
-    /// If nothing is damaged, allow a broker to start on a file-by-file copy that it would otherwise refuse, and
-    /// mark the copy as restored
+    /// If nothing is damaged, allow a broker to start on a file-by-file copy, and mark the copy as restored unless
+    /// --final is given
     #[arg(long)]
     pub accept_copy: bool,
     /// Accept the copy even if it is damaged
@@ -85,7 +85,7 @@ pub(crate) fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<()
         })
     })?;
     let mut report = Report::default();
-    let Examined { started, is_journal_in_the_way } = examine(root, &mut report)?;
+    let Examined { started, is_journal_in_the_way, is_copy } = examine(root, &mut report)?;
     report.add(compare_manifest(root, started)?);
     let accepts = flags.accept_copy && !is_journal_in_the_way && (report.damaged == 0 || flags.even_damaged);
     if accepts {
@@ -93,12 +93,13 @@ pub(crate) fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<()
         if !flags.is_final {
             mark(root, &GapFlags::default().note()).map_err(VerifyError::Failed)?;
         }
-        if report.refused.is_some() {
+        if report.refused.is_some() || is_copy {
             accept_copy(root)?;
-            report.accepted = true;
+            report.accepted = report.refused.is_some();
         }
     }
-    report.restored = restored::is_marked(&OsDisk::read_only(root)?)?;
+    let start_marks_it = is_copy && !accepts && report.refused.is_none();
+    report.restored = start_marks_it || restored::is_marked(&OsDisk::read_only(root)?)?;
     report.tells_effect = accepts;
     out.write_all(if flags.json { report.json()? } else { report.text() }.as_bytes())?;
     report.verdict(&label.to_string()).map_err(VerifyError::Failed)
@@ -136,11 +137,12 @@ pub(crate) fn inspect_meta(root: &Path, disk: &dyn Disk, clock: &Clock) -> Resul
 }
 
 #[derive(Default)]
-#[expect(clippy::struct_excessive_bools, reason = "the two facts are independent")]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 struct Examined {
     /// If this is a backup, whether a broker was started on it.
     started: bool,
     is_journal_in_the_way: bool,
+    is_copy: bool,
 }
 
 fn examine(root: &Path, report: &mut Report) -> Result<Examined, VerifyError> {
@@ -153,7 +155,8 @@ fn examine(root: &Path, report: &mut Report) -> Result<Examined, VerifyError> {
         }
         found => found?,
     };
-    let mut examined = Examined { started: found.started, is_journal_in_the_way: false };
+    let is_copy = found.birth == Birth::Copied;
+    let mut examined = Examined { started: found.started, is_journal_in_the_way: false, is_copy };
     report.refused.clone_from(&found.refused);
     match &found.journal {
         Ok(_) => {}

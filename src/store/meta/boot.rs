@@ -184,6 +184,7 @@ fn reopen(disk: &Arc<dyn Disk>, root: &Path, fresh_cluster_id: &str, wall_ms: i6
     if let Some(mut left) = left {
         left.fold(&db, &**disk, Checksum::beside_journal(stored.as_mut())?)?;
     }
+    copied::mark_copy(&db, &**disk, evidence, wall_ms)?;
     if evidence.was_stopped() {
         copied::remove_stop_file(&**disk)?;
     }

@@ -1,4 +1,5 @@
-//! Detects a data directory that was copied file by file while a broker used it.
+//! Detects a data directory that was copied file by file. The copy of a stopped broker starts as a restore does, because
+//! that broker may have run again. The copy of a running one is refused.
 //!
 //! The files of such a copy are from different times, and their content does not always show it, since an outdated log
 //! looks like an idle one. A copied file has a new birth time, so startup records the birth time of `meta.db` inside
@@ -14,6 +15,8 @@ use std::path::Path;
 use rusqlite::{Connection, OptionalExtension, params};
 use rustix::io::Errno;
 
+use oncelog_engine::log::loss::LossNote;
+
 use super::boot::open_existing;
 use super::checksum::Checksum;
 use super::failure::write_error;
@@ -23,7 +26,7 @@ use crate::disk::{Disk, read_file, replace_file, size_if_there};
 use crate::names::META;
 pub use crate::names::STOPPED;
 use crate::os_disk::OsDisk;
-use crate::this_boot;
+use crate::{restored, this_boot};
 
 /// Older releases ignore this table. After one has run, the incarnation here differs from that in `boot` and the row is
 /// not used.
@@ -93,6 +96,7 @@ pub(super) fn refuse(db: &Connection, root: &Path, evidence: DirEvidence) -> Res
     let last = db.query_row("SELECT incarnation, clean FROM boot", [], |row| {
         Ok((row.get::<_, i32>(0)?, row.get::<_, bool>(1)?))
     });
+    let is_clean = matches!(last, Ok((_, true)));
     if let (Ok((incarnation, false)), Some(stopped)) = (last, evidence.stopped)
         && incarnation <= stopped
     {
@@ -104,21 +108,43 @@ pub(super) fn refuse(db: &Connection, root: &Path, evidence: DirEvidence) -> Res
             root = root.display()
         )));
     }
-    let stored = db.query_row("SELECT born_ns, clean FROM birth JOIN boot USING (incarnation)", [], |row| {
-        Ok((row.get::<_, i64>(0)?, row.get::<_, bool>(1)?))
-    });
-    // A missing table proves nothing, and the later steps of startup report any other problem with the file.
-    match (stored, evidence.born_ns) {
-        (Ok((stored, clean)), Some(found)) if stored != found && (evidence.has_log || !clean) => {
-            Err(StoreError::damaged(format!(
-                "the files in data_dir = {root} were copied one by one while a broker used them, or after it was killed, so they may \
+    if is_copy(db, evidence) && (evidence.has_log || !is_clean) {
+        return Err(StoreError::damaged(format!(
+            "the files in data_dir = {root} were copied one by one while a broker used them, or after it was killed, so they may \
              be from different times. Copy a running broker with `oncelog backup`, or stop it first; if none was running when \
              this copy was made, accept it with `oncelog verify --accept-copy {root}`",
-                root = root.display()
-            )))
-        }
-        _ => Ok(()),
+            root = root.display()
+        )));
     }
+    Ok(())
+}
+
+/// A missing table proves nothing, and the later steps of startup report any other problem with the file.
+fn is_copy(db: &Connection, evidence: DirEvidence) -> bool {
+    let stored =
+        db.query_row("SELECT born_ns FROM birth JOIN boot USING (incarnation)", [], |row| row.get::<_, i64>(0));
+    stored.ok().zip(evidence.born_ns).is_some_and(|(stored, found)| stored != found)
+}
+
+/// Marks a copy as restored, unless a command has. This must precede the commit that records the new birth time.
+///
+/// It does not matter whether the copy has an open transaction. A producer may have begun one after the copy was made, and
+/// would commit the rest of it here.
+pub(super) fn mark_copy(
+    db: &Connection,
+    disk: &dyn Disk,
+    evidence: DirEvidence,
+    wall_ms: i64,
+) -> Result<(), StoreError> {
+    if !is_copy(db, evidence) || restored::is_marked(disk)? {
+        return Ok(());
+    }
+    tracing::warn!(
+        "the data directory is a copy, which may lack what the broker acknowledged later, so it is treated as restored. When \
+         you move a directory, run `oncelog verify --accept-copy --final` before its first start, and nobody is fenced"
+    );
+    restored::put_note(disk, &LossNote::unknown(wall_ms))?;
+    restored::mark(disk)
 }
 
 /// Records the birth time of `meta.db` as part of the startup commit.
@@ -171,7 +197,8 @@ pub(super) fn birth(db: &Connection, evidence: DirEvidence) -> Birth {
     }
 }
 
-/// Lets the next startup accept the directory at `root` even if it was copied while in use, or has lost commits.
+/// Lets the next startup accept the directory at `root` even if it was copied while in use, or has lost commits. It no
+/// longer counts as a copy, so the caller must have marked it as restored unless it is final.
 /// No process may have it open.
 pub fn accept_copy(root: &Path) -> Result<(), StoreError> {
     let failed = |error: rusqlite::Error| sql_error("accept a copy", &error);

@@ -68,6 +68,30 @@ fn a_copy_is_refused_until_it_is_accepted_unless_its_broker_had_stopped() {
     assert!(!is_refused(&moved));
 }
 
+#[test]
+fn the_copy_of_a_stopped_broker_is_marked_as_restored_once_unless_it_is_accepted() {
+    let home = tempfile::tempdir().unwrap();
+    let data = home.path().join("data");
+    let start_marks = |root: &Path| {
+        Box::new(open(root).unwrap()).close().unwrap();
+        let disk = OsDisk::new(root).unwrap();
+        let is_marked = restored::is_marked(&disk).unwrap();
+        if is_marked {
+            restored::unmark(&disk).unwrap();
+        }
+        is_marked
+    };
+    assert_eq!([start_marks(&data), start_marks(&data)], [false; 2]);
+    for is_accepted in [false, true] {
+        let copied = home.path().join(is_accepted.to_string());
+        copy(&data, &copied, BOTH);
+        if is_accepted {
+            accept_copy(&copied).unwrap();
+        }
+        assert_eq!([start_marks(&copied), start_marks(&copied)], [!is_accepted, false], "T-757");
+    }
+}
+
 /// Like `cp -a copy/. data/`, this replaces the content of the files and keeps their inodes.
 #[test]
 fn a_copy_put_back_over_the_old_files_is_refused_if_its_broker_ran() {

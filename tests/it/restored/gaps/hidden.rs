@@ -128,6 +128,7 @@ fn an_import_says_how_to_keep_the_lost_offsets_unused() {
     stage.broker.stop();
     let [source, copy] = [(); 2].map(|()| TempDir::new().unwrap());
     copy_dir(&stage.data(), &source.path().join("data"));
+    well(&["verify", "--accept-copy", "--final", text(&source.path().join("data"))]);
     let imported = import::import(&import::start(source), &copy, &[]);
     assert!(imported.stdout.contains("mark-restored") && imported.stdout.contains("--gap 71`"), "{imported:?}");
     well(&["mark-restored", text(&copy.path().join("data")), "--gap", "71"]);
