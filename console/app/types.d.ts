@@ -126,7 +126,7 @@ export type Requester = { user?: string, client?: string | null, address?: strin
 export type PastFencing = {
   number: number, fenced: 'takeover' | 'admin', id: string, at_unix_ms: number, producer: [id: number, epoch: number], new_producer: [id: number, epoch: number], old?: Requester, by?: Requester, connected: boolean, unlisted_until_unix_ms?: number,
 };
-export type Move = { number: number, cause: 'start' | 'commit' | 'reset' | 'deletion' | 'expiry' | 'transaction', group: string, at_unix_ms: number, by: Requester | null, offsets: Spans };
+export type Move = { number: number, cause: 'start' | 'commit' | 'reset' | 'deletion' | 'expiry' | 'abort' | 'transaction', group: string, at_unix_ms: number, by: Requester | null, offsets: Spans };
 export type HistoryPage = { items: Past[], fencings: PastFencing[], moves: Move[], scanned: HistoryScan };
 export type Gap = { number: number, at_unix_ms: number | null, gap: 'not_recorded' | 'no_space' | 'power_cut' | 'restore' | 'repair' };
 export type HistoryScan = { state: 'current' | 'behind' | 'off', entries: number, left: number, next: string | null, reached_unix_ms: number | null, oldest_unix_ms: number | null, oldest_number: number, end_number: number, gaps: Gap[] };

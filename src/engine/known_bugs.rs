@@ -51,6 +51,10 @@ pub enum Bug {
     OtherRecordsTakenForDuplicate,
     /// A transaction commits although such a batch of it was refused.
     CommitWithoutRefusedBatch,
+    /// A plain commit that passes the offsets of an open transaction takes effect at once.
+    LaterCommitStoredAtOnce,
+    /// An abort does not take back a plain commit that had passed its offsets.
+    EarlierCommitKept,
     /// DeleteRecords is answered before the new log start is stored.
     LogStartToldEarly,
     /// A request is executed although another connection of its producer has overtaken it.

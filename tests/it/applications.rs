@@ -11,7 +11,7 @@ use crate::console::{fields, open};
 use crate::diagnoses::assignment;
 use crate::faults::{by_hand, cause};
 use crate::operators::series;
-use crate::process::child::until;
+use crate::process::child::{eventually, until};
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Pid};
 use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
@@ -342,11 +342,80 @@ fn only_a_members_commit_of_uncommitted_work_is_reported() {
 }
 
 #[test]
+fn a_commit_that_overtakes_a_transaction_shares_its_outcome() {
+    const TIMEOUT: Step = Fault("timeout?transactional_id=app");
+    let rows: &[(&str, &[Step], i64)] = &[
+        ("after, while it is open", &[Plain(4), Sent(TEN), Plain(10)], 4),
+        ("after, aborted", &[Plain(4), Sent(TEN), Plain(20), Abort], 4),
+        ("after, without an earlier offset", &[Sent(TEN), Plain(10), TIMEOUT], -1),
+        ("after, committed", &[Plain(4), Sent(TEN), Plain(20), Commit], 20),
+        ("after, and replaced", &[Sent(TEN), Plain(20), Sent(&[(0, 15)]), Commit], 15),
+        ("after, and reset", &[Sent(TEN), Plain(20), Operator(5), Commit], 5),
+        ("into the next transaction", &[Sent(TEN), Plain(20), Commit, Sent(TWENTY), Abort], 10),
+        ("short of it", &[Sent(TEN), Plain(9), Abort], 9),
+        ("by another member", &[Sent(TEN), Rejoin, Plain(10), Abort], 10),
+        ("after the abort", &[Sent(TEN), Abort, Plain(10)], 10),
+        ("before, while it is open", &[Plain(4), Plain(10), Sent(TEN)], 10),
+        ("before, aborted", &[Plain(4), Plain(10), Sent(TEN), Abort], 4),
+        ("before, timed out", &[Plain(4), Plain(10), Sent(TEN), TIMEOUT], 4),
+        ("before, committed", &[Plain(4), Plain(10), Sent(TEN), Commit], 10),
+        ("twice before", &[Plain(4), Plain(7), Plain(10), Sent(TEN), Abort], 4),
+        ("before and after", &[Plain(4), Plain(10), Sent(TEN), Plain(10), Plain(20), Abort], 4),
+        ("before its first offsets", &[Plain(4), Plain(10), Sent(TEN), Sent(TWENTY), Abort], 4),
+        ("before, and reset", &[Plain(4), Plain(10), Sent(TEN), Operator(10), Abort], 10),
+        ("before, and moved by another member", &[Plain(4), Plain(10), Sent(TEN), Rejoin, Plain(20), Abort], 20),
+        ("a filter", &[Plain(4), Plain(10), Sent(BOTH), Abort], 10),
+    ];
+    let (broker, _) = by_hand();
+    for (what, steps, offset) in rows {
+        cause(&broker, "reset");
+        let mut app = Application::start(&broker);
+        app.play(what, steps);
+        assert_eq!(app.client.offset_fetch("g", "in", 0, false), (0, *offset), "T-625: {what}");
+    }
+}
+
+#[test]
+fn an_abort_that_takes_an_offset_back_leaves_a_later_transaction_alone() {
+    let (broker, _) = by_hand();
+    let mut app = Application::start(&broker);
+    let first = app.owner;
+    app.play("", &[Plain(4), Plain(10), Sent(TEN), Instance("successor"), Sent(TWENTY)]);
+    app.client.end_txn_surely("app", first, false);
+    app.play("", &[Commit]);
+    assert_eq!(app.client.offset_fetch("g", "in", 0, true), (0, 20), "T-823");
+}
+
+#[test]
+fn an_overtaking_commit_shares_the_outcome_after_a_crash_and_on_record() {
+    for (end, offset, moved) in [(Commit, 20, json!(["commit", [0, 10, 20]])), (Abort, 4, json!(["abort", [0, 10, 4]]))]
+    {
+        let mut broker = TestBroker::start();
+        let mut app = Application::start(&broker);
+        app.play("", &[Plain(4), Plain(10), Sent(TEN), Plain(20)]);
+        let Application { member, owner, .. } = app;
+        broker.crash();
+        broker.start_again(|_| {});
+        let mut app = Application { broker: &broker, client: broker.connect(), member, id: "app", owner, sequence: 1 };
+        app.play("", &[end]);
+        assert_eq!(app.client.offset_fetch("g", "in", 0, true), (0, offset), "T-625: {end:?}");
+        let last = eventually("the record of the move", || {
+            let records = told(&broker, "consume __transactions");
+            let last: Value = serde_json::from_str(records.lines().last()?).unwrap();
+            (last["moved"] == moved[0]).then_some(last)
+        });
+        assert_eq!(last["offsets"]["in"][0], moved[1], "T-636: {end:?}");
+    }
+}
+
+#[test]
 fn a_plain_commit_does_not_end_a_lost_commit() {
     let rows: &[(&str, &[Step], &[Step], u64)] = &[
         ("a repetition", &[Sent(TEN)], &[Sent(TEN), Commit, Plain(11)], 0),
         ("a first commit of where it began", &[Plain(4), Sent(TEN)], &[Sent(TEN), Commit], 0),
-        ("overtaken", &[Sent(TEN), Plain(10)], &[Sent(TWENTY), Commit], 1),
+        ("overtaken, and read again", &[Sent(TEN), Plain(10)], &[Sent(TEN), Commit], 0),
+        ("overtaken, and committed again", &[Sent(TEN), Plain(10)], &[Plain(10), Sent(TWENTY), Commit], 1),
+        ("taken back, and read again", &[Plain(0), Plain(10), Sent(TEN)], &[Sent(TEN), Commit], 0),
         ("overtaken by the first commit", &[Plain(10), Sent(TEN)], &[Sent(TWENTY), Commit], 1),
         ("beside a busy group", &[Plain(10), Sent(TEN), Crowd], &[Sent(TWENTY), Commit], 1),
         ("the consumer commits as it closes", &[Sent(TEN)], &[Plain(10)], 1),
@@ -370,9 +439,9 @@ fn an_overtaken_commit_stays_listed_across_a_restart() {
     let rows: &[(&str, &[Step], &[Step], u64)] = &[
         ("a repetition", &[Plain(4), Sent(TEN)], &[], 0),
         ("a repetition with an idle partition", &[Plain(10), Sent(BOTH)], &[], 0),
-        ("overtaken", &[Sent(TEN), Plain(10)], &[], 1),
-        ("overtaken in one partition", &[Sent(BOTH), Plain(10)], &[], 1),
-        ("the plain commit is repeated", &[Sent(TEN), Plain(10)], &[Plain(10)], 1),
+        ("the plain commit is dropped", &[Sent(BOTH), Plain(10)], &[Plain(10)], 0),
+        ("overtaken by the first commit", &[Plain(10), Sent(TEN)], &[], 1),
+        ("overtaken by an operator in one partition", &[Sent(BOTH), Operator(10), Rejoin], &[], 1),
         ("the offsets follow the restart", &[Plain(10)], &[Sent(TEN)], 1),
         ("the offsets follow a repeated commit", &[Plain(10)], &[Plain(10), Sent(TEN)], 1),
     ];

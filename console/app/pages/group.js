@@ -42,7 +42,7 @@ function NotReady({ why: { reason, detail } }) {
 const transactionOf = (of) => (of.transactional_id === null ? 'a transaction that you may not see' : html`the transaction of <${Owner} of=${of} />`);
 
 /** @param {{ last: T.Overtaken }} props */
-const Overtaken = ({ last }) => html`<${Notice} kind="bad"><div><p><strong>This group can lose input.</strong> A member committed offset ${last.committed_offset} of ${place(last)} before ${transactionOf(last)} had committed the results. That was ${ago(now() - last.at_unix_ms)}. If such a transaction aborts, nobody reads its input again.</p>
+const Overtaken = ({ last }) => html`<${Notice} kind="bad"><div><p><strong>This group can lose input.</strong> A member committed offset ${last.committed_offset} of ${place(last)} before ${transactionOf(last)} had committed the results. That was ${ago(now() - last.at_unix_ms)}. The broker has tied that commit to the transaction, but it cannot recognize every such commit.</p>
   <p>Set <code>enable.auto.commit=false</code>, and commit offsets only in the transaction.</p></div></${Notice}>`;
 
 /** @param {T.PendingTxn} txn */

@@ -31,7 +31,7 @@ const DOUBTS = {
   unknown_start: 'The start of its input is not known, so it may not have read this record.', cut: 'The entry is cut, so its input is not known.',
 };
 /** @type {Record<T.Move['cause'], string>} */
-const MOVED_BY = { start: 'before its first transaction', commit: 'by a commit outside a transaction', reset: 'by a reset', deletion: 'by a deletion', expiry: 'by their expiry', transaction: 'by a transaction' };
+const MOVED_BY = { start: 'before its first transaction', commit: 'by a commit outside a transaction', reset: 'by a reset', deletion: 'by a deletion', expiry: 'by their expiry', abort: 'by the abort of an overtaken transaction', transaction: 'by a transaction' };
 
 /** @typedef {T.HistoryPage & { gaps: T.Gap[], entries: number, problem: T.Problem | null, busy: boolean }} Loaded */
 /** @typedef {Omit<Loaded, 'scanned'> & { scanned: T.HistoryScan | null }} Found */

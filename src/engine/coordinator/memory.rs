@@ -105,7 +105,10 @@ pub(super) fn staged_bytes(id: &TransactionalId, group: &GroupId, position: &Con
 pub(super) fn open_bytes(id: &TransactionalId, txn: &Txn) -> usize {
     let Some(open) = txn.ongoing() else { return 0 };
     let groups = open.groups.iter().map(|group| ADDED_BYTES.saturating_add(group.as_str().len().saturating_mul(2)));
-    let staged = open.staged.iter().map(|(OffsetKey { group, .. }, staged)| staged_bytes(id, group, &staged.position));
+    let staged = open.staged.iter().map(|(OffsetKey { group, .. }, staged)| {
+        let later = staged.later_commit().map_or(0, |later| staged_bytes(id, group, &later.position));
+        staged_bytes(id, group, &staged.position).saturating_add(later)
+    });
     groups.chain(staged).fold(open.parts.len().saturating_mul(ADDED_BYTES), usize::saturating_add)
 }
 

@@ -247,12 +247,6 @@ impl CoordinatorState {
         self.txns.commit_with(&mut |id, before, txn| {
             self.usage.change_txn(&id, before.as_ref(), txn);
             self.timers.change_txn(&id, before.as_ref(), txn);
-            if !self.observed.overtaken.is_empty()
-                && let Some(was) = before.as_ref().and_then(Txn::ongoing)
-                && txn.and_then(Txn::ongoing).is_none_or(|open| open.number != was.number)
-            {
-                self.observed.overtaken.remove(&was.number);
-            }
         });
         self.pending_markers.commit_with(&mut |decision_id, _, pending| {
             self.timers.markers.set(decision_id, pending.and_then(PendingMarkers::deadline_mono_ms));

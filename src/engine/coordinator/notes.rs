@@ -6,7 +6,7 @@ use super::clients::{LastAbort, RecentTakeovers};
 use super::overtaking::Overtaking;
 use super::signs::AbortRun;
 use crate::counts::without;
-use crate::{GroupId, Offset, SortedMap, SortedSet, TransactionalId};
+use crate::{GroupId, Offset, SortedMap, TransactionalId};
 
 const MAX_BYTES: usize = 1 << 20;
 /// An entry without its names.
@@ -21,8 +21,6 @@ pub(super) struct Observed {
     /// The aborts that would have moved an offset, and the value at which that offset has stayed.
     pub(super) offset_aborts: Notes<OffsetKey, (AbortRun, Offset)>,
     pub(super) overtakings: Notes<GroupId, Overtaking>,
-    /// The numbers of the open transactions that were overtaken. An entry ends with its transaction.
-    pub(super) overtaken: SortedSet<u64>,
 }
 
 /// A table of at most [`MAX_BYTES`]. It starts again when it is full, so old entries never keep new ones out.

@@ -19,7 +19,7 @@ use crate::group::share::letters::{REDRIVE_SUFFIX, takes_letters};
 use crate::group::streams::StreamsGroup;
 use crate::group::{AnyGroup, CommitKind, GroupConfig, GroupDescription, GroupType, OffsetAge, commit_to_unknown};
 use crate::history::MoveCause;
-use crate::txn::ConsumerOffset;
+use crate::txn::{ConsumerOffset, LaterCommit};
 use crate::{GroupId, MemberClaim, Now, Offset, PartitionId, Refusal, SortedMap, SortedSet, TransactionalId};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,7 +40,13 @@ pub struct StoredOffset {
     pub last_move: LastMove,
 }
 
-/// How an offset got its value, as far as this run has seen it. It is not stored, and only explanations and the history depend on it.
+impl StoredOffset {
+    pub(super) fn new(order: u64, position: ConsumerOffset, now: Now) -> Self {
+        Self { order, position, at_wall_ms: now.wall_ms, expires_wall_ms: None, last_move: LastMove::default() }
+    }
+}
+
+/// How an offset got its value, as far as this run has seen it. It is not stored.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LastMove {
     /// When the offset last went forward, or 0.
@@ -54,10 +60,11 @@ pub struct LastMove {
 pub(super) enum Mover {
     #[default]
     Unknown,
-    /// A member's plain commit. `from` is negative for the partition's first commit, and for one that repeats an offset
-    /// from before this run.
+    /// A member's plain commits, which have moved the offset forward from `from` since `since_wall_ms`. `from` is negative
+    /// for the partition's first commit, and for one that repeats an offset from before this run.
     Member {
         from: Offset,
+        since_wall_ms: i64,
         generation: i32,
     },
     Transaction(TransactionalId),
@@ -126,7 +133,8 @@ pub struct OffsetReset {
 
 /// Writing offsets.
 impl CoordinatorState {
-    /// Handles OffsetCommit: checks the member and stores the offsets in one step.
+    /// Handles OffsetCommit: checks the member and stores the offsets in one step. An offset that overtakes an open
+    /// transaction is stored with that transaction. Returns the transactions that are overtaken further than before.
     ///
     /// # Errors
     /// O-606, O-607, O-610, or `PolicyViolation` at a limit. Nothing is committed then.
@@ -137,7 +145,8 @@ impl CoordinatorState {
         offsets: &[(PartitionId, ConsumerOffset)],
         retention_ms: Option<i64>,
         now: Now,
-    ) -> Result<(), Refusal> {
+    ) -> Result<Vec<Overtaking>, Refusal> {
+        let overtaken = self.overtaken_by_commit(id, claim, offsets)?;
         match self.groups.get(id) {
             Some(AnyGroup::Consumer(group)) => {
                 group.may_commit(CommitKind::Plain, claim, offsets.iter().map(|(part, _)| *part))?;
@@ -160,17 +169,20 @@ impl CoordinatorState {
                 self.create_group(id, group)?;
             }
         }
-        let expires = retention_ms.map(|retention| now.wall_ms.saturating_add(retention));
+        let expires_wall_ms = retention_ms.map(|retention| now.wall_ms.saturating_add(retention));
+        let mut overtakings = Vec::new();
         for (part, position) in offsets {
             let key = OffsetKey { group: id.clone(), part: *part };
-            let mut mover = Mover::Unknown;
-            if claim.has_generation() {
-                self.overtake_unfinished(&key, position.offset);
-                mover = self.mover_of_plain_commit(&key, position.offset, claim.generation);
+            let order = self.next_order();
+            if let Some(txn) = overtaken.get(part) {
+                let later = LaterCommit { order, generation: claim.generation, position: position.clone() };
+                self.store_with_transaction(txn, key, later, &mut overtakings, now);
+                continue;
             }
-            self.commit_offset(key, position.clone(), expires, mover, now);
+            let committed = StoredOffset { expires_wall_ms, ..StoredOffset::new(order, position.clone(), now) };
+            self.commit_offset(key, committed, claim.has_generation().then_some(claim.generation));
         }
-        Ok(())
+        Ok(overtakings)
     }
 
     /// Replaces all of these offsets of an empty group, or none.
@@ -193,24 +205,20 @@ impl CoordinatorState {
         }
         for reset in resets {
             let position = ConsumerOffset { offset: reset.offset, leader_epoch: -1, metadata: String::new() };
-            self.commit_offset(OffsetKey { group: id.clone(), part: reset.part }, position, None, Mover::Unknown, now);
+            let committed = StoredOffset::new(self.next_order(), position, now);
+            self.commit_offset(OffsetKey { group: id.clone(), part: reset.part }, committed, None);
         }
         Ok(())
     }
 
     /// Commits an offset outside a transaction. The caller has checked the member. The last write wins, and an offset
-    /// may move backward (O-618).
-    fn commit_offset(
-        &mut self,
-        key: OffsetKey,
-        position: ConsumerOffset,
-        expires_wall_ms: Option<i64>,
-        mover: Mover,
-        now: Now,
-    ) {
-        let order = self.next_order();
-        let committed =
-            StoredOffset { order, position, at_wall_ms: now.wall_ms, expires_wall_ms, last_move: LastMove::default() };
+    /// may move backward (O-618). Only a member's commit has a `generation`.
+    pub(super) fn commit_offset(&mut self, key: OffsetKey, committed: StoredOffset, generation: Option<i32>) {
+        let mut mover = Mover::Unknown;
+        if let Some(generation) = generation {
+            self.overtake_unfinished(&key, committed.position.offset);
+            mover = self.mover_of_plain_commit(&key, &committed, generation);
+        }
         if let Some(mask) = self.masks.get(&key).cloned() {
             self.masks.put(key.clone(), OffsetMask { visible: Some(committed.clone()), ..mask });
         }

@@ -157,7 +157,7 @@ impl CoordinatorState {
 
     /// Attaches a staged offset to its open transaction, or deletes the row if the id has none.
     fn load_staged(&mut self, id: TransactionalId, key: OffsetKey, staged: StagedOffset) {
-        self.advance_order_past(staged.order);
+        self.advance_order_past(staged.later_commit().map_or(staged.order, |later| later.order));
         let open = self.txns.get(&id).cloned().filter(|txn| txn.ongoing().is_some());
         let Some(mut txn) = open else {
             self.rows.put(RowKey::Pending(id, key.group, key.part), None);

@@ -4,7 +4,7 @@ use super::CoordinatorState;
 use super::rows::IdCounters;
 use crate::group::AnyGroup;
 use crate::group::epochs::EpochStep;
-use crate::history::Cause;
+use crate::history::{Cause, MoveCause};
 use crate::known_bugs::{Bug, is_in};
 use crate::txn::end::{EndCause, Resolution};
 use crate::txn::lost::{Stage, TxnRecords};
@@ -80,6 +80,8 @@ impl CoordinatorState {
             if let Some(entry) = entry {
                 self.record(entry, now);
             }
+            // The history has a gap here, as which an earlier release also reads the record of an abort.
+            self.settle_overtaken(ongoing, Outcome::Abort, Some(MoveCause::Abort), now);
             self.keep_unfinished(id, &txn, Stage::Restored, &|_| TxnRecords::Unknown, now);
         }
         let new = if is_in(Bug::RestoreOnlyRaisesEpoch) {

@@ -23,7 +23,7 @@ use crate::txn::end::{
     EndCheck, MarkerState, PendingMarker, PendingMarkers, Resolution, check_end, check_end_by_epoch, end,
 };
 use crate::txn::init::{InitRequest, InitStep, init};
-use crate::txn::{Addition, ConsumerOffset, LAST_EPOCH, Ongoing, StagedOffset, Txn, TxnClaim, TxnState};
+use crate::txn::{Addition, ConsumerOffset, LAST_EPOCH, Ongoing, Overtaken, StagedOffset, Txn, TxnClaim, TxnState};
 use crate::{
     GroupId, MemberClaim, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId,
 };
@@ -207,7 +207,7 @@ impl CoordinatorState {
         self.admit_open(claimed.id, staged.fold(0, usize::saturating_add))?;
         self.admit_offsets(group_id, &offsets)?;
         new.map_or(Ok(()), |group| self.create_group(group_id, group))?;
-        self.stage_offsets(claimed, group_id, offsets, now)
+        self.stage_offsets(claimed, group_id, claim, offsets, now)
     }
 
     /// Checks the transaction and the member of a TxnOffsetCommit. Returns the group to create, if it does not exist.
@@ -243,6 +243,7 @@ impl CoordinatorState {
         &mut self,
         claimed: TxnClaim<'_>,
         group: &GroupId,
+        claim: &MemberClaim,
         offsets: Vec<(PartitionId, ConsumerOffset)>,
         now: Now,
     ) -> Result<(), Refusal> {
@@ -251,13 +252,19 @@ impl CoordinatorState {
         let txn = self.txn(id)?.clone();
         let mut staged = Vec::with_capacity(offsets.len());
         for (part, position) in offsets {
-            let offset = StagedOffset { order: self.next_order(), position };
+            let mut offset = StagedOffset::new(self.next_order(), position);
             let key: OffsetKey = OffsetKey { group: group.clone(), part };
-            if !txn.ongoing().is_some_and(|ongoing| ongoing.staged.contains_key(&key)) {
-                self.add_pending(&key);
+            match txn.ongoing().and_then(|ongoing| ongoing.staged.get(&key)) {
+                None => self.add_pending(&key),
+                // The new offset replaces a later plain commit like any other write, but an abort must still go back.
+                Some(replaced) => {
+                    let kept = |earlier| Box::new(Overtaken { earlier: Some(earlier), later: None });
+                    offset.overtaken = replaced.earlier_commit().map(kept);
+                }
             }
             let row = RowKey::Pending(id.clone(), group.clone(), part);
             self.rows.put(row, Some(RowValue::Pending(offset.clone())));
+            offset.member = claim.has_generation().then(|| claim.member.clone());
             staged.push((part, offset));
         }
         let next = txn.stage(producer, group, staged, now)?;
@@ -398,13 +405,7 @@ impl CoordinatorState {
     /// Stores a staged offset at the commit decision, unless a later write has replaced it (T-823). Consumers see the
     /// old value until [`Self::publish_offset`].
     fn decide_offset(&mut self, id: &TransactionalId, key: OffsetKey, staged: StagedOffset, now: Now) -> StoredOffset {
-        let committed = StoredOffset {
-            order: staged.order,
-            position: staged.position,
-            at_wall_ms: now.wall_ms,
-            expires_wall_ms: None,
-            last_move: LastMove::default(),
-        };
+        let committed = StoredOffset::new(staged.order, staged.position, now);
         let before = self.offsets.get(&key).cloned();
         let mask = match self.masks.get(&key).cloned() {
             Some(mask) => OffsetMask { holders: mask.holders.saturating_add(1), ..mask },

@@ -30,6 +30,8 @@ pub enum MoveCause {
     Reset,
     Deletion,
     Expiry,
+    /// An abort has taken back the plain commits that had overtaken its transaction.
+    Abort,
 }
 
 impl MoveCause {
@@ -40,6 +42,7 @@ impl MoveCause {
             Self::Reset => "reset",
             Self::Deletion => "deletion",
             Self::Expiry => "expiry",
+            Self::Abort => "abort",
         }
     }
 }
@@ -61,7 +64,7 @@ fn moves_in<'a>(group: &'a str, spans: &'a Spans) -> impl Iterator<Item = Move<'
 }
 
 impl Entry {
-    /// Returns what the transaction did to the offsets of its groups. An abort does nothing to them.
+    /// Returns what the transaction did to the offsets of its groups. What an abort takes back has a record of its own.
     pub fn moves(&self) -> Vec<Move<'_>> {
         if self.outcome == Ended::Aborted {
             return Vec::new();

@@ -19,7 +19,8 @@ use std::sync::{Arc, LazyLock};
 
 use crate::coordinator::OffsetKey;
 use crate::{
-    Epoch, GroupId, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet, TransactionalId,
+    Epoch, GroupId, MemberId, Now, Offset, Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet,
+    TransactionalId,
 };
 
 /// The highest epoch that a client is given. The next bump allocates a new producer id (T-127).
@@ -87,6 +88,48 @@ pub struct ConsumerOffset {
 pub struct StagedOffset {
     /// The position in the order of all offset writes. A later OffsetCommit has a higher one and wins (T-823).
     pub order: u64,
+    pub position: ConsumerOffset,
+    /// The member of the group that the request has named. It is not stored.
+    pub member: Option<MemberId>,
+    pub overtaken: Option<Box<Overtaken>>,
+}
+
+impl StagedOffset {
+    pub fn new(order: u64, position: ConsumerOffset) -> Self {
+        Self { order, position, member: None, overtaken: None }
+    }
+
+    pub fn earlier_commit(&self) -> Option<EarlierCommit> {
+        self.overtaken.as_ref()?.earlier
+    }
+
+    pub fn later_commit(&self) -> Option<&LaterCommit> {
+        self.overtaken.as_ref()?.later.as_ref()
+    }
+}
+
+/// The plain commits that have passed a staged offset, and share the fate of its transaction (T-625).
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Overtaken {
+    pub earlier: Option<EarlierCommit>,
+    pub later: Option<LaterCommit>,
+}
+
+/// A plain commit that came before the transaction's offset, and has become the group's offset. An abort takes it back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct EarlierCommit {
+    /// The order of that write. Any later write stays.
+    pub order: u64,
+    /// The offset to go back to.
+    pub from: Offset,
+}
+
+/// A plain commit that came after the transaction's offset. It takes effect only if the transaction commits.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LaterCommit {
+    pub order: u64,
+    /// That of the member's group.
+    pub generation: i32,
     pub position: ConsumerOffset,
 }
 

@@ -220,10 +220,8 @@ fn adding_to_a_transaction() {
 #[test]
 fn staging_offsets() {
     let group = GroupId::from("g");
-    let staged = |order| StagedOffset {
-        order,
-        position: ConsumerOffset { offset: 4, leader_epoch: -1, metadata: String::new() },
-    };
+    let staged =
+        |order| StagedOffset::new(order, ConsumerOffset { offset: 4, leader_epoch: -1, metadata: String::new() });
     let open = txn(3, -1, TxnState::Ongoing(ongoing(&[1], &["g"])));
     assert_eq!(open.may_stage(producer(3), &"h".into()), Err(Refusal::InvalidTxnState), "T-242, T-243");
     for state in [TxnState::Empty, ended(Outcome::Commit)] {

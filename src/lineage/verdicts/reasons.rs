@@ -78,6 +78,7 @@ impl fmt::Display for Mover {
             MoveCause::Reset => "a reset",
             MoveCause::Deletion => "the deletion of its offset",
             MoveCause::Expiry => "the expiry of its offset",
+            MoveCause::Abort => "the abort of an overtaken transaction",
         })?;
         if let Ok(time) = jiff::Timestamp::from_millisecond(*at_unix_ms) {
             write!(f, " at {time:.0}")?;

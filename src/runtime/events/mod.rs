@@ -331,8 +331,9 @@ impl Events {
                 partition = index,
                 committed_offset = overtaking.committed,
                 transaction_offset = overtaking.sent,
-                "a plain offset commit overtook a transaction, so an abort or a crash loses input; set \
-                 enable.auto.commit=false, and commit offsets only in the transaction"
+                "a plain offset commit overtook a transaction, and now shares its outcome; the broker cannot recognize \
+                 every such commit, and the others lose input at an abort or a crash; set enable.auto.commit=false, and \
+                 commit offsets only in the transaction"
             ),
             Event::IdExpired { id } => {
                 tracing::info!(transactional_id = id.as_str(), "idle transactional id expired");

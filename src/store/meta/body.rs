@@ -12,7 +12,9 @@ use oncelog_engine::group::share::{Cause, DeadRun, Fate, GivenUp, PendingBatch, 
 use oncelog_engine::history::WaitingRow;
 use oncelog_engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
 use oncelog_engine::txn::lost::{AbortedBy, AbortedOffset, Stage, TxnRecords, UnfinishedTxn};
-use oncelog_engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
+use oncelog_engine::txn::{
+    ConsumerOffset, EarlierCommit, LaterCommit, Ongoing, Overtaken, StagedOffset, Txn, TxnState,
+};
 use oncelog_engine::{GroupId, Outcome, PartitionId, Producer, SortedMap, SortedSet, TransactionalId};
 
 const TXN: u8 = 1;
@@ -201,11 +203,36 @@ pub(super) fn put_staged(out: &mut Writer, staged: &StagedOffset) {
     out.u8(STAGED);
     out.u64(staged.order);
     put_position(out, &staged.position);
+    // These fields come last because release 0.7.0 stops reading after the position.
+    let Some(Overtaken { earlier, later }) = staged.overtaken.as_deref() else { return };
+    out.u8(u8::from(earlier.is_some()));
+    if let Some(EarlierCommit { order, from }) = earlier {
+        out.u64(*order).i64(*from);
+    }
+    if let Some(LaterCommit { order, generation, position }) = later {
+        out.u64(*order).i32(*generation);
+        put_position(out, position);
+    }
 }
 
 pub(super) fn staged(body: &[u8]) -> Option<StagedOffset> {
     let mut from = Reader::versioned(body, STAGED)?;
-    Some(StagedOffset { order: from.u64()?, position: position(&mut from)? })
+    let mut staged = StagedOffset::new(from.u64()?, position(&mut from)?);
+    if !from.is_empty() {
+        staged.overtaken = Some(Box::new(overtaken(&mut from)?));
+    }
+    Some(staged)
+}
+
+fn overtaken(from: &mut Reader<'_>) -> Option<Overtaken> {
+    let mut overtaken = Overtaken::default();
+    if from.u8()? == 1 {
+        overtaken.earlier = Some(EarlierCommit { order: from.u64()?, from: from.i64()? });
+    }
+    if !from.is_empty() {
+        overtaken.later = Some(LaterCommit { order: from.u64()?, generation: from.i32()?, position: position(from)? });
+    }
+    Some(overtaken)
 }
 
 pub(super) fn put_committed(out: &mut Writer, committed: &StoredOffset) {

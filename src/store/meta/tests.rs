@@ -16,7 +16,9 @@ use oncelog_engine::coordinator::rows::{IdCounters, PartitionRow, RecoveryPoint,
 use oncelog_engine::fields::Writer;
 use oncelog_engine::group::{Group, GroupRow};
 use oncelog_engine::txn::end::{MarkerState, PendingMarker, PendingMarkers};
-use oncelog_engine::txn::{ConsumerOffset, Ongoing, StagedOffset, Txn, TxnState};
+use oncelog_engine::txn::{
+    ConsumerOffset, EarlierCommit, LaterCommit, Ongoing, Overtaken, StagedOffset, Txn, TxnState,
+};
 use oncelog_engine::{GroupId, Now, Outcome, PartitionId, Producer, SortedMap, SortedSet, TopicId, TransactionalId};
 
 use super::*;
@@ -139,7 +141,7 @@ fn every_row() -> SortedMap<RowKey, RowValue> {
         (RowKey::Client("committed".into()), RowValue::Client(client(None, Some("")))),
         (
             RowKey::Pending("open".into(), "g".into(), PartitionId(i64::MIN)),
-            RowValue::Pending(StagedOffset { order: u64::MAX, position: position(i64::MAX, &long) }),
+            RowValue::Pending(StagedOffset::new(u64::MAX, position(i64::MAX, &long))),
         ),
         (RowKey::PendingMarkers(0), RowValue::PendingMarkers(markers(&[], Outcome::Abort))),
         (
@@ -269,7 +271,7 @@ fn unstaging_comes_before_what_the_same_commit_stages() {
     let (mut meta, _, _) = open(root.path()).unwrap();
     let staged = |id: &str, part, order| {
         let key = RowKey::Pending(id.into(), "g".into(), PartitionId(part));
-        (key, RowValue::Pending(StagedOffset { order, position: position(1, "") }))
+        (key, RowValue::Pending(StagedOffset::new(order, position(1, ""))))
     };
     meta.commit(&put([staged("a", 1, 1), staged("a", 2, 2), staged("b", 1, 3)])).unwrap();
     let mut rows = put([staged("a", 5, 4)]);
@@ -571,6 +573,23 @@ fn bodies_cut_short_anywhere_are_refused() {
     assert_eq!(earlier, Some((2, -1)), "a row from a release without the decision time");
     let client = body::client_bytes(&client(None, Some("b")));
     assert!((0..client.len()).all(|cut| body::client(&client[..cut]).is_none()));
+}
+
+#[test]
+fn overtaking_commits_follow_the_fields_that_earlier_releases_read() {
+    let bytes = |staged: &StagedOffset| {
+        let mut out = Writer::versioned(0);
+        body::put_staged(&mut out, staged);
+        out.finish().split_off(1)
+    };
+    let plain = StagedOffset::new(5, position(10, "sent"));
+    let earlier = Some(EarlierCommit { order: 4, from: 2 });
+    let later = Some(LaterCommit { order: 6, generation: 3, position: position(12, "plain") });
+    for (earlier, later) in [(earlier, None), (None, later.clone()), (earlier, later)] {
+        let staged = StagedOffset { overtaken: Some(Box::new(Overtaken { earlier, later })), ..plain.clone() };
+        assert!(bytes(&staged).starts_with(&bytes(&plain)));
+        assert_eq!(body::staged(&bytes(&staged)), Some(staged));
+    }
 }
 
 #[test]

@@ -157,7 +157,7 @@ pub(crate) fn every_row() -> Vec<(RowKey, RowValue)> {
         (RowKey::Offset("g".into(), part), RowValue::Offset(committed)),
         (RowKey::Txn("x".into()), RowValue::Txn(txn)),
         (RowKey::Client("x".into()), RowValue::Client(client)),
-        (RowKey::Pending("x".into(), "g".into(), part), RowValue::Pending(StagedOffset { order: 2, position })),
+        (RowKey::Pending("x".into(), "g".into(), part), RowValue::Pending(StagedOffset::new(2, position))),
         (RowKey::PendingMarkers(1), RowValue::PendingMarkers(markers)),
     ]
 }

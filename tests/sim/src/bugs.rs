@@ -3,7 +3,7 @@
 use oncelog_engine::known_bugs::Bug;
 
 /// The bugs that random seeds must find, each with its name on the command line.
-pub const ALL: [(Bug, &str); 25] = [
+pub const ALL: [(Bug, &str); 27] = [
     (Bug::MarkersBeforeDecision, "markers-before-decision"),
     (Bug::AnswerBeforeStore, "answer-before-store"),
     (Bug::SnapshotNewerThanLog, "snapshot-newer-than-log"),
@@ -27,6 +27,8 @@ pub const ALL: [(Bug, &str); 25] = [
     (Bug::AbortedBatchRepeated, "aborted-batch-repeated"),
     (Bug::OtherRecordsTakenForDuplicate, "other-records-taken-for-duplicate"),
     (Bug::CommitWithoutRefusedBatch, "commit-without-refused-batch"),
+    (Bug::LaterCommitStoredAtOnce, "later-commit-stored-at-once"),
+    (Bug::EarlierCommitKept, "earlier-commit-kept"),
     (Bug::LogStartToldEarly, "log-start-told-early"),
     (Bug::LateRequestExecuted, "late-request-executed"),
 ];

@@ -1,6 +1,7 @@
 //! The run of one seed. Clients work under faults, then the faults stop and the final state is checked.
 
 mod mover;
+mod overtaker;
 mod recorder;
 mod restores;
 pub mod setbacks;
@@ -73,6 +74,8 @@ pub struct Run {
     cluster: Option<Shared>,
     restores: Restores,
     recorder: Option<recorder::Recorder>,
+    /// In one run of four, until it calms down.
+    overtaker: Option<overtaker::Overtaker>,
     setbacks: Option<setbacks::Setbacks>,
 }
 
@@ -136,6 +139,7 @@ impl Run {
             processes: Vec::new(),
             plains: Vec::new(),
             outputs,
+            overtaker: seed.is_multiple_of(4).then(|| overtaker::Overtaker::new(seed, inputs[0])),
             inputs,
             now_ms: 0,
             whos: 0,
@@ -195,6 +199,13 @@ impl Run {
         }
     }
 
+    /// How often the data has gone back, or the broker has fenced as if it had.
+    fn restores_so_far(&self) -> u64 {
+        self.restores.totals.restores
+            + self.cluster.as_ref().map_or(0, |cluster| cluster.borrow().restores)
+            + self.setbacks.as_ref().map_or(0, |setbacks| setbacks.sequels.len() as u64)
+    }
+
     /// Runs to completion, and panics on a violation.
     pub fn go(&mut self) {
         while self.turns < self.swarm.turns || !self.is_covered() {
@@ -243,6 +254,9 @@ impl Run {
             Cluster::step_beside(cluster, &mut self.harness);
         }
         self.record();
+        if let Some(overtaker) = self.overtaker.as_mut().filter(|_| self.harness.broken.is_none()) {
+            overtaker.act(&mut self.harness);
+        }
         self.collect();
         if self.dice.once_in(20) && !self.harness.lost_power() && self.harness.broken.is_none() {
             self.read();
@@ -367,6 +381,7 @@ impl Run {
     fn collect(&mut self) {
         self.note_offsets();
         self.collect_for_recorder();
+        self.overtaker.iter_mut().for_each(|overtaker| overtaker.collect(&mut self.harness));
         for answered in self.edge.collect(&mut self.harness) {
             self.promise(&answered);
             self.edge.send_response(answered, self.now_ms, &self.swarm, &mut self.dice);
@@ -470,6 +485,7 @@ impl Run {
 
     /// Stops injecting faults and lets the clients finish their work.
     fn quiesce(&mut self) {
+        self.overtaker = None;
         self.restart_if_failed();
         self.cluster.iter().for_each(|cluster| cluster.borrow_mut().calm());
         if self.keep_recording() || self.cluster.is_some() {

@@ -689,7 +689,7 @@ tests:
               summary: An application commits offsets ahead of its transactions
               description: >-
                 a: within the last hour, a consumer committed offsets before the transaction with their results had
-                committed. An abort or a crash then loses input. Number of cases: 1. The broker's log names the group.
+                committed. An abort or a crash can lose input. Number of cases: 1. The broker's log names the group.
               dashboard: /d/oncelog-consumers
               runbook_url: docs/runbooks/lost-commits.md#oncelogtransactionovertaken
       - alertname: OncelogTransactionOvertaken

@@ -534,7 +534,7 @@ groups:
           summary: An application commits offsets ahead of its transactions
           description: >-
             {{ $labels.instance }}: within the last hour, a consumer committed offsets before the transaction with
-            their results had committed. An abort or a crash then loses input. Number of cases:
+            their results had committed. An abort or a crash can lose input. Number of cases:
             {{ $value | printf "%.0f" }}. The broker's log names the group.
           dashboard: /d/oncelog-consumers
           runbook_url: docs/runbooks/lost-commits.md#oncelogtransactionovertaken

@@ -86,7 +86,7 @@ fn a_limit_counts_what_the_same_turn_added_and_removed() {
     let mut coordinator =
         Bench::new().coordinator.with_limits(CoordinatorLimits { groups: 2, ..CoordinatorLimits::default() });
     let commit = |coordinator: &mut CoordinatorState, id: &str| {
-        coordinator.commit_offsets(&id.into(), &no_member(), &[(P, at(1))], None, now(0))
+        coordinator.commit_offsets(&id.into(), &no_member(), &[(P, at(1))], None, now(0)).map(drop)
     };
     commit(&mut coordinator, "a").unwrap();
     coordinator.commit();

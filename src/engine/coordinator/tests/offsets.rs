@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::Refusal;
+use crate::coordinator::offsets::StoredOffset;
 use crate::coordinator::rows::{RowKey, RowValue};
 use crate::txn::end::Resolution;
 
@@ -266,5 +267,26 @@ fn a_sweep_removes_in_short_turns_what_has_expired_or_lost_its_topic() {
             [0; 5],
             "{groups} groups, {ids} ids"
         );
+    }
+}
+
+#[test]
+fn an_abort_takes_back_a_minute_of_plain_commits() {
+    for (pause_ms, from) in [(59_999, 2), (60_000, 4)] {
+        let mut bench = Bench::new();
+        bench.plain("g", P, 2);
+        let key = OffsetKey { group: "g".into(), part: P };
+        for (offset, ms) in [(4, 0), (10, pause_ms)] {
+            let committed = StoredOffset::new(bench.coordinator.next_order(), at(offset), now(ms));
+            bench.coordinator.commit_offset(key.clone(), committed, Some(0));
+        }
+        let (id, producer) = ("a".into(), bench.init("a"));
+        let number = bench.add("a", producer, &[], &["g"]);
+        bench.stage("a", producer, "g", (P, 10));
+        bench.coordinator.note_earlier_commits(&id, &key.group, &no_member(), &[(P, at(10))], bench.now()).unwrap();
+        let ended = bench.coordinator.txn(&id).unwrap().ongoing().unwrap().clone();
+        bench.decide("a", number, Outcome::Abort);
+        bench.coordinator.settle_overtaken(&ended, Outcome::Abort, None, bench.now());
+        assert_eq!(bench.coordinator.reached_offset(&key), from, "T-625: {pause_ms}");
     }
 }

@@ -31,7 +31,7 @@ fn ended() -> TxnState {
 }
 
 fn loaded() -> LoadedRows {
-    let staged = |order| StagedOffset { order, position: at(3) };
+    let staged = |order| StagedOffset::new(order, at(3));
     let part = PendingMarker { sealed_end: 4, state: MarkerState::Synced };
     let decision = PendingMarkers {
         id: "prepared".into(),

@@ -380,7 +380,7 @@ impl Coordinator {
             return;
         }
         let Some(resolution) = self.endings.get(id).and_then(Ending::ready_decision) else { return };
-        if resolution.outcome == Outcome::Commit && space == EntrySpace::Assumed {
+        if (resolution.outcome == Outcome::Commit || self.state.abort_takes_back(id)) && space == EntrySpace::Assumed {
             self.put_groups_on_record(id, now);
         }
         let Some(ending) = self.endings.get(id) else { return };

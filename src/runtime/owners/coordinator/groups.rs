@@ -59,10 +59,9 @@ impl Coordinator {
         } else {
             self.state.may_commit_without_epochs(group, claim)?;
         }
-        let overtaken = self.state.overtaken_by_commit(group, claim, offsets, now);
         let probed = self.probed_offsets(group, offsets);
         let before = self.state.offsets_before(group, &mut offsets.iter().map(|(part, _)| *part));
-        self.state.commit_offsets(group, claim, offsets, *retention_ms, now)?;
+        let overtaken = self.state.commit_offsets(group, claim, offsets, *retention_ms, now)?;
         let is_consumer =
             claim.has_generation() || effects.author.as_ref().is_some_and(|author| author.consuming != Consuming::No);
         self.record_moves(before, if is_consumer { MoveCause::Commit } else { MoveCause::Reset }, now, effects);

@@ -60,7 +60,7 @@ impl Coordinator {
         self.state.recording().is_some() && self.store.can_store(RowFormat::Release070)
     }
 
-    /// Call this before the id's transaction commits.
+    /// Call this before a decision that moves offsets.
     pub(super) fn put_groups_on_record(&mut self, id: &TransactionalId, now: Now) {
         let groups = self.state.groups_off_record(id);
         if !groups.is_empty() && self.records_all_kinds() {

@@ -1,8 +1,8 @@
 //! Records and explains decisions: the history, lost commits, fencings, the diagnosis of groups, the probe and the events.
-//! Nothing here changes an outcome.
+//! Nothing here changes an outcome. The plain commits that share it are settled here, between its entry and what is kept of it.
 
 use oncelog_engine::coordinator::clients::LastAbort;
-use oncelog_engine::history::Entry;
+use oncelog_engine::history::{Entry, MoveCause};
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::end::{EndCause, Resolution};
 use oncelog_engine::txn::lost::{AbortedBy, Stage};
@@ -25,6 +25,8 @@ pub(super) struct BeforeDecision {
     producer: Option<Producer>,
     entry: Option<Entry>,
     aborted: Option<Box<Ongoing>>,
+    /// Set if plain commits have overtaken it.
+    overtaken: Option<Box<Ongoing>>,
     /// Set if its producer may still try to commit it.
     unfinished: Option<(Txn, AbortedBy)>,
     pub(super) group: Option<GroupId>,
@@ -55,6 +57,7 @@ impl Coordinator {
             producer: txn.map(|txn| txn.producer),
             entry: self.state.entry_of(id, outcome, cause.into(), &records, now),
             aborted: open.filter(|_| outcome == Outcome::Abort).cloned().map(Box::new),
+            overtaken: open.filter(|open| open.staged.values().any(|it| it.overtaken.is_some())).cloned().map(Box::new),
             unfinished: ending.aborted_by().and_then(|by| Some((txn?.clone(), by))),
             group: open.and_then(|open| open.groups.iter().next()).cloned(),
         }
@@ -70,8 +73,17 @@ impl Coordinator {
         space: EntrySpace,
         effects: &mut Effects,
     ) -> Decision {
-        let Decision { cause, now, .. } = before.decision;
+        let Decision { outcome, cause, now, .. } = before.decision;
         effects.after_commit.extend(before.aborted.map(|open| AfterCommit::Aborted(id.clone(), open)));
+        if let Some(entry) = before.entry {
+            self.record(entry, space, now);
+        }
+        if let Some(old) = before.producer {
+            self.record_fencing_abort(id, old, cause, space, now, effects);
+        }
+        if let Some(ended) = before.overtaken {
+            self.settle_overtaken(&ended, outcome, space, now);
+        }
         if let Some((txn, by)) = before.unfinished
             && let Some(ending) = self.endings.get(id)
         {
@@ -79,13 +91,17 @@ impl Coordinator {
             let by = if self.store.can_store(RowFormat::Release080) { by } else { AbortedBy::Timeout };
             self.state.keep_unfinished(id, &txn, Stage::Aborted(by), &|part| ending.records(part), now);
         }
-        if let Some(entry) = before.entry {
-            self.record(entry, space, now);
-        }
-        if let Some(old) = before.producer {
-            self.record_fencing_abort(id, old, cause, space, now, effects);
-        }
         Decision { decision_id, ..before.decision }
+    }
+
+    fn settle_overtaken(&mut self, ended: &Ongoing, outcome: Outcome, space: EntrySpace, now: Now) {
+        let cause = match outcome {
+            Outcome::Commit => MoveCause::Commit,
+            Outcome::Abort if self.store.can_store(RowFormat::Release080) => MoveCause::Abort,
+            // Release 0.7.0 would take an unknown cause for a gap.
+            Outcome::Abort => MoveCause::Reset,
+        };
+        self.state.settle_overtaken(ended, outcome, (space == EntrySpace::Assumed).then_some(cause), now);
     }
 
     /// Records that the producer was fenced, unless it ended the transaction itself.

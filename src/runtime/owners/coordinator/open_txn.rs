@@ -220,7 +220,7 @@ impl Coordinator {
             Ok(()) => {}
         }
         if staged.is_ok()
-            && let Some(overtaking) = self.state.overtaken_before_staging(id, group, claim, offsets, now)
+            && let Some(overtaking) = self.state.note_earlier_commits(id, group, claim, offsets, now)
         {
             effects.after_commit.push(AfterCommit::Overtaken(Box::new(overtaking)));
         }

@@ -23,7 +23,9 @@ fn rows(changes: &[RowChange], order: u64, metadata_bytes: usize) -> Rows {
                 (RowKey::Txn(name.into()), RowValue::Txn(txn))
             }
             1 => (RowKey::Client(name.into()), RowValue::Client(client(Some(&order.to_string()), None))),
-            2 => (RowKey::Pending(name.into(), "g".into(), part), RowValue::Pending(StagedOffset { order, position })),
+            2 => {
+                (RowKey::Pending(name.into(), "g".into(), part), RowValue::Pending(StagedOffset::new(order, position)))
+            }
             3 => {
                 let offset = StoredOffset {
                     last_move: Default::default(),

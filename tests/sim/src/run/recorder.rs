@@ -225,9 +225,7 @@ impl Run {
 
     /// Lets the writer finish, and compares the history with the stored decisions.
     pub(super) fn judge_history(&mut self) {
-        let restores = self.restores.totals.restores
-            + self.cluster.as_ref().map_or(0, |cluster| cluster.borrow().restores)
-            + self.setbacks.as_ref().map_or(0, |setbacks| setbacks.sequels.len() as u64);
+        let restores = self.restores_so_far();
         let Some(Recorder { writer: Some(writer), witness, may_lack_space, began_in_old_format, damaged, .. }) =
             &mut self.recorder
         else {

@@ -175,6 +175,8 @@ impl Run {
             self.excuses.late.extend(closed.map(|(part, _)| *part));
         }
         self.edge.broker_gone(&mut self.dice);
+        let restores = self.restores_so_far();
+        self.overtaker.iter_mut().for_each(|overtaker| overtaker.reconnect(restores));
         self.harness.replies.clear();
         self.deletions.clear();
         for process in &mut self.processes {

@@ -105,7 +105,7 @@ BEHIND = [
     series(
         "Commits that overtook a transaction",
         "Offset commits per second that passed input whose transaction had not committed yet. An abort or a crash "
-        "then loses that input. The log names the groups, which need enable.auto.commit=false.",
+        "can lose such input. The log names the groups, which need enable.auto.commit=false.",
         [("sum(rate(oncelog_transactions_overtaken_total{@}[~]))", "commits")],
         unit="ops",
         width=24,

@@ -259,7 +259,7 @@ impl Bench {
     ) -> Result<(), Refusal> {
         let position = || ConsumerOffset { offset: 1, leader_epoch: -1, metadata: String::new() };
         let offsets: Vec<_> = parts.iter().map(|part| (*part, position())).collect();
-        let result = self.state.commit_offsets(&group(), claim, &offsets, None, self.now());
+        let result = self.state.commit_offsets(&group(), claim, &offsets, None, self.now()).map(drop);
         self.store(GroupEffects::default());
         result
     }
