@@ -70,6 +70,7 @@ scene('a retention is shown in words, and one that would delete records asks fir
   await tab.page.locator('tr', { hasText: 'Keeps records for' }).getByRole('button').click();
   const value = tab.page.locator('dialog input').first();
   assert.equal(await value.inputValue(), '7d');
+  tab.expectsRefusals = true;
   await value.fill('30');
   await tab.click('Save');
   await tab.says('dialog', 'retention.ms needs a unit, as in 30d or 30ms.');
