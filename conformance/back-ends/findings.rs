@@ -34,7 +34,7 @@ fn new_cluster(server: &mut PostgresServer, database: &Database) {
         let first = Row { at: START, body: "first".into() };
         database.clone().needing(Some(DatabaseNeeds { standby, fsync })).journal().create("id", &first)
     };
-    assert_says(create(true, true), &["no synchronous standby", "For a trial"]);
+    assert_says(create(true, true), &["no synchronous standby", "for a trial"]);
     server.set("fsync", "off");
     assert_says(create(false, true), &["fsync = off"]);
     assert_eq!(database.inspect().unwrap().cluster_id, None);

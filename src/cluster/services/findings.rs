@@ -157,8 +157,8 @@ impl ServerFacts {
         let mut losing = self.findings(needs);
         losing.retain(|finding| matches!(finding, Finding::FsyncOff | Finding::NoStandby));
         let reasons: Vec<String> = losing.iter().map(Finding::to_string).collect();
-        let trial = "For a trial, set cluster.database_replication = \"none\"";
-        (!reasons.is_empty()).then(|| format!("no cluster is created, because {}. {trial}", reasons.join("; and ")))
+        let trial = "for a trial, set cluster.database_replication = \"none\"";
+        (!reasons.is_empty()).then(|| format!("no cluster is created, because {}; {trial}", reasons.join("; and ")))
     }
 
     fn standby_finding(&self, wants_standby: bool) -> Option<Finding> {
