@@ -40,4 +40,9 @@ NEIGHBORS = {
 # The first segment of 1 GiB is full after 36 s.
 LEAST_SECONDS = {"beside-expiry": 45}
 
-LOADS = SATURATED | STEADY
+ABORTING_LIBRARIES = ("librdkafka", "franz-go", "java", "aiokafka")
+ABORT_PERCENTS = (0, 10, 50)
+# Each has its library and its percentage of aborts.
+ABORTS = {f"aborts-{one}-{percent}": (one, percent) for one in ABORTING_LIBRARIES for percent in ABORT_PERCENTS}
+
+LOADS = SATURATED | STEADY | {load: f"-producers=4 -aborts={percent}" for load, (_, percent) in ABORTS.items()}

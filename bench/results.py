@@ -4,7 +4,7 @@ import statistics
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from loads import SATURATED, STEADY
+from loads import ABORT_PERCENTS, ABORTING_LIBRARIES, SATURATED, STEADY
 
 Figures = dict[str, float]
 
@@ -124,9 +124,21 @@ def _steady(results: Results) -> str:
     return _table(["Load", "Broker"], list(STEADY_COLUMNS), rows)
 
 
+def _aborts(results: Results) -> str:
+    rows = []
+    for library in ABORTING_LIBRARIES:
+        for broker in results.brokers:
+            loads = [f"aborts-{library}-{percent}" for percent in ABORT_PERCENTS]
+            without, *rates = [results.median(broker, load, "tx_per_s") for load in loads]
+            ratios = [f"{rate / without:.2f}" if without and rate is not None else "" for rate in rates]
+            rows.append([library, broker, _number(without), *ratios])
+    ratios = [f"With {percent} % aborts, to that" for percent in ABORT_PERCENTS[1:]]
+    return _table(["Client", "Broker"], ["Transactions/s without aborts", *ratios], rows)
+
+
 def markdown(results: Results) -> str:
     setup = "\n".join(f"* {name}: {text}" for name, text in results.setup.items())
-    parts = [setup, _saturated(results), _steady(results)]
+    parts = [setup, _saturated(results), _aborts(results), _steady(results)]
     for sample in results.failures:
         parts.append(f"† The medians leave out a failed round of `{sample.load}` on {sample.broker}: {sample.failure}")
     return "\n\n".join(part for part in parts if part) + "\n"

@@ -1,6 +1,7 @@
 """Builds the programs that the benchmarks need, and runs the brokers of bench/compare."""
 
 import contextlib
+import functools
 import os
 import socket
 import subprocess
@@ -75,6 +76,18 @@ def install_postgres() -> None:
 def build_txbench(folder: Path) -> Path:
     subprocess.run(["go", "build", "-C", BENCH / "txbench", "-buildvcs=false", "-o", folder / "txbench"], check=True)
     return folder / "txbench"
+
+
+@functools.cache
+def aborting_client(library: str) -> list[str]:
+    """Installs a library other than txbench's, and returns the command of its load."""
+    cache = 'CACHE=${ONCELOG_CONFORMANCE_CACHE:-$HOME/.cache/oncelog-conformance}'
+    if library == "java":
+        script = f'{cache}/java/lib; jars "$CACHE" "$jvm/../../clients/java/pom.xml"; echo "$CACHE"'
+        quiet = "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"
+        return ["java", quiet, "-cp", f"{_shell('jvm/build.sh', script)}/*", str(BENCH / "aborts/WithJava.java")]
+    script = f'{cache}/pytest; python_environment "$(dirname "$0")/../requirements.txt"; echo "$python"'
+    return [_shell("install.sh", script), "-B", str(BENCH / "aborts/with_python.py"), library]
 
 
 def build_floor(folder: Path) -> Path:

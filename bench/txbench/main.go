@@ -32,6 +32,7 @@ const usage = `usage: txbench -b HOST:PORT [FLAG...] MODE
   steady   transactions at a fixed rate, from the time at which one is due until the consumers have it
   flow     plain records at a fixed rate until the standard input ends, as the neighbor of another load
   train    the fixed work for profile-guided optimization, which measures nothing
+  create   creates -topic for another client
   delete   deletes the topics that the other modes create for -topic
 `
 
@@ -49,6 +50,7 @@ var (
 	producers  = flag.Int("producers", 1, "producers, each with its own client")
 	readers    = flag.Int("readers", 0, "tx, light, steady: read_committed consumers, each of the whole topic")
 	records    = flag.Int("records", 10, "records of a transaction")
+	aborts     = flag.Int("aborts", 0, "tx: the percentage of transactions that abort, evenly spread")
 	span       = flag.Int("span", 2, "partitions of a transaction")
 	size       = flag.Int("size", 1024, "bytes of a record's value")
 	rate       = flag.Float64("rate", 100, "steady: transactions a second of all producers; flow: MB a second")
@@ -71,7 +73,7 @@ func main() {
 	flag.Parse()
 	modes := map[string]func() figures{
 		"tx": tx, "light": light, "etl": etl, "visible": visible, "produce": produce,
-		"steady": steady, "flow": flow, "train": train, "delete": deleteTopics,
+		"steady": steady, "flow": flow, "train": train, "create": create, "delete": deleteTopics,
 	}
 	run := modes[flag.Arg(0)]
 	if run == nil || flag.NArg() != 1 || *bootstrap == "" {
@@ -146,6 +148,11 @@ func createTopic(name string, partitions int) {
 	if !errors.Is(err, kerr.TopicAlreadyExists) {
 		check(err)
 	}
+}
+
+func create() figures {
+	createTopic(*topic, *partitions)
+	return nil
 }
 
 func deleteTopics() figures {

@@ -26,7 +26,7 @@ func tx() figures {
 			}
 			check(client.Flush(ctx))
 			flushed := time.Now()
-			check(client.EndTransaction(ctx, kgo.TryCommit))
+			check(client.EndTransaction(ctx, (lowest**aborts)%100 >= *aborts))
 			return flushed
 		}
 	})
