@@ -59,6 +59,14 @@ pub enum Bug {
     LogStartToldEarly,
     /// A request is executed although another connection of its producer has overtaken it.
     LateRequestExecuted,
+    /// A connection counts as alive when it is accepted, although a proxy may have opened it late.
+    OpeningTrusted,
+    /// A batch is stored although a newer connection has written for its producer.
+    OldConnectionWrites,
+    /// A transaction with late batches may commit if its producer's own batch has the next sequence number.
+    LateBatchesKept,
+    /// Offsets that were announced and given up pass in the next transaction.
+    GivenUpOffsetsPass,
     /// After a restore, transactional ids keep their producers and their open transactions.
     RestoreKeepsProducers,
     /// After a restore, transactional ids get their next epoch instead of a new producer id.

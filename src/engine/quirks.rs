@@ -9,9 +9,12 @@
 //! |---|---|---|---|---|
 //! | librdkafka | From commit f7c42733; tested 2.16.0 | #5511, #5456 | Its connection is closed if no offsets follow an AddOffsetsToTxn | `broker/api/stuck_producer.rs` |
 //! | librdkafka | From commit f7c42733; tested 2.16.0 | #5511 | Metadata lists a broker for a while after that broker has left | `broker/api/nodes.rs` |
-//! | franz-go | Tested 1.22.3 | None known | A Produce that may be late gets a closed connection instead of an error | `broker/api/late.rs` |
+//! | librdkafka | Tested 2.17.0 | None known | A transactional batch gets UNKNOWN_PRODUCER_ID instead of the fatal OUT_OF_ORDER_SEQUENCE_NUMBER | `broker/api/produce.rs` |
+//! | All that name their software but Java, franz-go, Sarama and `@platformatic/kafka` | Tested librdkafka 2.17.0 | None known | They may use the sequence numbers of batches again that they have given up | `broker/api/late.rs` |
+//! | franz-go | Tested 1.20.7, 1.22.6 | None known | Its batches are not suspected of being late, because it gives up none | `broker/api/late.rs` |
 //! | franz-go | Tested 1.22.3 | #358, #1426: intended | The log warns that the client will not read a recreated topic | `broker/api/refusal_log.rs` |
-//! | KafkaJS | Tested 2.2.4 | None known | It is known by naming no software. Its late requests have rules of their own. | `broker/api/late.rs` |
+//! | KafkaJS, Sarama, kafka-python | Tested 2.2.4, 1.45.2, 2.3.3 | None known | They name no software and send old versions. They wait for each response, and need not repeat a request that may be late. | `broker/api/late.rs` |
+//! | `@platformatic/kafka` | Tested 1.35.0; 2.20.0 does not need it | None known | It names no software and sends Fetch version 17. Under `read_committed` it gets no aborted batches. | `broker/api/fetch/open.rs` |
 //! | All but Java, librdkafka and Sarama | Tested franz-go 1.22.3, KafkaJS 2.2.4 | None known | `cluster.reads = "spread"` does not send them to followers | `broker/api/fetch/replicas.rs` |
 //!
 //! The cases that apply to every client:
@@ -31,6 +34,8 @@
 //! | aiokafka | Tested 0.14.0 | None known | Without a leader, FindCoordinator gets an error instead of a closed connection | `broker/api/routing.rs` |
 //! | aiokafka | Tested 0.14.0 | None known | The probe has another error code before TxnOffsetCommit 3, and aborts the transaction at version 0 | `wire/codes.rs`, `broker/api/txn_offset_commit.rs` |
 
+use crate::txn::late::ClientStyle;
+
 /// The software name of franz-go in ApiVersions.
 pub const FRANZ_GO: &str = "kgo";
 
@@ -47,6 +52,15 @@ pub fn is_default_client_id(id: &str) -> bool {
 /// Whether the client with this software name and version is built on librdkafka.
 pub fn is_librdkafka(name: &str, version: &str) -> bool {
     [name, version].iter().any(|text| text.contains("rdkafka") || text.starts_with("confluent-kafka"))
+}
+
+/// Returns what the client with this software name does with a batch that has had no response.
+pub fn batch_style(name: &str) -> ClientStyle {
+    match name {
+        FRANZ_GO => ClientStyle::KeepsBatches,
+        "apache-kafka-java" | "sarama" | "platformatic-kafka" => ClientStyle::Pipelined,
+        _ => ClientStyle::ReusesSequences,
+    }
 }
 
 /// Whether that client is known to ask the leader again soon when its follower is gone. Others may wait for minutes, as

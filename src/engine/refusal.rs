@@ -54,6 +54,7 @@ pub enum Refusal {
     KafkaStorageError,
     LogDirNotFound,
     SaslAuthenticationFailed,
+    UnknownProducerId,
     DelegationTokenAuthDisabled,
     DelegationTokenRequestNotAllowed,
     NonEmptyGroup,

@@ -65,6 +65,7 @@ pub const fn code(refusal: Refusal) -> i16 {
         Refusal::KafkaStorageError => 56,
         Refusal::LogDirNotFound => 57,
         Refusal::SaslAuthenticationFailed => 58,
+        Refusal::UnknownProducerId => 59,
         Refusal::DelegationTokenAuthDisabled => 61,
         Refusal::DelegationTokenRequestNotAllowed => 64,
         Refusal::NonEmptyGroup => 68,

@@ -1,6 +1,7 @@
 //! V-134 with a whole broker, with and without TLS: what a client has given up is not applied later.
 
 use kafka_protocol::messages::{ApiVersionsRequest, MetadataRequest};
+use oncelog_test_support::error_codes::OUT_OF_ORDER_SEQUENCE_NUMBER;
 
 use crate::process::child::{Server, eventually};
 use crate::process::serve;
@@ -30,6 +31,7 @@ impl Stage {
     /// Sends frames that wait for a Fetch until [`release`](Self::release). Returns once the broker has seen them.
     fn park(&mut self, frames: impl FnOnce(&mut Client) -> Vec<Vec<u8>>) -> Client {
         let mut client = connect(&self.server, self.has_tls);
+        assert_eq!(client.api_versions().error_code, 0);
         let fetch = fetch_request("gate", 0, self.gate, Isolation::ReadUncommitted);
         let fetch = fetch.with_min_bytes(1).with_max_wait_ms(60_000);
         let front = [client.framed(0, &ApiVersionsRequest::default()), client.framed(12, &fetch)].concat();
@@ -67,7 +69,7 @@ fn after_a_close_only_records_without_acks_are_stored() {
 
 /// The connection stays open here, as it seems to when the end of its stream is held up by a full receive buffer.
 #[test]
-fn a_batch_that_waited_through_an_abort_never_joins_the_next_transaction() {
+fn a_batch_that_waited_through_an_abort_fails_the_next_transaction() {
     for mut stage in Stage::both() {
         for (id, batches, is_after_metadata) in [("one", 1, false), ("five", 5, false), ("after", 2, true)] {
             assert_eq!(stage.control.create_topic(id, 1), 0);
@@ -87,9 +89,10 @@ fn a_batch_that_waited_through_an_abort_never_joins_the_next_transaction() {
                 client.receive_frame();
             }
             let batch = Batch::transactional(producer, 0, 1).values("committed", 1);
-            assert_eq!(stage.control.produce(id, 0, Some(id), &batch).code, 0);
-            stage.control.end_txn_surely(id, producer, true);
-            assert_eq!(stage.control.read_all(id, 0, Isolation::ReadCommitted), ["committed-0"]);
+            let mut next = connect(&stage.server, stage.has_tls);
+            assert_eq!(next.produce(id, 0, Some(id), &batch).code, OUT_OF_ORDER_SEQUENCE_NUMBER);
+            stage.control.end_txn_surely(id, producer, false);
+            assert!(stage.control.read_all(id, 0, Isolation::ReadCommitted).is_empty());
         }
     }
 }

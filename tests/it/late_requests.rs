@@ -2,8 +2,12 @@
 //!
 //! A connection that is opened early and used later is what the broker sees of a request that the network has delayed.
 
-use kafka_protocol::messages::{ApiVersionsRequest, EndTxnRequest};
-use oncelog_test_support::error_codes::{COORDINATOR_LOAD_IN_PROGRESS, NOT_ENOUGH_REPLICAS, PRODUCER_FENCED};
+use kafka_protocol::messages::{ApiVersionsRequest, EndTxnRequest, EndTxnResponse, MetadataRequest};
+use kafka_protocol::protocol::Decodable;
+use oncelog_test_support::error_codes::{
+    COORDINATOR_LOAD_IN_PROGRESS, NOT_ENOUGH_REPLICAS, OUT_OF_ORDER_SEQUENCE_NUMBER, PRODUCER_FENCED,
+    UNKNOWN_PRODUCER_ID,
+};
 
 use crate::broker::TestBroker;
 use crate::consumer_groups::{beat, joining};
@@ -16,7 +20,7 @@ use crate::raw::txn::{Member, end_txn_request};
 use crate::raw::{Client, text};
 
 /// Returns a connection that the broker has accepted, from a client with this software name.
-fn open(mut client: Client, software: &str) -> Client {
+pub(crate) fn open(mut client: Client, software: &str) -> Client {
     let request = ApiVersionsRequest::default().with_client_software_name(text(software));
     assert_eq!(client.call(3, &request.with_client_software_version(text("1"))).error_code, 0);
     client
@@ -141,8 +145,7 @@ fn an_honest_client_on_an_older_connection_needs_one_retry() {
     for (id, before, request) in [
         ("standby", &[AddPartitions, End(true)][..], Init),
         ("committer", &[AddPartitions, Produce], End(true)),
-        ("batch-after-abort", &[AddPartitions, End(false), AddPartitions], Produce),
-        ("offsets-after-abort", &[AddOffsets, End(false), AddOffsets], Offsets(1)),
+        ("offsets-after-others-were-given-up", &[AddOffsets, End(false), AddOffsets], Offsets(1)),
     ] {
         let [mut older, mut client] = [(); 2].map(|()| open(broker.connect(), "app"));
         let mut producer = Producer::new(&mut client, id, true);
@@ -150,6 +153,110 @@ fn an_honest_client_on_an_older_connection_needs_one_retry() {
         assert_ne!(producer.send(&mut older, request, "own"), 0, "{id}");
         producer.play(&mut older, &[request], "own");
     }
+}
+
+#[test]
+fn an_abort_costs_a_client_with_two_connections_no_retry() {
+    use Request::{AddOffsets, AddPartitions, End, Offsets, Produce};
+    let broker = TestBroker::start();
+    for software in ["librdkafka", "kgo", "app"] {
+        let [mut data, mut control] = [(); 2].map(|()| open(broker.connect(), software));
+        let mut producer = Producer::new(&mut control, software, true);
+        for (offset, commits) in (1..).zip([false, false, true]) {
+            producer.play(&mut control, &[AddPartitions, AddOffsets], "");
+            producer.play(&mut data, &[Produce, Offsets(offset)], &offset.to_string());
+            producer.play(&mut control, &[End(commits), AddPartitions, End(false)], "");
+        }
+        assert_eq!(control.read_all(software, 0, Isolation::ReadCommitted), ["3-0"]);
+    }
+}
+
+/// The producer has given up the batches `a` and `b`, and has aborted. It then writes `a` again, or other records, or
+/// goes on with the next sequence number.
+#[test]
+fn late_batches_that_were_stored_fail_their_transaction() {
+    use Request::{AddPartitions, Bump, End, Produce};
+    let (crash, stop) = (Some(TestBroker::crash as fn(&mut TestBroker)), Some(TestBroker::stop as fn(&mut TestBroker)));
+    for (software, own, restart, refusal) in [
+        ("librdkafka", "a", None, UNKNOWN_PRODUCER_ID),
+        ("librdkafka", "c", None, UNKNOWN_PRODUCER_ID),
+        ("librdkafka", "next", None, UNKNOWN_PRODUCER_ID),
+        ("librdkafka", "next", crash, UNKNOWN_PRODUCER_ID),
+        ("librdkafka", "next", stop, UNKNOWN_PRODUCER_ID),
+        ("app", "a", None, OUT_OF_ORDER_SEQUENCE_NUMBER),
+    ] {
+        let mut broker = TestBroker::start();
+        let [mut stalled, mut control] = [(); 2].map(|()| open(broker.connect(), software));
+        let mut producer = Producer::new(&mut control, "id", true);
+        producer.play(&mut control, &[AddPartitions, End(false), AddPartitions], "");
+        let mut earlier = producer;
+        earlier.play(&mut stalled, &[Produce], "a");
+        earlier.play(&mut stalled, &[Produce], "b");
+        if own == "next" {
+            producer = earlier;
+        }
+        if let Some(end) = restart {
+            end(&mut broker);
+            broker.start_again(|_| {});
+            control = open(broker.connect(), software);
+        }
+        let mut data = open(broker.connect(), software);
+        assert_eq!(producer.send(&mut data, Produce, own), refusal, "{software} writes {own}");
+        producer.play(&mut control, &[End(false), Bump, AddPartitions], "");
+        producer.play(&mut data, &[Produce], "own");
+        producer.play(&mut control, &[End(true)], "");
+        assert_eq!(control.read_all("id", 0, Isolation::ReadCommitted), ["own-0"]);
+    }
+}
+
+#[test]
+fn batches_whose_responses_were_lost_are_repeated_over_a_new_connection() {
+    use Request::{AddPartitions, End, Produce};
+    let broker = TestBroker::start();
+    for (software, commits_before) in [("librdkafka", true), ("kgo", false), ("apache-kafka-java", false)] {
+        let [mut lost, mut control] = [(); 2].map(|()| open(broker.connect(), software));
+        let mut producer = Producer::new(&mut control, software, true);
+        producer.play(&mut control, &[AddPartitions, End(commits_before), AddPartitions], "");
+        producer.clone().play(&mut lost, &[Produce, Produce], "once");
+        producer.play(&mut open(broker.connect(), software), &[Produce, Produce], "once");
+        producer.play(&mut control, &[End(true)], "");
+        assert_eq!(control.read_all(software, 0, Isolation::ReadCommitted), ["once-0"; 2]);
+    }
+}
+
+/// A proxy opens the connection only when its client has given it up, and then writes all that it has.
+#[test]
+fn a_commit_on_a_connection_that_was_opened_late_ends_nothing() {
+    let broker = TestBroker::start();
+    let mut client = broker.connect();
+    let mut producer = Producer::new(&mut client, "id", true);
+    producer.play(&mut client, &[Request::AddPartitions, Request::Produce], "half");
+    let commit = end_txn_request("id", producer.pid, true);
+    let (versions, metadata) = (ApiVersionsRequest::default(), MetadataRequest::default());
+    for version in [1, 2, 3] {
+        for before in ["nothing", "ApiVersions", "Metadata"] {
+            let mut late = broker.connect().without_api_versions();
+            let mut frames = match before {
+                "ApiVersions" => late.framed(0, &versions),
+                "Metadata" => late.framed(1, &metadata),
+                _ => Vec::new(),
+            };
+            frames.extend(late.framed(version, &commit));
+            late.send_bytes(&frames);
+            if before != "nothing" {
+                late.receive_frame();
+            }
+            let mut response = late.receive_frame().slice(if version == 3 { 5.. } else { 4.. });
+            let code = EndTxnResponse::decode(&mut response, version).unwrap().error_code;
+            assert_eq!(code, COORDINATOR_LOAD_IN_PROGRESS, "version {version} after {before}");
+        }
+    }
+    // A client with these versions may have sent its second request without waiting.
+    let mut pipelining = broker.connect().without_api_versions();
+    pipelining.call(9, &metadata);
+    assert_eq!(pipelining.call(3, &commit).error_code, COORDINATOR_LOAD_IN_PROGRESS);
+    assert!(client.read_all("id", 0, Isolation::ReadCommitted).is_empty());
+    assert_eq!(pipelining.call(3, &commit).error_code, 0, "its repeat");
 }
 
 #[test]
@@ -166,17 +273,19 @@ fn a_zombie_is_told_that_it_is_fenced_and_costs_its_successor_nothing() {
     successor.play(&mut client, &[Request::End(true)], "kept");
 }
 
+/// Sarama keeps its epoch unless it is set to Kafka 2.5, and goes on with the sequence after a batch that it has given up.
 #[test]
-fn franz_go_gets_a_closed_connection_instead_of_an_error_for_a_batch() {
+fn a_batch_that_was_given_up_with_its_connection_fills_no_gap() {
+    use Request::{AddPartitions, End, Produce};
     let broker = TestBroker::start();
-    let [mut older, mut client] = [(); 2].map(|()| open(broker.connect(), "kgo"));
-    let mut producer = Producer::new(&mut client, "id", true);
-    producer.play(&mut client, &[Request::AddPartitions, Request::End(false), Request::AddPartitions], "");
-    let batch = Batch::transactional(producer.pid, 0, 1).values("late", 1);
-    assert!(older.try_call(9, &produce_request("id", 0, Some("id"), batch.bytes())).is_err());
-    producer.play(&mut open(broker.connect(), "kgo"), &[Request::Produce], "own");
-    producer.play(&mut client, &[Request::End(true)], "own");
-    assert_eq!(client.read_all("id", 0, Isolation::ReadCommitted), ["own-0"]);
+    let [mut first, mut second, mut third] = [(); 3].map(|()| open(broker.connect(), "sarama"));
+    let mut producer = Producer::new(&mut first, "id", true);
+    producer.play(&mut first, &[AddPartitions], "");
+    assert_eq!(producer.send(&mut third, End(false), ""), COORDINATOR_LOAD_IN_PROGRESS);
+    producer.play(&mut third, &[End(false), AddPartitions], "");
+    for late in [&mut first, &mut second, &mut broker.connect()] {
+        assert_eq!(producer.send(late, Produce, "late"), NOT_ENOUGH_REPLICAS);
+    }
 }
 
 #[test]
@@ -184,28 +293,37 @@ fn kafkajs_is_not_asked_to_repeat_an_end_on_its_newest_connection() {
     let broker = TestBroker::start();
     let mut older = broker.connect();
     let mut producer = Producer::new(&mut older, "id", true);
-    let mut newest = broker.connect();
-    assert_eq!(newest.call(0, &ApiVersionsRequest::default()).error_code, 0);
+    let mut newest = broker.connect().without_api_versions();
+    newest.call(6, &MetadataRequest::default());
     producer.play(&mut older, &[Request::AddPartitions], "");
     let abort = end_txn_request("id", producer.pid, false);
     assert_eq!(newest.call(1, &abort).error_code, 0);
     assert_eq!(older.call(1, &abort).error_code, COORDINATOR_LOAD_IN_PROGRESS);
 }
 
+/// KafkaJS repeats a batch on the same connection after a timeout, so a second late copy passes for a repeat.
 #[test]
-fn no_copy_of_a_batch_that_kafkajs_has_given_up_is_stored() {
+fn no_copy_of_a_batch_that_kafkajs_has_given_up_is_committed() {
+    use Request::{AddPartitions, End, Produce};
     let broker = TestBroker::start();
-    let mut stalled = broker.connect();
-    let mut producer = Producer::new(&mut stalled, "id", true);
-    producer.play(&mut stalled, &[Request::AddPartitions], "");
-    let mut client = broker.connect();
-    producer.play(&mut client, &[Request::End(false), Request::AddPartitions], "");
-    let late = produce_request("id", 0, Some("id"), Batch::transactional(producer.pid, 0, 1).values("late", 1).bytes());
-    assert!(stalled.try_call(7, &late).is_err(), "a second copy may follow, which would be no sign of life");
-    let opened_late = Appended::of(&broker.connect().call(7, &late));
-    assert_eq!(opened_late.code, NOT_ENOUGH_REPLICAS, "its client has not waited for any response");
-    producer.play(&mut client, &[Request::Produce, Request::End(true)], "own");
-    assert_eq!(client.read_all("id", 0, Isolation::ReadCommitted), ["own-0"]);
+    for (id, is_own_first) in [("own-first", true), ("copies-first", false)] {
+        let mut stalled = broker.connect();
+        let mut producer = Producer::new(&mut stalled, id, true);
+        producer.play(&mut stalled, &[AddPartitions], "");
+        let mut client = broker.connect();
+        producer.play(&mut client, &[End(false), AddPartitions], "");
+        let late = produce_request(id, 0, Some(id), Batch::transactional(producer.pid, 0, 1).values("late", 1).bytes());
+        let mut opened_late = broker.connect();
+        let mut copies = || [(); 2].map(|()| Appended::of(&opened_late.call(7, &late)).code);
+        if is_own_first {
+            producer.play(&mut client, &[Produce], "own");
+            assert_eq!(copies(), [NOT_ENOUGH_REPLICAS, OUT_OF_ORDER_SEQUENCE_NUMBER]);
+        } else {
+            assert_eq!(copies(), [NOT_ENOUGH_REPLICAS, 0]);
+            let codes = [(); 2].map(|()| producer.send(&mut client, Produce, "own"));
+            assert_eq!(codes, [NOT_ENOUGH_REPLICAS, OUT_OF_ORDER_SEQUENCE_NUMBER]);
+        }
+    }
 }
 
 /// The sessions last 30 s and 45 s, and 48 s pass between two heartbeats.

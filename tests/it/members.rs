@@ -237,7 +237,7 @@ fn a_follower_sends_clients_to_the_leader() {
 
     let requests =
         |result| metric(follower.admin, &format!("oncelog_cluster_follower_requests_total{{result=\"{result}\"}}"));
-    assert_eq!(["answered", "redirected", "failed"].map(requests), [1.0, 8.0, 0.0]);
+    assert_eq!(["answered", "redirected", "failed"].map(requests), [2.0, 8.0, 0.0]);
     assert!(requests("forwarded") >= 2.0);
 }
 

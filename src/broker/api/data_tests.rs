@@ -21,7 +21,7 @@ use oncelog_engine::batch::samples::{Entry, assemble, encode, header};
 use oncelog_engine::batch::{HEADER_BYTES, Header};
 use oncelog_engine::catalog::CreateTopic;
 use oncelog_engine::txn::Addition;
-use oncelog_engine::txn::late::Liveness;
+use oncelog_engine::txn::late::{Liveness, Opening};
 use oncelog_engine::{Outcome, Producer, TransactionalId};
 use oncelog_server::{Dependencies, Running, start};
 use oncelog_wire::Api;
@@ -68,6 +68,7 @@ impl Bench {
             principal: oncelog_engine::access::Principal::anonymous(),
         };
         *peer.state.presence.liveness() = Liveness::opened(ctx.broker.take_tick());
+        peer.state.presence.liveness().opening = Opening::Confirmed;
         let ctx = Arc::new(ctx);
         Self { running, handlers: Handlers::new(Arc::clone(&ctx)), ctx, peer: Arc::new(peer), _dir: dir }
     }

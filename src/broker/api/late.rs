@@ -2,44 +2,47 @@
 //! request its origin, and remembers, counts and logs the refusals.
 
 use oncelog_engine::Refusal;
-use oncelog_engine::quirks::FRANZ_GO;
-use oncelog_engine::txn::late::{Fingerprint, LATE, Origin, Retry};
+use oncelog_engine::quirks::batch_style;
+use oncelog_engine::txn::late::{Arrival, ClientStyle, Fingerprint, LATE, Origin};
 use oncelog_runtime::messages::TxnSender;
 use oncelog_wire::Api;
 
 use super::ctx::{Call, Close, Ctx};
 use super::refusal_log;
-use super::service::{MAY_BE_LATE, Peer};
+use super::service::MAY_BE_LATE;
 
 /// Returns the fingerprints of a request. It runs only after a refusal.
 pub(super) type Prints<'a> = &'a (dyn Fn() -> Vec<Fingerprint> + Sync);
 
-/// Whether a client may fail its transaction after any error for this request, as KafkaJS does. It is known by naming no
-/// software, and by its versions.
-pub(crate) fn is_never_repeated(peer: &Peer, api: Api, version: i16) -> bool {
-    matches!(api, Api::AddOffsetsToTxn | Api::TxnOffsetCommit | Api::EndTxn)
-        && version == 1
-        && peer.state.software.get().is_none()
+/// Client ids are no evidence, because applications choose them. KafkaJS, aiokafka, kafka-python 2 and old Sarama name no
+/// software, and send versions from before the flexible ones. Only old franz-go sends the newest Produce without a name.
+fn style(call: &Call) -> ClientStyle {
+    match (call.peer.state.software.get(), call.api, call.version) {
+        (Some((name, _)), Api::Produce, _) => batch_style(name),
+        (None, Api::Produce, 12..) => ClientStyle::KeepsBatches,
+        (None, api, version) if version < api.versions().flexible => ClientStyle::Serial,
+        _ => ClientStyle::Pipelined,
+    }
 }
 
-/// Whether the client must show that it is alive by connecting again, instead of by a repeat.
+/// Whether the client must show that it is alive by connecting again. KafkaJS repeats an addition on the same connection
+/// after a timeout too, so both copies can be late. A connection that has had no response stays open, because the next one
+/// would be no better.
 fn must_reconnect(call: &Call) -> bool {
-    match call.peer.state.software.get() {
-        // After an error code for a batch, franz-go waits up to 5 s for new metadata. It reconnects within 250 ms.
-        Some((name, _)) => name == FRANZ_GO && call.api == Api::Produce,
-        // KafkaJS repeats these on the same connection after a timeout too, so both copies can be late. A connection
-        // that has had no response stays open, because the next one would be no better.
-        None => {
-            matches!((call.api, call.version), (Api::Produce, ..=7) | (Api::AddPartitionsToTxn, 1))
-                && !call.peer.state.presence.resets()
-        }
-    }
+    (call.api, call.version) == (Api::AddPartitionsToTxn, 1)
+        && style(call) == ClientStyle::Serial
+        && !call.peer.state.presence.resets()
 }
 
 /// Call this before the request's first wait.
 pub(super) fn origin(ctx: &Ctx, call: &Call, prints: Prints<'_>) -> Origin {
-    let retry = if is_never_repeated(&call.peer, call.api, call.version) { Retry::Never } else { Retry::Repeats };
-    call.peer.state.presence.liveness().arrive(ctx.broker.next_tick(), retry, prints)
+    let arrival = Arrival {
+        connection: call.peer.connection,
+        tick: ctx.broker.next_tick(),
+        style: style(call),
+        is_produce: call.api == Api::Produce,
+    };
+    call.peer.state.presence.liveness().arrive(arrival, prints)
 }
 
 pub(super) fn sender(ctx: &Ctx, call: &Call, prints: Prints<'_>) -> Option<TxnSender> {
@@ -62,7 +65,12 @@ pub(super) fn note(
 fn note_late(ctx: &Ctx, call: &Call, id: &str, prints: Prints<'_>) -> Result<(), Close> {
     ctx.broker.metrics().late_request(call.api.key());
     refusal_log::log_late(ctx.broker.reader(), call, id);
-    let is_remembered =
-        !must_reconnect(call) && call.peer.state.presence.liveness().refuse(ctx.broker.take_tick(), prints());
+    if must_reconnect(call) { Err(Close(MAY_BE_LATE.to_owned())) } else { expect_repeat(ctx, call, prints) }
+}
+
+/// Call this before a retriable error leaves, so that the request's repeat is known as one.
+#[cold]
+pub(super) fn expect_repeat(ctx: &Ctx, call: &Call, prints: Prints<'_>) -> Result<(), Close> {
+    let is_remembered = call.peer.state.presence.liveness().refuse(ctx.broker.take_tick(), prints());
     if is_remembered { Ok(()) } else { Err(Close(MAY_BE_LATE.to_owned())) }
 }

@@ -44,7 +44,7 @@ mod incremental_alter_configs;
 mod init_producer_id;
 mod join_group;
 mod large_responses;
-pub(crate) mod late;
+mod late;
 mod leave_group;
 mod list_config_resources;
 mod list_groups;

@@ -34,6 +34,7 @@ use oncelog_engine::activity::Activity;
 use oncelog_engine::batch::CodecBudget;
 use oncelog_engine::batch::check::{Keys, Rejection, Rules};
 use oncelog_engine::catalog::{Catalog, LogSettings, Topic, is_internal};
+use oncelog_engine::quirks::is_librdkafka;
 use oncelog_engine::txn::late::Origin;
 use oncelog_engine::{Offset, PartitionId, Producer, Refusal, SortedSet, TransactionalId};
 use oncelog_runtime::broker::{AppendRefusal, Batch};
@@ -118,23 +119,29 @@ fn store<'a>(
     origin: Origin,
     validated: Validated,
 ) -> impl Future<Output = Result<Produced, ProduceError>> + Unpin + 'a {
+    let is_transactional = matches!(&validated, Validated::Accepted(_, batch) if batch.header.is_transactional());
     let mut storing = match validated {
         Validated::Accepted(part, batch) => Ok(ctx.broker.produce(part, batch, Some(origin))),
         Validated::Refused(refused) => Err(refused),
         Validated::Unfinished(_) => Err(Refusal::KafkaStorageError.into()),
     };
     poll_fn(move |context| match &mut storing {
-        Ok(produced) => Pin::new(produced).poll(context).map_err(|refused| for_version(refused, call.version).into()),
+        Ok(produced) => {
+            Pin::new(produced).poll(context).map_err(|refused| for_client(refused, call, is_transactional).into())
+        }
         Err(refused) => Poll::Ready(Err(refused.clone())),
     })
 }
 
-/// From version 11 on, a batch for a partition that was not added gets TRANSACTION_ABORTABLE (T-373). That refusal comes
-/// from the coordinator, so it has no log start.
-fn for_version(refused: AppendRefusal, version: i16) -> AppendRefusal {
-    let was_not_added = refused == AppendRefusal { refusal: Refusal::InvalidTxnState, log_start: None };
-    if was_not_added && version >= 11 {
+/// Replaces a fatal error by one after which the producer can abort and go on, if the client knows one.
+fn for_client(refused: AppendRefusal, call: &Call, is_transactional: bool) -> AppendRefusal {
+    let is_librdkafka = || call.peer.state.software.get().is_some_and(|(name, version)| is_librdkafka(name, version));
+    // The partition was not added (T-373). That refusal comes from the coordinator, so it has no log start.
+    if call.version >= 11 && refused == (AppendRefusal { refusal: Refusal::InvalidTxnState, log_start: None }) {
         AppendRefusal { refusal: Refusal::TransactionAbortable, ..refused }
+    } else if refused.refusal == Refusal::OutOfOrderSequence && is_transactional && is_librdkafka() {
+        // librdkafka raises its epoch after this code, which also starts its sequence numbers again (T-261).
+        AppendRefusal { refusal: Refusal::UnknownProducerId, ..refused }
     } else {
         refused
     }

@@ -34,6 +34,10 @@ const WARNINGS: &[(Refusal, &str)] = &[
     (Refusal::KafkaStorageError, "the disk is full, or the partition is damaged or cannot be read now"),
     (Refusal::InvalidTxnState, "the transaction is not open, or the partition or group was not added to it"),
     (Refusal::TransactionAbortable, "the partition or group was not added to the transaction"),
+    (
+        Refusal::UnknownProducerId,
+        "the batch's sequence number does not follow the stored ones, so the transaction must abort",
+    ),
     (Refusal::InvalidProducerIdMapping, "the transactional id has expired, or belongs to another producer"),
     (Refusal::InvalidTransactionTimeout, "transaction.timeout.ms is not within the broker's limits"),
     (Refusal::InvalidGroupId, "the group id is empty"),

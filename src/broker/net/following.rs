@@ -24,7 +24,6 @@ use oncelog_wire::header::{self, RequestHeader};
 use super::tunnel::{Dialer, Hello, Reached, Tunnel};
 use crate::api::Call;
 use crate::api::FollowerFetch;
-use crate::api::late;
 use crate::api::routing::{self, Route};
 use crate::api::service::{Handled, HandlerFuture, Incoming, Peer, SHORT_RESPONSE_BYTES, Service};
 
@@ -247,13 +246,10 @@ impl Shared {
     /// Serves for a leader that resigns. It forwards requests once its successor serves, because an error doubles a client's backoff,
     /// and some clients give up if a connection closes.
     async fn send_away(&self, peer: &Arc<Peer>, request: Incoming) -> Result<Handled, String> {
-        // Such a client looks the coordinator up before each request, so only one that meets the change must be forwarded.
-        let meets_change =
-            late::is_never_repeated(peer, request.api, request.version) && self.membership().lead() == Lead::Own;
-        if !meets_change && let Some(handled) = self.redirect(peer, request.clone()) {
+        if let Some(handled) = self.redirect(peer, request.clone()) {
             return Ok(handled);
         }
-        let route = if meets_change { Route::Forward } else { routing::route(request.api) };
+        let route = routing::route(request.api);
         let passed_on = async {
             self.membership().view_when(|view| view.lead != Lead::Own).await;
             self.pass_on(peer, request, route).await

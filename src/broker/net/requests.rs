@@ -1,5 +1,6 @@
 //! The reading half of a connection: reads frames, validates them and passes them to the writing half.
 
+use oncelog_engine::txn::late::Opening;
 use oncelog_runtime::waiting::futures::{unless, when_woken, within};
 use oncelog_wire::frame::{self, FrameKind, LENGTH_BYTES};
 use oncelog_wire::skim::{KEPT_BYTES, Skim};
@@ -104,7 +105,10 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
     mut shutdown: watch::Receiver<bool>,
 ) -> CloseReason {
     let mut last_outlives_close = false;
-    let mut is_first = session.is_none();
+    if session.is_some() {
+        peer.state.presence.liveness().opening = Opening::Confirmed;
+        reader.next_proves = None;
+    }
     let mut stopping = pin!(when_woken(stopped(&mut shutdown)));
     let reason = loop {
         let Some(next) = unless(stopping.as_mut(), pin!(next_frame(&mut reader, peer, net, pipeline))).await else {
@@ -112,10 +116,6 @@ pub(super) async fn read<R: AsyncRead + Unpin>(
         };
         let served = async {
             let (length, kind) = next?;
-            // KafkaJS reconnects without ApiVersions. It looks the coordinator up before its other requests.
-            if take(&mut is_first) && kind.api() == Api::Produce {
-                peer.state.presence.liveness().doubt_opening();
-            }
             if !is_light(kind.api(), length) {
                 peer.state.placement.leave_rounds().await;
             } else if pipeline.is_idle() {
@@ -172,6 +172,7 @@ async fn next_frame<R: AsyncRead + Unpin>(
         reader.fill().await?;
     }
     let kind = frame::classify(reader.peek(LENGTH_BYTES)?, length, &net.limits.frame)?;
+    reader.note_opening(kind.api(), pipeline);
     if !pipeline.has_room_for(kind.api()) {
         reader.while_connected(pipeline.room_for(kind.api()), None).await?;
     }
@@ -287,6 +288,8 @@ pub(super) struct FrameReader<'a, R> {
     presence: &'a Presence,
     /// Whether the frame that is being read has waited.
     has_waited: bool,
+    /// What the next frame shows if it arrives after all earlier ones were answered, until the opening is confirmed.
+    next_proves: Option<Opening>,
     /// When bytes were last read.
     read_at: Instant,
 }
@@ -303,8 +306,20 @@ impl<'a, R: AsyncRead + Unpin> FrameReader<'a, R> {
             activity,
             presence,
             has_waited: false,
+            next_proves: Some(Opening::Unconfirmed),
             read_at: Instant::now(),
         }
+    }
+
+    /// Tells the rule on late requests whether the client has waited for a response. Call this as soon as a frame begins.
+    fn note_opening(&mut self, api: Api, pipeline: &Pipeline) {
+        let Some(proves) = self.next_proves else { return };
+        let has_waited = pipeline.is_idle();
+        if has_waited {
+            self.presence.liveness().opening = proves;
+        }
+        let at_least = if api == Api::ApiVersions { Opening::Confirmed } else { Opening::Answered };
+        self.next_proves = (!has_waited || proves != Opening::Confirmed).then_some(proves.max(at_least));
     }
 
     /// Reads once into the read-ahead buffer. This is cancel-safe.

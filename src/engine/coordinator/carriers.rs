@@ -2,6 +2,7 @@
 //! part of its memory.
 
 use super::CoordinatorState;
+use crate::txn::Txn;
 use crate::txn::late::{Carrier, Carriers, Kind, Origin};
 use crate::{Producer, Refusal, TransactionalId};
 
@@ -17,14 +18,15 @@ impl CoordinatorState {
         kind: Kind,
         origin: Origin,
     ) -> Result<(), Refusal> {
-        if self.txns.get(id).is_none_or(|txn| producer.is_some_and(|producer| producer != txn.producer)) {
-            return Ok(());
+        let is_current = |txn: &&Txn| producer.is_none_or(|producer| producer == txn.producer);
+        let Some(txn) = self.txns.get(id).filter(is_current) else { return Ok(()) };
+        if let Some(carriers) = self.carriers.get_mut_unstored(id) {
+            return carriers.admit(kind, origin, txn.ongoing());
         }
-        match self.carriers.get_mut_unstored(id) {
-            Some(carriers) => *carriers = carriers.after(kind, origin)?,
-            None => self.carriers.put(id.clone(), Carriers::default().after(kind, origin)?),
-        }
-        Ok(())
+        let mut carriers = Carriers::default();
+        let admitted = carriers.admit(kind, origin, txn.ongoing());
+        self.carriers.put(id.clone(), carriers);
+        admitted
     }
 
     /// Records where a successful InitProducerId has come from.

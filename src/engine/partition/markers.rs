@@ -133,8 +133,13 @@ impl Partition {
         self.grants.insert(grant);
     }
 
-    /// Takes over the grants, with their seals, from the state before a reload.
+    /// Takes over the grants, with their seals, and the carriers of batches from the state before a reload.
     pub fn take_grants_of(&mut self, before: &Self) {
+        for (id, known) in &before.producers {
+            if let Some(entry) = self.producers.get_mut(id).filter(|entry| entry.epoch == known.epoch) {
+                entry.carrier.take_connection_of(known.carrier);
+            }
+        }
         for GrantEntry { grant, state } in before.grants.0.values() {
             self.grant(grant.clone());
             self.grants.set_state(grant.producer.id, grant.txn_no, *state);
@@ -247,6 +252,8 @@ impl Partition {
         entry.set_epoch(producer.epoch);
         entry.coordinator_epoch = coordinator_epoch;
         entry.arrived = now;
+        // Only an abort can leave batches behind that were never stored.
+        entry.carrier.is_doubted = outcome == Outcome::Abort;
         let first = entry.open.take()?;
         if outcome == Outcome::Commit {
             entry.recent.commit_from(first);

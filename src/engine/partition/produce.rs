@@ -20,9 +20,10 @@
 //! | OUT_OF_ORDER_SEQUENCE_NUMBER | The sequences are those of a batch with other records. | `batch/repeat.rs` |
 //! | KAFKA_STORAGE_ERROR | An earlier batch got this error, and has not been sent again. | `retries.rs` |
 //! | NOT_ENOUGH_REPLICAS | The batch may be one that its client has given up. | `check_origin` |
+//! | OUT_OF_ORDER_SEQUENCE_NUMBER | The transaction may begin with batches that its client has given up. | `check_origin` |
 //! | POLICY_VIOLATION | The partition has too many producers. | `check_limit` |
 //!
-//! The owner calls `check_limit`, `check_ownership`, `check_origin` and `admit`, in this order.
+//! The owner calls `check_limit`, `check_ownership`, `check_origin`, `admit` and `record_origin`, in this order.
 
 use super::Partition;
 use super::markers::{GrantEntry, GrantState};
@@ -30,7 +31,7 @@ use super::producers::{ProducerEntry, RetainedBatch, TxnProtocol};
 use super::retries::{PendingRetries, RetryCause};
 use crate::batch::{Header, add_sequence};
 use crate::known_bugs::{Bug, is_in};
-use crate::txn::late::Origin;
+use crate::txn::late::{BatchCarrier, Origin};
 use crate::{Epoch, Now, Offset, Producer, Refusal, TransactionalId};
 
 /// A batch that may be acknowledged.
@@ -172,12 +173,30 @@ impl Partition {
         Ok(())
     }
 
-    /// Refuses a transactional batch that may be late (T-261). One without a grant is left to [`Self::admit`].
+    /// Refuses a transactional batch that may be late, or that shows that stored ones may have been (T-261). One without a
+    /// grant is left to [`Self::admit`].
     pub fn check_origin(&mut self, header: &Header, origin: Origin, now: Now) -> Result<(), NotAdmitted> {
         let is_own = |known: &&GrantEntry| header.is_transactional() && header.producer() == Some(known.grant.producer);
         let Some(known) = self.grants.get(header.producer_id).filter(is_own) else { return Ok(()) };
-        let checked = known.grant.carrier.check(origin);
-        Ok(checked.inspect_err(|_| self.pending_retries.record(header, RetryCause::Other, now))?)
+        let entry = self.producers.get(&header.producer_id).filter(|entry| entry.epoch == header.producer_epoch);
+        let carrier = entry.map_or(BatchCarrier::NEW, |entry| entry.carrier);
+        let checked = carrier.check(known.grant.carrier, origin);
+        checked.inspect_err(|_| self.pending_retries.record(header, RetryCause::Other, now))?;
+        match entry {
+            Some(entry) if carrier.fails_on_switch(origin) && entry.has_open_batches_besides(header) => {
+                Err(Refusal::OutOfOrderSequence.into())
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Records the connection of a batch that [`Self::admit`] has accepted.
+    pub fn record_origin(&mut self, header: &Header, origin: Origin) {
+        if header.is_transactional()
+            && let Some(entry) = self.producers.get_mut(&header.producer_id)
+        {
+            entry.carrier.carry(origin);
+        }
     }
 
     /// Refuses a new idempotent producer at the limit. No producer is evicted, because its retries would then be stored

@@ -1,6 +1,7 @@
 //! A partition's state for each producer: its epoch, its latest batches and its open transaction (T-350).
 
 use crate::batch::{Header, add_sequence};
+use crate::txn::late::BatchCarrier;
 use crate::{Epoch, Now, Offset, SortedMap};
 
 /// The number of batches per producer that are kept to detect duplicates (T-350).
@@ -77,11 +78,20 @@ pub(super) struct ProducerEntry {
     pub(super) arrived: Now,
     /// The first offset of the open transaction.
     pub(super) open: Option<Offset>,
+    /// Snapshots keep only whether it is doubted.
+    pub(super) carrier: BatchCarrier,
 }
 
 impl ProducerEntry {
     pub(super) fn new(epoch: Epoch, arrived: Now) -> Self {
-        Self { epoch, recent: RecentBatches::default(), coordinator_epoch: -1, arrived, open: None }
+        Self {
+            epoch,
+            recent: RecentBatches::default(),
+            coordinator_epoch: -1,
+            arrived,
+            open: None,
+            carrier: BatchCarrier::NEW,
+        }
     }
 
     /// Adopts the epoch of a stored batch or marker. A new epoch clears the retained batches (T-356, T-408).
@@ -89,7 +99,15 @@ impl ProducerEntry {
         if self.epoch != epoch {
             self.epoch = epoch;
             self.recent.clear();
+            self.carrier = BatchCarrier::NEW;
         }
+    }
+
+    /// Whether the open transaction has a batch with other sequences than this one.
+    pub(super) fn has_open_batches_besides(&self, header: &Header) -> bool {
+        let is_only =
+            |batch: &RetainedBatch| self.open == Some(batch.base_offset()) && self.recent.newest() == Some(batch);
+        self.open.is_some() && !self.duplicate_of(header).is_some_and(is_only)
     }
 
     /// Returns the retained batch with the same epoch and the same first and last sequence (T-352).

@@ -3,6 +3,8 @@
 //! Each retained batch of a producer gets an entry, oldest first, and only the last entry has the open transaction.
 //! Kafka keeps the last entry of an id, which is the one that it would have written. oncelog reads all entries, so it
 //! detects duplicates across a restart (T-712 R).
+//!
+//! The ids of the producers whose batches are doubted (T-261) follow the entries, where other readers ignore them.
 
 use super::Partition;
 use super::open::OpenTxns;
@@ -47,15 +49,22 @@ impl Partition {
     /// Encodes the producers and open transactions as of the log end.
     pub fn snapshot(&self) -> Vec<u8> {
         let rows: Vec<Row> = self.producers.iter().flat_map(|(id, entry)| rows_of(*id, entry)).collect();
-        encode(&rows)
+        let doubted = self.producers.iter().filter(|(_, entry)| entry.carrier.is_doubted).map(|(id, _)| *id);
+        encode(&rows, doubted)
     }
 
     /// Replaces the producers and open transactions with a snapshot's. Grants, log start and log end are not affected.
     /// `now` converts the stored arrival times to the monotonic clock. An error changes nothing.
     pub fn restore(&mut self, bytes: &[u8], now: Now) -> Result<(), InvalidSnapshot> {
         let mut producers = Producers::new();
-        for row in decode(bytes)? {
+        let (rows, doubted) = decode(bytes)?;
+        for row in rows {
             apply_row(&mut producers, &row, now)?;
+        }
+        for id in doubted {
+            if let Some(entry) = producers.get_mut(&id) {
+                entry.carrier.is_doubted = true;
+            }
         }
         let mut open = OpenTxns::default();
         for (id, entry) in &producers {
@@ -125,7 +134,7 @@ fn apply_row(producers: &mut Producers, row: &Row, now: Now) -> Result<(), Inval
     Ok(())
 }
 
-fn encode(rows: &[Row]) -> Vec<u8> {
+fn encode(rows: &[Row], doubted: impl Iterator<Item = i64>) -> Vec<u8> {
     let count = i32::try_from(rows.len()).unwrap_or(i32::MAX);
     let mut checked = Vec::with_capacity(rows.len().saturating_mul(ENTRY_BYTES).saturating_add(4));
     checked.extend_from_slice(&count.to_be_bytes());
@@ -139,6 +148,7 @@ fn encode(rows: &[Row]) -> Vec<u8> {
         checked.extend_from_slice(&row.coordinator_epoch.to_be_bytes());
         checked.extend_from_slice(&row.first_offset.to_be_bytes());
     }
+    checked.extend(doubted.flat_map(i64::to_be_bytes));
     let mut bytes = Vec::with_capacity(checked.len().saturating_add(CHECKED_FROM));
     bytes.extend_from_slice(&VERSION.to_be_bytes());
     bytes.extend_from_slice(&crc32c::crc32c(&checked).to_be_bytes());
@@ -146,8 +156,8 @@ fn encode(rows: &[Row]) -> Vec<u8> {
     bytes
 }
 
-/// Bytes after the entries are covered by the checksum and otherwise ignored.
-fn decode(bytes: &[u8]) -> Result<Vec<Row>, InvalidSnapshot> {
+/// Returns the entries, and the producer ids after them.
+fn decode(bytes: &[u8]) -> Result<(Vec<Row>, Vec<i64>), InvalidSnapshot> {
     let mut reader = Reader::new(bytes);
     let version = reader.i16().ok_or(InvalidSnapshot::Short)?;
     if version != VERSION {
@@ -158,7 +168,8 @@ fn decode(bytes: &[u8]) -> Result<Vec<Row>, InvalidSnapshot> {
         return Err(InvalidSnapshot::Checksum);
     }
     let count = usize::try_from(reader.i32().ok_or(InvalidSnapshot::Short)?).map_err(|_| InvalidSnapshot::Contents)?;
-    (0..count).map(|_| read_row(&mut reader).ok_or(InvalidSnapshot::Short)).collect()
+    let rows = (0..count).map(|_| read_row(&mut reader).ok_or(InvalidSnapshot::Short)).collect::<Result<_, _>>()?;
+    Ok((rows, std::iter::from_fn(|| reader.i64()).collect()))
 }
 
 fn read_row(reader: &mut Reader<'_>) -> Option<Row> {

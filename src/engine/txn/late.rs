@@ -1,20 +1,27 @@
-//! Refuses a request that its client may have given up, so that it cannot act on a later transaction (T-261).
+//! Keeps a request that its client has given up from acting on a later transaction (T-261).
 //!
 //! In the classic protocol a request names its producer, but not its transaction. A client gives a request up by
 //! closing its connection, and never returns to that connection. The request can still arrive, long before the close.
 //!
-//! **The rule.** A request is executed if it comes over the connection that has last carried its kind for the producer,
-//! or over one that was alive after that. Any other gets [`LATE`] and does nothing. A connection is known to have been
-//! alive when it was opened, and when a refusal was sent that its client has answered by repeating the request.
+//! **Requests to the coordinator.** A request is executed if it comes over the connection that has last carried its kind
+//! for the producer, or over one that was alive after that. Any other gets [`LATE`] and does nothing. A connection is known
+//! to have been alive when it was opened, if its client has then waited for a response, and when a refusal was sent that
+//! its client has answered by repeating the request. [`Carriers`] has the kinds, and the coordinator keeps them with the id.
 //!
-//! [`Carriers`] has the kinds. The coordinator keeps them with the transactional id, and applies the rule just before it
-//! executes a request. A grant takes the carrier of batches to the partition, which applies the same rule. Nothing is
-//! stored, because only connections to a cluster's follower outlive a run of the coordinator.
+//! **Writes** often have a connection of their own, which is older than the last abort. It is suspected only if the aborted
+//! transaction has lost its connection to the coordinator, or lacks offsets that it has announced.
+//!
+//! Otherwise the first batch after an abort looks the same whether it is late or not, so it is stored. If it was late, the
+//! producer's own batch follows over a newer connection and is refused, which fails the transaction. A partition keeps a
+//! [`BatchCarrier`] for each producer.
+//!
+//! No carrier is stored, because only connections to a cluster's follower outlive a run of the coordinator.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
+use super::Ongoing;
 use crate::known_bugs::{Bug, is_in};
-use crate::{Refusal, SortedMap};
+use crate::{Outcome, Refusal, SortedMap};
 
 /// Clients retry this on the same connection. The coordinator and the partitions use it for nothing else.
 pub const LATE: Refusal = Refusal::CoordinatorLoadInProgress;
@@ -22,36 +29,53 @@ pub const LATE: Refusal = Refusal::CoordinatorLoadInProgress;
 /// Orders events within one run of the coordinator. Each new connection and each refusal takes the next tick.
 pub type Tick = u64;
 
-/// The age of a connection that is older than this run, or that a follower has tunneled.
+/// When a connection was last alive, if nothing shows that.
 pub const UNKNOWN: Tick = 0;
 pub const FIRST_TICK: Tick = 1;
 
 /// How many refused requests and batches a connection remembers, in 8 KiB.
 const MAX_REFUSED: usize = 512;
 
+/// What is known of how a client library sends a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ClientStyle {
+    /// It may have several connections, and several requests under way on each. It repeats a refused request.
+    Pipelined,
+    /// It never gives up a batch without raising its epoch.
+    KeepsBatches,
+    /// It may give up several batches of a partition and use their sequence numbers again. It can hang if one is refused.
+    ReusesSequences,
+    /// It has one connection to the coordinator at a time, and waits for each of its responses. It may repeat nothing.
+    Serial,
+}
+
+/// A request that has just arrived.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Arrival {
+    /// The number of its connection. A connection that the broker has accepted later has a higher one.
+    pub connection: u64,
+    /// The lowest tick that is not taken yet.
+    pub tick: Tick,
+    pub style: ClientStyle,
+    pub is_produce: bool,
+}
+
 /// Where a request has come from, and when.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Origin {
-    /// The first tick at which the connection was known to be alive. It identifies the connection, unless it is unknown.
-    connection: Tick,
+    connection: u64,
+    /// The last tick at which the connection was known to be alive.
     alive: Tick,
-    /// The lowest tick that was not taken when the request arrived.
     arrived: Tick,
-    retry: Retry,
-}
-
-/// What the client does after a retriable error.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Retry {
-    Repeats,
-    /// It fails its transaction, so it cannot show that it is alive. It has one connection at a time, so the newest passes.
-    Never,
+    style: ClientStyle,
+    is_repeat: bool,
 }
 
 /// The connection that has last carried a kind of request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Carrier {
-    connection: Tick,
+    /// One more than the connection's number, or 0 if there is none.
+    rank: u64,
     /// Another connection must have been alive at this tick or later.
     since: Tick,
 }
@@ -59,35 +83,41 @@ pub struct Carrier {
 impl Default for Carrier {
     /// The carrier of a producer from before this run. What it has given up then is not known.
     fn default() -> Self {
-        Self { connection: UNKNOWN, since: FIRST_TICK }
+        Self { rank: 0, since: FIRST_TICK }
+    }
+}
+
+impl Origin {
+    fn rank(self) -> u64 {
+        self.connection.saturating_add(1)
     }
 }
 
 impl Carrier {
     /// The carrier of a new producer, which cannot have given up anything yet.
-    const ANY: Self = Self { connection: UNKNOWN, since: UNKNOWN };
+    const ANY: Self = Self { rank: 0, since: UNKNOWN };
 
     fn of(origin: Origin) -> Self {
-        Self { connection: origin.connection, since: origin.arrived }
+        Self { rank: origin.rank(), since: origin.arrived }
     }
 
-    /// Applies the rule.
-    pub fn check(self, origin: Origin) -> Result<(), Refusal> {
-        let is_carrier = origin.connection == self.connection && origin.connection != UNKNOWN;
-        let is_newest = origin.retry == Retry::Never && origin.connection >= self.connection;
-        let passes = is_carrier || origin.alive >= self.since || is_newest || is_in(Bug::LateRequestExecuted);
-        if passes { Ok(()) } else { Err(LATE) }
+    fn check(self, origin: Origin) -> Result<(), Refusal> {
+        let is_newest = origin.style == ClientStyle::Serial && origin.alive != UNKNOWN && origin.rank() > self.rank;
+        late_unless(origin.rank() == self.rank || origin.alive >= self.since || is_newest)
     }
+}
+
+fn late_unless(passes: bool) -> Result<(), Refusal> {
+    if passes || is_in(Bug::LateRequestExecuted) { Ok(()) } else { Err(LATE) }
 }
 
 /// A request to the coordinator, as far as the rule tells them apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     Init,
-    /// AddPartitionsToTxn, AddOffsetsToTxn, and an EndTxn that is no [`Self::ClassicAbort`].
-    Control,
-    /// An abort that leaves the epoch as it is.
-    ClassicAbort,
+    AddPartitions,
+    AddOffsets,
+    End(Outcome),
     Offsets,
 }
 
@@ -96,34 +126,107 @@ pub enum Kind {
 pub struct Carriers {
     /// Only an InitProducerId makes an earlier one late. Otherwise a busy zombie could keep its successor out for good.
     init: Carrier,
+    /// The carrier of AddPartitionsToTxn, AddOffsetsToTxn and EndTxn.
     control: Carrier,
+    /// The rank of the connection that has begun the open transaction, or 0 if that is not known.
+    first_rank: u64,
     offsets: Carrier,
-    /// No batch changes it, because the sequences of a repeated batch already make its late copy a duplicate.
+    /// The last abort after a lost connection. A grant takes it to the partition.
     pub batches: Carrier,
+    /// Whether a TxnOffsetCommit is known to have followed the last AddOffsetsToTxn.
+    has_offsets: bool,
 }
 
 impl Carriers {
     /// The carriers after a successful InitProducerId.
     pub fn of_new_producer(origin: Origin) -> Self {
-        Self { init: Carrier::of(origin), control: Carrier::ANY, offsets: Carrier::ANY, batches: Carrier::ANY }
+        let any = Carrier::ANY;
+        Self { init: Carrier::of(origin), control: any, offsets: any, batches: any, ..Self::default() }
     }
 
-    /// Applies the rule to a request of the id's present producer, and returns the carriers after it.
-    pub fn after(self, kind: Kind, origin: Origin) -> Result<Self, Refusal> {
-        let next = Carrier::of(origin);
+    /// Applies the rule to a request of the id's present producer. Applying it again gives the same result.
+    pub fn admit(&mut self, kind: Kind, origin: Origin, open: Option<&Ongoing>) -> Result<(), Refusal> {
         match kind {
-            Kind::Init => self.init.check(origin).map(|()| self),
-            Kind::Offsets => self.offsets.check(origin).map(|()| Self { offsets: next, ..self }),
-            Kind::Control | Kind::ClassicAbort => {
-                self.control.check(origin)?;
-                // A client that aborts, or has lost a connection, may have given up writes that it will never repeat.
-                let has_moved = ![UNKNOWN, origin.connection].contains(&self.control.connection);
-                if kind == Kind::ClassicAbort || has_moved {
-                    return Ok(Self { control: next, offsets: next, batches: next, ..self });
-                }
-                Ok(Self { control: next, ..self })
-            }
+            Kind::Init => self.init.check(origin),
+            Kind::AddPartitions => self.admit_control(origin, open),
+            Kind::AddOffsets => self.admit_control(origin, open).map(|()| self.has_offsets = false),
+            Kind::Offsets => self.admit_offsets(origin).map(|()| self.has_offsets = true),
+            Kind::End(outcome) => self.admit_control(origin, open).map(|()| self.end(outcome, open)),
         }
+    }
+
+    fn admit_control(&mut self, origin: Origin, open: Option<&Ongoing>) -> Result<(), Refusal> {
+        self.control.check(origin)?;
+        if open.is_none() {
+            self.first_rank = origin.rank();
+        }
+        self.control = Carrier::of(origin);
+        Ok(())
+    }
+
+    fn admit_offsets(&mut self, origin: Origin) -> Result<(), Refusal> {
+        if origin.style == ClientStyle::Serial {
+            return self.control.check(origin);
+        }
+        // The carrier's repeat of offsets that got a retriable error may have been given up too.
+        late_unless(!origin.is_repeat || origin.alive >= self.offsets.since)?;
+        self.offsets.check(origin)?;
+        self.offsets = Carrier::of(origin);
+        Ok(())
+    }
+
+    /// Suspects the connections on which the ending transaction may have given up writes.
+    fn end(&mut self, outcome: Outcome, open: Option<&Ongoing>) {
+        if open.is_some_and(|open| !open.groups.is_empty()) && !is_in(Bug::GivenUpOffsetsPass) {
+            // If the offsets have arrived, only their repeat over another connection can be under way.
+            self.offsets =
+                if self.has_offsets { Carrier { since: self.control.since, ..self.offsets } } else { self.control };
+        }
+        if outcome == Outcome::Abort && self.first_rank != self.control.rank {
+            self.offsets = self.control;
+            self.batches = self.control;
+        }
+    }
+}
+
+/// What a partition knows of the connections that carry one producer's batches in one epoch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BatchCarrier {
+    last: Carrier,
+    /// Whether the first batches of the open or the next transaction may have been given up in an earlier one.
+    pub(crate) is_doubted: bool,
+}
+
+impl BatchCarrier {
+    pub(crate) const NEW: Self = Self { last: Carrier::ANY, is_doubted: false };
+
+    /// Refuses a batch over a connection that the producer may have left. `granted` is [`Carriers::batches`].
+    pub(crate) fn check(self, granted: Carrier, origin: Origin) -> Result<(), Refusal> {
+        if self.is_doubted && !matches!(origin.style, ClientStyle::KeepsBatches | ClientStyle::ReusesSequences) {
+            granted.check(origin)?;
+        }
+        late_unless(
+            origin.rank() >= self.last.rank || origin.alive >= self.last.since || is_in(Bug::OldConnectionWrites),
+        )
+    }
+
+    /// Whether the open transaction must fail, because its stored batches may have been late and its producer now writes over
+    /// another connection. The sequence check would miss a program that writes only the first of them again, or skips them.
+    pub(crate) fn fails_on_switch(self, origin: Origin) -> bool {
+        let has_switched = origin.style == ClientStyle::ReusesSequences && origin.rank() != self.last.rank;
+        self.is_doubted && has_switched && !is_in(Bug::LateBatchesKept)
+    }
+
+    /// Records that a batch is stored, or is a duplicate.
+    pub(crate) fn carry(&mut self, origin: Origin) {
+        self.last = Carrier::of(origin);
+        // A connection that has outlived a leader can have batches from before any number of commits.
+        self.is_doubted |= origin.alive == UNKNOWN && origin.style == ClientStyle::ReusesSequences;
+    }
+
+    /// Keeps the connection that was known before the log was read again.
+    pub(crate) fn take_connection_of(&mut self, before: Self) {
+        self.last = before.last;
     }
 }
 
@@ -139,42 +242,57 @@ impl Fingerprint {
     }
 }
 
-/// When a connection was known to be alive. The default is a connection of unknown age.
+/// Whether a connection was alive when the broker accepted it. A proxy may open it after its client has given it up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub enum Opening {
+    /// Each request so far may have been sent before the first response.
+    #[default]
+    Unconfirmed,
+    /// A request has arrived after the earlier ones were answered. A client that is not serial may not have waited for that.
+    Answered,
+    /// A request has arrived after the response to an ApiVersions or to a login, which every client waits for.
+    Confirmed,
+}
+
+/// When a connection was known to be alive. The default is a connection that is older than this run, or a tunnel.
 #[derive(Debug, Clone, Default)]
 pub struct Liveness {
-    first: Tick,
-    last: Tick,
-    /// What has got [`LATE`] since `last`, and when.
+    opened: Tick,
+    pub opening: Opening,
+    /// When the last refusal was sent that its client has answered.
+    answered: Tick,
+    /// What the client is to repeat since `answered`, and when it was refused.
     refused: SortedMap<Fingerprint, Tick>,
 }
 
 impl Liveness {
     pub fn opened(at: Tick) -> Self {
-        Self { first: at, last: at, refused: SortedMap::new() }
+        Self { opened: at, ..Self::default() }
     }
 
-    /// Call this if the client has not waited for any response. A proxy may then have opened the connection late too.
-    pub fn doubt_opening(&mut self) {
-        self.last = self.last.min(FIRST_TICK);
-    }
-
-    /// Returns the origin of a request that has just arrived. Only a repeat is a sign of life: any other request may
-    /// have been sent before the refusal, and be as late as the refused one.
-    pub fn arrive(&mut self, arrived: Tick, retry: Retry, prints: &dyn Fn() -> Vec<Fingerprint>) -> Origin {
-        if !self.refused.is_empty()
-            && let Some(&at) = prints().iter().filter_map(|print| self.refused.get(print)).max()
-        {
+    /// Returns the origin of a request. Only a repeat answers a refusal, because any other request may have been sent before
+    /// it, and be as late as the refused one. That does not hold for a serial client's requests to the coordinator.
+    pub fn arrive(&mut self, arrival: Arrival, prints: &dyn Fn() -> Vec<Fingerprint>) -> Origin {
+        let Arrival { connection, tick, style, is_produce } = arrival;
+        let answered = if self.refused.is_empty() {
+            None
+        } else if style == ClientStyle::Serial && !is_produce {
+            self.refused.values().max().copied()
+        } else {
+            prints().iter().filter_map(|print| self.refused.get(print)).max().copied()
+        };
+        if let Some(at) = answered {
             self.refused.retain(|_, refused_at| *refused_at > at);
-            self.last = at;
-            if self.first == UNKNOWN {
-                self.first = at;
-            }
+            self.answered = at;
         }
-        Origin { connection: self.first, alive: self.last, arrived, retry }
+        let needed = if style == ClientStyle::Serial { Opening::Answered } else { Opening::Confirmed };
+        let is_timely = self.opening >= needed || is_in(Bug::OpeningTrusted);
+        let alive = if is_timely { self.answered.max(self.opened) } else { self.answered };
+        Origin { connection, alive, arrived: tick, style, is_repeat: answered.is_some() }
     }
 
-    /// Remembers a refusal that is about to be sent. Returns false if there is no room. The connection must then be
-    /// closed, and a client that is alive opens another.
+    /// Remembers a retriable refusal that is about to be sent. Returns false if there is no room. The connection must then
+    /// be closed, and a client that is alive opens another.
     #[must_use]
     pub fn refuse(&mut self, at: Tick, prints: Vec<Fingerprint>) -> bool {
         let fits = self.refused.len().saturating_add(prints.len()) <= MAX_REFUSED;

@@ -96,6 +96,7 @@ const ALL: &[Refusal] = &{
         KafkaStorageError,
         LogDirNotFound,
         SaslAuthenticationFailed,
+        UnknownProducerId,
         DelegationTokenRequestNotAllowed,
         NonEmptyGroup,
         GroupIdNotFound,

@@ -6,10 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
-use kafka_protocol::messages::{
-    AddOffsetsToTxnRequest, EndTxnRequest, HeartbeatRequest, MetadataRequest, OffsetFetchRequest, ProduceRequest,
-    TxnOffsetCommitRequest,
-};
+use kafka_protocol::messages::{HeartbeatRequest, MetadataRequest, OffsetFetchRequest, ProduceRequest};
 use oncelog_clock::Clock;
 use oncelog_cluster::backend::{MEMBER_MS, Row};
 use oncelog_config::Config;
@@ -24,7 +21,7 @@ use crate::cluster::{MemBackEnds, enable};
 use crate::pauses::short_session;
 use crate::raw::batch::Batch;
 use crate::raw::data::{Appended, produce_request};
-use crate::raw::txn::{Member, add_offsets_request, end_txn_request, txn_offset_commit_request};
+use crate::raw::txn::{Member, end_txn_request};
 use crate::raw::{Client, text};
 
 fn short_lease(config: &mut Config) {
@@ -270,10 +267,9 @@ fn a_follower_forwards_offset_fetch() {
 fn requests_that_meet_a_slow_handover_are_answered_by_the_successor() {
     let mut leader = leader(|_| {});
     let _successor = follower(&leader, 2);
-    let [mut ender, mut adder, mut stager, mut member] = [(); 4].map(|()| leader.connect());
-    assert_eq!(ender.create_topic("t", 1), 0);
-    let [ending, adding, staging] = ["ends", "adds", "stages"].map(|id| ender.owner(id));
-    assert_eq!([ender.add_offsets("ends", ending, "g"), ender.add_offsets("stages", staging, "g")], [0, 0]);
+    let [mut ender, mut member] = [(); 2].map(|()| leader.connect());
+    let ending = ender.owner("ends");
+    assert_eq!(ender.add_offsets("ends", ending, "g"), 0);
 
     // The successor's claim passes, and its recovery takes longer than a former leader's ports stay open otherwise.
     let leadership = leader.running().broker.leadership().unwrap();
@@ -290,18 +286,10 @@ fn requests_that_meet_a_slow_handover_are_answered_by_the_successor() {
     let asked = std::thread::spawn(move || {
         is_slow.recv().unwrap();
         assert_eq!(member.heartbeat("g", &Member::default()), NOT_COORDINATOR);
-        // These are the versions of KafkaJS.
-        let ended = ender.send(1, &end_txn_request("ends", ending, true));
-        let added = adder.send(1, &add_offsets_request("adds", adding, "g"));
-        let staged =
-            stager.send(1, &txn_offset_commit_request("stages", staging, "g", &Member::default(), ("t", 0, 1)));
-        assert_eq!(member.metadata(None, false).controller_id.0, 2);
-        [
-            ender.receive::<EndTxnRequest>(ended).error_code,
-            adder.receive::<AddOffsetsToTxnRequest>(added).error_code,
-            stager.receive::<TxnOffsetCommitRequest>(staged).topics[0].partitions[0].error_code,
-        ]
+        // The successor could not tell whether a forwarded commit is late.
+        assert_eq!(ender.call(1, &end_txn_request("ends", ending, true)).error_code, NOT_COORDINATOR);
+        member.metadata(None, false).controller_id.0
     });
     leader.stop();
-    assert_eq!(asked.join().unwrap(), [0; 3]);
+    assert_eq!(asked.join().unwrap(), 2);
 }

@@ -90,6 +90,8 @@ fn a_coordinator_that_cannot_write_refuses_and_changes_nothing() {
         );
         let staged = client.stage_in(version, ("id", owner), "group", &nobody, (FREE, 0, 9));
         assert_eq!(staged, NOT_COORDINATOR, "TxnOffsetCommit {version}");
+    }
+    for version in 0..=3 {
         for commit in [true, false] {
             assert_eq!(client.end_in(version, "id", owner, commit), NOT_COORDINATOR, "EndTxn {version}");
         }

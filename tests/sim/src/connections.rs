@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use oncelog_engine::txn::late::{FIRST_TICK, Fingerprint, Liveness, Origin, Retry, Tick};
+use oncelog_engine::txn::late::{Arrival, ClientStyle, FIRST_TICK, Fingerprint, Liveness, Opening, Origin, Tick};
 
-use crate::edge::{ClientId, Request};
+use crate::edge::{ClientId, Exchange, Request};
 
-/// The position of a connection among all that were opened.
+/// The position of a connection among all that clients have opened.
 pub type ConnectionId = usize;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,14 +19,38 @@ enum Purpose {
     Batches,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Library {
+    /// It has one connection for everything, as Java has.
+    Shared,
+    /// The same without ApiVersions. The broker sees a connection only when its first request arrives.
+    WithoutApiVersions,
+    /// It has a connection for each purpose, and uses the sequences of batches again, as librdkafka does.
+    Separate,
+}
+
+fn library(who: ClientId) -> Library {
+    [Library::Shared, Library::Separate, Library::WithoutApiVersions, Library::Separate][who % 4]
+}
+
+#[derive(Debug)]
+struct Connection {
+    who: ClientId,
+    /// Its number and its liveness, once the broker has accepted it.
+    accepted: Option<(u64, Liveness)>,
+    /// When its last request arrives. No later one arrives earlier.
+    last_ms: i64,
+}
+
 #[derive(Debug, Default)]
 pub struct Connections {
-    all: Vec<Liveness>,
+    all: Vec<Connection>,
     in_use: BTreeMap<(ClientId, Purpose), ConnectionId>,
+    accepted: u64,
     ticks_taken: Tick,
 }
 
-/// Every other client has one connection for everything, as Java has. Returns `None` outside transactions.
+/// Returns `None` outside transactions.
 fn purpose(who: ClientId, request: &Request) -> Option<(ClientId, Purpose)> {
     let purpose = match request {
         Request::Init { id: Some(_), .. } | Request::Add { .. } | Request::AddGroup { .. } | Request::End { .. } => {
@@ -36,7 +60,7 @@ fn purpose(who: ClientId, request: &Request) -> Option<(ClientId, Purpose)> {
         Request::Produce { id: Some(_), .. } => Purpose::Batches,
         _ => return None,
     };
-    Some((who, if who.is_multiple_of(2) { Purpose::Control } else { purpose }))
+    Some((who, if library(who) == Library::Separate { purpose } else { Purpose::Control }))
 }
 
 fn prints(request: &Request) -> Vec<Fingerprint> {
@@ -54,15 +78,37 @@ impl Connections {
         FIRST_TICK + self.ticks_taken - 1
     }
 
+    /// Returns the broker's side of a connection, which it accepts if it has not yet.
+    fn accept(&mut self, connection: ConnectionId) -> &mut (u64, Liveness) {
+        if self.all[connection].accepted.is_none() {
+            self.accepted += 1;
+            self.all[connection].accepted = Some((self.accepted, Liveness::opened(self.take_tick())));
+        }
+        self.all[connection].accepted.as_mut().unwrap()
+    }
+
     /// Returns the connection over which the client sends this request, and opens it if necessary.
     pub fn open(&mut self, who: ClientId, request: &Request) -> Option<ConnectionId> {
         let key = purpose(who, request)?;
         if !self.in_use.contains_key(&key) {
-            let opened = Liveness::opened(self.take_tick());
             self.in_use.insert(key, self.all.len());
-            self.all.push(opened);
+            self.all.push(Connection { who, accepted: None, last_ms: 0 });
+            if library(who) != Library::WithoutApiVersions {
+                self.accept(self.in_use[&key]).1.opening = Opening::Confirmed;
+            }
         }
         Some(self.in_use[&key])
+    }
+
+    /// Returns when a request arrives that is due at `due_ms`. `i64::MAX` is never.
+    pub fn in_order(&mut self, connection: Option<ConnectionId>, due_ms: i64) -> i64 {
+        let Some(connection) = connection.map(|connection| &mut self.all[connection]) else { return due_ms };
+        connection.last_ms = connection.last_ms.max(due_ms);
+        connection.last_ms
+    }
+
+    pub fn is_in_use(&self, exchange: &Exchange) -> bool {
+        purpose(exchange.who, &exchange.request).and_then(|key| self.in_use.get(&key)).copied() == exchange.connection
     }
 
     pub fn give_up(&mut self, who: ClientId, request: &Request) {
@@ -72,16 +118,23 @@ impl Connections {
     }
 
     pub fn arrive(&mut self, connection: ConnectionId, request: &Request) -> Origin {
-        self.all[connection].arrive(FIRST_TICK + self.ticks_taken, Retry::Repeats, &|| prints(request))
+        let is_produce = matches!(request, Request::Produce { .. });
+        let reuses = is_produce && library(self.all[connection].who) == Library::Separate;
+        let style = if reuses { ClientStyle::ReusesSequences } else { ClientStyle::Pipelined };
+        let number = self.accept(connection).0;
+        let arrival = Arrival { connection: number, tick: FIRST_TICK + self.ticks_taken, style, is_produce };
+        self.accept(connection).1.arrive(arrival, &|| prints(request))
     }
 
     pub fn refuse(&mut self, connection: ConnectionId, request: &Request) {
         let at = self.take_tick();
-        assert!(self.all[connection].refuse(at, prints(request)), "a connection has too many refusals");
+        assert!(self.accept(connection).1.refuse(at, prints(request)), "a connection has too many refusals");
     }
 
     pub fn broker_gone(&mut self) {
-        self.all.fill(Liveness::default());
+        for (_, liveness) in self.all.iter_mut().filter_map(|connection| connection.accepted.as_mut()) {
+            *liveness = Liveness::default();
+        }
         self.ticks_taken = 0;
     }
 }

@@ -182,6 +182,8 @@ pub struct Edge {
     clock_ms: i64,
     /// Keyed by arrival time.
     to_broker: BTreeMap<(i64, u64), Exchange>,
+    /// Requests that arrive only when [`Self::release_stuck`] says so.
+    stuck: Vec<Exchange>,
     to_client: BTreeMap<(i64, u64), Answered>,
     waiting: BTreeMap<ReplyTo, Exchange>,
     pub connections: Connections,
@@ -227,17 +229,34 @@ impl Edge {
         };
         if dice.once_in(swarm.twice) {
             self.sent += 1;
-            let late = now_ms + stall_ms(swarm, dice);
-            self.to_broker.insert((late, self.sent), Exchange { number: self.sent, ..exchange.clone() });
+            self.travel(Exchange { number: self.sent, ..exchange.clone() }, now_ms + stall_ms(swarm, dice));
             self.connections.give_up(who, &exchange.request);
             exchange.connection = self.connections.open(who, &exchange.request);
         }
-        if !dice.once_in(swarm.lost) {
-            self.to_broker.insert((now_ms + dice.ms(swarm.delay_ms), number), exchange);
+        let due_ms = if !dice.once_in(swarm.lost) {
+            now_ms + dice.ms(swarm.delay_ms)
         } else if exchange.connection.is_some() && dice.once_in(2) {
-            self.to_broker.insert((now_ms + stall_ms(swarm, dice), number), exchange);
-        }
+            now_ms + stall_ms(swarm, dice)
+        } else {
+            i64::MAX
+        };
+        self.travel(exchange, due_ms);
         number
+    }
+
+    fn travel(&mut self, exchange: Exchange, due_ms: i64) {
+        match self.connections.in_order(exchange.connection, due_ms) {
+            i64::MAX if exchange.connection.is_some() => self.stuck.push(exchange),
+            i64::MAX => {}
+            at_ms => drop(self.to_broker.insert((at_ms, exchange.number), exchange)),
+        }
+    }
+
+    /// Delivers the requests that are stuck on this client's connections, once it has given them up. Clients call this at the
+    /// moments at which those can do the most harm.
+    pub fn release_stuck(&mut self, who: ClientId, now_ms: i64) {
+        let is_late = |exchange: &mut Exchange| exchange.who == who && !self.connections.is_in_use(exchange);
+        self.to_broker.extend(self.stuck.extract_if(.., is_late).map(|exchange| ((now_ms, exchange.number), exchange)));
     }
 
     /// Removes and returns a request that is due.
@@ -315,7 +334,10 @@ impl Edge {
         for (to, answer) in std::mem::take(&mut harness.replies) {
             let Some(mut exchange) = self.waiting.remove(&to) else { continue };
             if let Some(reply) = self.reply(harness, &mut exchange, answer) {
-                if let (ClientReply::Refused(LATE), Some(connection)) = (&reply, exchange.connection) {
+                let is_offsets = matches!(exchange.request, Request::Stage { .. });
+                if let (ClientReply::Refused(refusal), Some(connection)) = (&reply, exchange.connection)
+                    && (*refusal == LATE || is_offsets && is_retriable(*refusal))
+                {
                     self.connections.refuse(connection, &exchange.request);
                 }
                 answered.push(Answered { exchange, reply });
@@ -347,6 +369,7 @@ impl Edge {
     /// Drops all requests that are on their way.
     pub fn drop_requests(&mut self) {
         self.to_broker.clear();
+        self.stuck.clear();
     }
 
     fn reply(&mut self, harness: &mut Harness, exchange: &mut Exchange, answer: Reply) -> Option<ClientReply> {
@@ -438,6 +461,13 @@ fn original(harness: &Harness, part: PartitionId, from: Offset, records: i32) ->
     }
     let found = harness.without_faults(|| try_read_span(&reader, from, from + Offset::from(records))).ok()?;
     Some(found.first().map_or_else(Vec::new, |batch| assemble(&batch.header, &batch.payload)))
+}
+
+/// Whether clients repeat a request after this refusal.
+#[must_use]
+pub fn is_retriable(refusal: Refusal) -> bool {
+    use Refusal::{ConcurrentTransactions, KafkaStorageError, NotCoordinator};
+    matches!(refusal, ConcurrentTransactions | NotCoordinator | KafkaStorageError | LATE)
 }
 
 fn nobody() -> MemberClaim {

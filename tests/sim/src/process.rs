@@ -13,7 +13,7 @@ use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::{MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal};
 
 use crate::dice::Dice;
-use crate::edge::{ClientId, ClientReply, Edge, Request};
+use crate::edge::{ClientId, ClientReply, Edge, Request, is_retriable};
 use crate::history::{Attempt, Batch, History, Origin};
 use crate::swarm::Swarm;
 
@@ -70,6 +70,8 @@ pub struct Process {
     joins: u64,
     /// The result of a Produce or EndTxn is unknown, so the next transaction needs a new epoch.
     unsure: bool,
+    /// The process has given writes up for an abort, and has kept its epoch. It then commits only what is acknowledged.
+    has_given_up: bool,
     /// The process has exited and will be replaced.
     pub dead: bool,
     /// The process starts no more transactions.
@@ -108,6 +110,7 @@ impl Process {
             asleep_until_ms: 0,
             joins: 0,
             unsure: false,
+            has_given_up: false,
             dead: false,
             closing: false,
         }
@@ -150,8 +153,12 @@ impl Process {
     /// A pipelining process sends its batches and EndTxn without waiting for earlier responses.
     fn may_run_ahead(&self) -> bool {
         let only_batches = self.pending.values().all(|(_, request)| matches!(request, Request::Produce { .. }));
-        let next = self.tx.as_ref().and_then(|tx| tx.steps.front());
-        only_batches && matches!(next, Some(Step::Produce(_) | Step::End))
+        only_batches
+            && match self.tx.as_ref().and_then(|tx| tx.steps.front()) {
+                Some(Step::Produce(_)) => true,
+                Some(Step::End) => !self.has_given_up,
+                _ => false,
+            }
     }
 
     /// When pipelining, a batch counts as done once it is sent.
@@ -184,6 +191,9 @@ impl Process {
             let asked = self.tx.as_ref().and_then(|tx| context.history.attempts[tx.attempt].asked);
             match request {
                 Request::Produce { .. } if asked == Some(Outcome::Abort) => {}
+                Request::Produce { .. } | Request::Stage { .. } if asked.is_none() && context.dice.once_in(3) => {
+                    self.abort(context);
+                }
                 Request::Produce { .. } if self.reuses_sequences(context) => self.give_up_batch(&request, context),
                 // The next heartbeat or commit reveals whether the process is still a member.
                 Request::Heartbeat { .. } => {}
@@ -194,7 +204,9 @@ impl Process {
     }
 
     fn reuses_sequences(&self, context: &mut Context<'_>) -> bool {
-        self.tx.as_ref().is_some_and(|tx| !tx.pipelined) && context.dice.once_in(context.swarm.reused)
+        self.tx.as_ref().is_some_and(|tx| !tx.pipelined)
+            && !self.has_given_up
+            && context.dice.once_in(context.swarm.reused)
     }
 
     fn give_up_batch(&mut self, request: &Request, context: &mut Context<'_>) {
@@ -352,6 +364,7 @@ impl Process {
                     self.done(&request, context);
                 }
                 (self.producer, self.unsure) = (Some(*producer), false);
+                self.has_given_up = false;
                 self.sequences.clear();
             }
             ClientReply::Joined(claim, members) => {
@@ -368,7 +381,12 @@ impl Process {
                 OffsetLookup::At(position) => self.position = Some(position.offset),
                 OffsetLookup::Unstable => self.asleep_until_ms = context.now_ms + context.dice.ms(100),
             },
-            ClientReply::Produced(_) | ClientReply::Done => self.done(&request, context),
+            ClientReply::Produced(_) | ClientReply::Done => {
+                if context.dice.once_in(3) {
+                    context.edge.release_stuck(self.who, context.now_ms);
+                }
+                self.done(&request, context);
+            }
         }
     }
 
@@ -385,8 +403,8 @@ impl Process {
                 self.give_up_pending(context);
                 self.tx = None;
                 let is_classic = context.swarm.protocol_of(self.who) == TxnProtocol::Classic;
-                if is_classic && *outcome == Outcome::Abort && context.swarm.lost > 0 && context.dice.once_in(3) {
-                    self.rewind(number, context.history);
+                if is_classic && *outcome == Outcome::Abort && context.swarm.lost > 0 && !context.dice.once_in(4) {
+                    self.keep_epoch(number, context);
                 }
             }
             Request::Produce { batch, .. } => {
@@ -398,25 +416,23 @@ impl Process {
         }
     }
 
-    /// Keeps the epoch after an abort, and takes the last batch and all unacknowledged ones for batches that never
-    /// arrived, as librdkafka can.
-    fn rewind(&mut self, attempt: usize, history: &History) {
-        for (from_end, batch) in
-            history.attempts[attempt].batches.iter().rev().map(|batch| history.of(*batch)).enumerate()
-        {
-            if from_end == 0 || batch.acked.is_none() {
+    /// Goes on after an abort as librdkafka can. It mostly takes the unacknowledged batches for ones that never arrived, and
+    /// sometimes the last batch too. Sometimes it skips their sequences instead.
+    fn keep_epoch(&mut self, attempt: usize, context: &mut Context<'_>) {
+        let (skips, forgets_last) = (context.dice.once_in(5), context.dice.once_in(5));
+        let batches = context.history.attempts[attempt].batches.iter().rev().map(|batch| context.history.of(*batch));
+        for (from_end, batch) in batches.enumerate().filter(|_| !skips) {
+            if from_end == 0 && forgets_last || batch.acked.is_none() {
                 self.sequences.insert(batch.part, batch.sequence);
             }
         }
         self.unsure = false;
+        self.has_given_up = true;
     }
 
     fn refused(&mut self, request: &Request, refusal: Refusal, context: &mut Context<'_>) {
         match refusal {
-            Refusal::ConcurrentTransactions
-            | Refusal::NotCoordinator
-            | Refusal::KafkaStorageError
-            | Refusal::CoordinatorLoadInProgress => self.again_later(context),
+            _ if is_retriable(refusal) => self.again_later(context),
             Refusal::IllegalGeneration
             | Refusal::UnknownMemberId
             | Refusal::RebalanceInProgress

@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use oncelog_engine::partition::TxnProtocol;
-use oncelog_engine::txn::TxnClaim;
 use oncelog_engine::txn::end::{EndCause, Resolution};
 use oncelog_engine::txn::init::InitRequest;
 use oncelog_engine::txn::late::Kind;
-use oncelog_engine::{Now, Outcome, Producer, Refusal, ReplyTo};
+use oncelog_engine::txn::{Addition, TxnClaim};
+use oncelog_engine::{Now, Producer, Refusal, ReplyTo};
 
 use super::{Coordinator, Effects};
 use crate::messages::{Command, Reply};
@@ -98,11 +97,11 @@ impl Coordinator {
     pub(super) fn check_origin(&mut self, command: &Command) -> Result<(), Refusal> {
         let (id, producer, kind, sender) = match command {
             Command::InitProducer { id: Some(id), client, .. } => (id, None, Kind::Init, client),
-            Command::EndTxn { id, producer, outcome: Outcome::Abort, protocol: TxnProtocol::Classic, client } => {
-                (id, Some(*producer), Kind::ClassicAbort, client)
+            Command::Add { id, producer, addition, client, is_implicit: false } => {
+                let kind = if matches!(addition, Addition::Group(_)) { Kind::AddOffsets } else { Kind::AddPartitions };
+                (id, Some(*producer), kind, client)
             }
-            Command::Add { id, producer, client, is_implicit: false, .. }
-            | Command::EndTxn { id, producer, client, .. } => (id, Some(*producer), Kind::Control, client),
+            Command::EndTxn { id, producer, outcome, client, .. } => (id, Some(*producer), Kind::End(*outcome), client),
             Command::StageOffsets(stage) => (&stage.id, Some(stage.producer), Kind::Offsets, &stage.client),
             _ => return Ok(()),
         };

@@ -298,6 +298,9 @@ impl PartitionOwner {
             }
             self.engine.admit(&append.header, append.id.as_ref(), append.protocol, now)
         });
+        if let (Ok(_), Some(origin)) = (&admitted, append.origin) {
+            self.engine.record_origin(&append.header, origin);
+        }
         let (reply, until) = match admitted {
             Ok(Admission::Append { base_offset, .. }) => {
                 buffer.batches.push(self.assigned(&append, base_offset, now));

@@ -16,7 +16,7 @@ use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use kafka_protocol::messages::{RequestHeader, ResponseHeader};
+use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 
 /// A test fails if a response takes longer than this.
@@ -27,6 +27,9 @@ pub struct Client {
     stream: secure::Stream,
     next_id: i32,
     client_id: Option<StrBytes>,
+    /// Whether ApiVersions is still to be sent, as soon as a transactional request needs it.
+    owes_api_versions: bool,
+    responses: i32,
 }
 
 /// A handle for receiving the response to an in-flight request.
@@ -53,7 +56,26 @@ impl Client {
         stream.set_read_timeout(Some(PATIENCE))?;
         stream.set_write_timeout(Some(PATIENCE))?;
         let stream = secure::Stream { socket: stream, tls: None };
-        Ok(Self { stream, next_id: 1, client_id: Some(StrBytes::from_static_str("raw")) })
+        let client_id = Some(StrBytes::from_static_str("raw"));
+        Ok(Self { stream, next_id: 1, client_id, owes_api_versions: true, responses: 0 })
+    }
+
+    /// Makes it a client that reconnects without ApiVersions, so that its requests may be late (T-261).
+    pub fn without_api_versions(mut self) -> Self {
+        self.owes_api_versions = false;
+        self
+    }
+
+    /// Sends ApiVersions before the first request to the transaction coordinator, unless a response is outstanding.
+    fn greet_for<R: Request>(&mut self) -> io::Result<()> {
+        use ApiKey::{AddOffsetsToTxn, AddPartitionsToTxn, EndTxn, InitProducerId, TxnOffsetCommit};
+        let keys = [InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit, EndTxn];
+        self.owes_api_versions &= R::KEY != ApiVersionsRequest::KEY;
+        if self.owes_api_versions && keys.map(|key| key as i16).contains(&R::KEY) && self.next_id == self.responses + 1
+        {
+            self.try_call(0, &ApiVersionsRequest::default())?;
+        }
+        Ok(())
     }
 
     /// The address that the broker sees.
@@ -81,6 +103,7 @@ impl Client {
 
     /// Like `send`, but returns I/O errors.
     pub fn try_send<R: Request>(&mut self, version: i16, request: &R) -> io::Result<Sent> {
+        self.greet_for::<R>()?;
         let (sent, frame) = self.number(version, request);
         self.stream.write_all(&frame)?;
         Ok(sent)
@@ -94,6 +117,7 @@ impl Client {
 
     /// Sends a request without waiting. Responses arrive in request order.
     pub fn send<R: Request>(&mut self, version: i16, request: &R) -> Sent {
+        self.greet_for::<R>().expect("an answer to ApiVersions");
         let (sent, frame) = self.number(version, request);
         self.send_bytes(&frame);
         sent
@@ -138,6 +162,7 @@ impl Client {
         self.stream.read_exact(&mut length)?;
         let mut frame = vec![0; usize::try_from(i32::from_be_bytes(length)).unwrap()];
         self.stream.read_exact(&mut frame)?;
+        self.responses += 1;
         Ok(Bytes::from(frame))
     }
 
