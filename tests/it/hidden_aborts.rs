@@ -1,5 +1,6 @@
 //! Topics with `isolation.level=read_committed` (T-519), and the count of aborted records that other topics give out.
 
+use kafka_protocol::messages::MetadataRequest;
 use oncelog_config::IsolationLevel;
 use oncelog_test_support::error_codes::INVALID_CONFIG;
 use tempfile::TempDir;
@@ -74,6 +75,27 @@ fn no_version_or_level_of_fetch_gets_an_aborted_or_open_record() {
     client.end_txn_surely("open", open, true);
     assert_eq!(offsets(&client.fetch("t", 0, 7, ReadUncommitted)), [7, 8]);
     assert_eq!(series(&broker, "oncelog_aborted_records_read_total{client_id=\"(other)\",topic=\"(other)\"}"), 0.0);
+}
+
+/// `@platformatic/kafka` is known by its version of Fetch, and by naming no software.
+#[test]
+fn a_client_that_cannot_filter_gets_no_aborted_record_from_any_topic() {
+    let broker = TestBroker::start();
+    let mut client = broker.connect();
+    assert_eq!(client.create_topic("t", 1), 0);
+    fill(&mut client);
+    let topic_id = client.call(12, &MetadataRequest::default().with_topics(None)).topics.into_iter();
+    let topic_id = topic_id.filter(|topic| !topic.is_internal).map(|topic| topic.topic_id).next().unwrap();
+    for (mut client, version, isolation, expected) in [
+        (broker.connect(), 17, ReadCommitted, [2, 3]),
+        (broker.connect(), 17, ReadUncommitted, [0, 1]),
+        (broker.connect(), 18, ReadCommitted, [0, 1]),
+        (crate::late_requests::open(broker.connect(), "app"), 17, ReadCommitted, [0, 1]),
+    ] {
+        let mut request = fetch_request("", 0, 0, isolation);
+        request.topics[0].topic_id = topic_id;
+        assert_eq!(offsets(&Fetched::of(&client.call(version, &request)))[..2], expected, "{version} {isolation:?}");
+    }
 }
 
 #[test]

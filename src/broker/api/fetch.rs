@@ -247,7 +247,9 @@ async fn fetch(
         let Selection { requested, targets, .. } = &mut selection;
         // Records that are written after a change of `isolation.level` must be read under it.
         let catalog = ctx.reader.catalog();
-        open::configure(ctx, &catalog, requested, targets);
+        if !open::cannot_filter(call, isolation) {
+            open::configure(ctx, &catalog, requested, targets);
+        }
         let mut states = open::snapshot(ctx, targets, isolation);
         if std::mem::take(&mut may_redirect) {
             replicas::redirect(ctx, call, nodes, targets, &mut states);

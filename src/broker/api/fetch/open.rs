@@ -12,7 +12,7 @@ use oncelog_runtime::owners::partition::published::Published;
 use oncelog_runtime::owners::partition::readable::{Readable, bounds_at};
 use oncelog_runtime::waiting::futures::join_all;
 
-use crate::api::ctx::FetchCtx;
+use crate::api::ctx::{Call, FetchCtx};
 use crate::api::rights::Rights;
 use crate::api::topic_keys::Named;
 
@@ -27,7 +27,7 @@ pub(super) struct OpenTarget {
     pub(super) readable: Readable,
     pub(super) position: FetchPosition,
     pub(super) max_bytes: usize,
-    /// The topic's `isolation.level`.
+    /// The topic's `isolation.level`. Aborted batches are hidden until [`configure`] has looked it up.
     pub(super) topic: Isolation,
     /// The progress towards `min_bytes` while the request waits.
     pub(super) counted: CountedBytes,
@@ -152,6 +152,12 @@ fn new_target(opened: Result<Readable, Refusal>, requested: &PartitionFetch) -> 
         topic: Isolation::ReadCommitted,
         counted: CountedBytes { bytes: 0, to: requested.position.offset },
     }))
+}
+
+/// Whether the client may be `@platformatic/kafka` 1, which delivers aborted records although it asks for committed ones. It
+/// names its software only on its first connection. Another client that looks the same only makes its reads slower.
+pub(super) fn cannot_filter(call: &Call, isolation: Isolation) -> bool {
+    isolation == Isolation::ReadCommitted && call.version == 17 && call.peer.state.software.get().is_none()
 }
 
 /// Looks up each topic's `isolation.level`. Consecutive partitions of a topic share one lookup.
