@@ -22,8 +22,8 @@ def shell(script: str, *arguments: str | Path) -> list[str]:
 class Toolchains:
     """A language's method returns the command that starts a program. `name` is the program's place in the cache."""
 
-    def go(self, name: str, module: Path) -> list[str]:
-        return shell('go_program "$1" "$2"; echo "$2"', module, CACHE / name)
+    def go(self, name: str, module: Path, versions: str = "go.mod") -> list[str]:
+        return shell('GOFLAGS+=" -modfile=$3" go_program "$1" "$2"; echo "$2"', module, CACHE / name, versions)
 
     def java(self, name: str, sources: Path, client: str) -> list[str]:
         """The caller adds the main class."""
@@ -35,9 +35,10 @@ class Toolchains:
         shell('jars "$1" "$2"', CACHE / client / "lib", CONFORMANCE / "clients" / client / "pom.xml")
         return CACHE / client / "lib"
 
-    def node(self, script: Path, client: str) -> list[str]:
-        """Shares the modules of that client of the suite `clients`."""
-        [app] = shell('CACHE=$1; node_environment "$2"; echo "$app"', CACHE / client, CONFORMANCE / "clients" / client)
+    def node(self, script: Path, client: str, package: Path | None = None) -> list[str]:
+        """Without a `package` of its own, it shares the modules of that client of the suite `clients`."""
+        package = package or CONFORMANCE / "clients" / client
+        [app] = shell('CACHE=$1; node_environment "$2"; echo "$app"', CACHE / client, package)
         return ["env", f"NODE_PATH={app}/node_modules", "node", str(script)]
 
 

@@ -1,8 +1,9 @@
 """What the programs do, and which of their requests the proxy holds back."""
 
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 
-from late.drivers import Client
+from late.drivers import WITHOUT_API_VERSIONS, Client
 from late.proxy import Kind
 
 # The request is held in the first of these transactions, and delivered in the next two. The last one would commit
@@ -33,6 +34,23 @@ class Point:
 
 
 @dataclass(frozen=True)
+class Way:
+    """How the request reaches a broker."""
+
+    # The port of another broker than the one that the client has chosen.
+    detour: int | None = None
+    opens_connection: bool = False
+
+    def __str__(self) -> str:
+        return " to a follower" * bool(self.detour) + " over a new connection" * self.opens_connection
+
+
+def ways_of(client: Client, detours: Sequence[int | None] = (None,)) -> list[Way]:
+    openings = (False, True) if client.library in WITHOUT_API_VERSIONS else (False,)
+    return [Way(detour, opens) for detour in detours for opens in openings]
+
+
+@dataclass(frozen=True)
 class Case:
     held: Kind
     # It is the first of its kind from this action of the first transaction on.
@@ -43,6 +61,8 @@ class Case:
     lost: Kind | None = None
     # Whether the program stops waiting for the call, and aborts.
     is_hasty: bool = False
+    # Whether the library skips the sequence numbers of the batch, so that its later ones fail on any broker.
+    leaves_gap: bool = False
 
     def __str__(self) -> str:
         loss = "" if self.lost is None else f", {self.lost.name} given up{' in haste' * self.is_hasty}"
@@ -87,7 +107,7 @@ NEW_EPOCH = Case(Kind.InitProducerId, SEND_0_AGAIN, COMMITS, Kind.Produce)
 GIVEN_UP = {
     "librdkafka": [
         given_up(Kind.Produce, SEND_1, is_hasty=True),
-        *(given_up(kind, is_hasty=True) for kind in WITHIN),
+        *(given_up(kind, is_hasty=True) for kind in WITHIN if kind != PARTITIONS),
     ],
     "java": [*BATCHES, NEW_EPOCH],
     "franz-go": [*AT_COMMIT, Case(Kind.InitProducerId, "commit", COMMITS, Kind.EndTxn)],
@@ -95,6 +115,10 @@ GIVEN_UP = {
     # It gives up the other kinds at once, also in the cases in which all others repeat them.
     "kafkajs": [*BATCHES, given_up(PARTITIONS)],
     "aiokafka": [],
+    "platformatic": [*BATCHES, given_up(PARTITIONS), *AT_COMMIT],
+    "old-franz-go": AT_COMMIT,
+    "old-sarama": [*(replace(case, leaves_gap=True) for case in BATCHES), given_up(PARTITIONS), *AT_COMMIT],
+    "kafka-python": BATCHES,
 }
 
 
@@ -103,9 +127,12 @@ def cases_of(client: Client) -> list[Case]:
         if client.version == 2 and (case.held in (PARTITIONS, OFFSETS) or case == NEW_EPOCH):
             return False
         # To abort after a failed commit, franz-go asks for a new epoch. Version 1 then fences it, as Kafka does.
-        if client == Client("franz-go", 1) and case.lost == Kind.EndTxn:
+        if client.library.endswith("franz-go") and client.version == 1 and case.lost == Kind.EndTxn:
             return False
-        sends_offsets_with_commit = client.library in ("franz-go", "sarama")
+        # Its repeat opens a connection and is refused, and it hangs after any error code for its offsets.
+        if client.library == "kafka-python" and case.held == OFFSET_COMMIT:
+            return False
+        sends_offsets_with_commit = client.library.endswith(("franz-go", "sarama"))
         return not (sends_offsets_with_commit and case.since == "offsets" and case.ends[FIRST] == "abort")
 
     return list(filter(applies, REPEATED + GIVEN_UP[client.library]))
@@ -116,5 +143,6 @@ def sample_of(case: Case) -> list[Point]:
     end = Point(Step(SECOND, case.ends[SECOND]), Kind.EndTxn)
     if case.held == Kind.Produce:
         # Its partition has just been added, and the next batch may have the same sequence number.
-        return [Point(Step(SECOND, SEND_1 if case.since == SEND_1 else SEND_0), Kind.Produce), end]
+        before_own = Point(Step(SECOND, SEND_1 if case.since == SEND_1 else SEND_0), Kind.Produce)
+        return [before_own] if case.leaves_gap else [before_own, end]
     return [Point(Step(SECOND, SEND_1)), end]

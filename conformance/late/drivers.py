@@ -12,7 +12,17 @@ from checks import WAIT_S, CheckFailed
 from harness.toolchains import Toolchains
 
 SOURCES = Path(__file__).parent / "clients"
-TITLES = {"java": "Java", "sarama": "Sarama", "kafkajs": "KafkaJS"}
+TITLES = {
+    "java": "Java",
+    "sarama": "Sarama",
+    "kafkajs": "KafkaJS",
+    "platformatic": "`@platformatic/kafka` 1.35",
+    "old-franz-go": "franz-go 1.20",
+    "old-sarama": "Sarama 1.45",
+    "kafka-python": "kafka-python 2",
+}
+# These reconnect without ApiVersions, so a proxy can open their connections late.
+WITHOUT_API_VERSIONS = ("kafkajs", "platformatic", "old-franz-go", "old-sarama", "kafka-python")
 
 
 @dataclass(frozen=True)
@@ -39,6 +49,10 @@ CLIENTS = [
     Client("sarama"),
     Client("kafkajs"),
     Client("aiokafka"),
+    Client("platformatic"),
+    Client("old-franz-go"),
+    Client("old-sarama"),
+    Client("kafka-python"),
 ]
 
 
@@ -48,11 +62,15 @@ def build(library: str, toolchains: Toolchains) -> Sequence[str | Path]:
     match library:
         case "franz-go" | "sarama":
             return [*toolchains.go("late/go", SOURCES / "go"), library]
+        case "old-franz-go" | "old-sarama":
+            return [*toolchains.go("late/old-go", SOURCES / "go", "old.mod"), library]
         case "java":
             return [*toolchains.java("late/classes", SOURCES / "java", "java"), "conformance.Driver"]
         case "kafkajs":
             return toolchains.node(SOURCES / "with_kafkajs.js", "kafkajs")
-    return [sys.executable, SOURCES / f"with_{library}.py"]
+        case "platformatic":
+            return toolchains.node(SOURCES / "platformatic/main.js", "late/platformatic", SOURCES / "platformatic")
+    return [sys.executable, SOURCES / f"with_{library.replace('-', '_')}.py"]
 
 
 class Driver:

@@ -45,12 +45,12 @@ def client_id(request: bytes) -> str:
 class Upstream:
     """A connection to a broker."""
 
-    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self.reader, self.writer = reader, writer
+    def __init__(self, port: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self.port, self.reader, self.writer = port, reader, writer
 
     @classmethod
     async def open(cls, port: int) -> Self:
-        return cls(*await asyncio.open_connection(HOST, port))
+        return cls(port, *await asyncio.open_connection(HOST, port))
 
     async def exchange(self, request: bytes) -> bool:
         """Waits until the broker has answered this request or closed the connection. Returns whether it answered."""
@@ -68,7 +68,11 @@ class Held:
     def __init__(self, request: bytes, upstream: Upstream) -> None:
         self.request, self.upstream = request, upstream
 
-    async def deliver(self) -> bool:
+    async def deliver(self, opens_connection: bool) -> bool:
+        """A proxy that reaches the broker only now makes the request the first of a new connection."""
+        if opens_connection:
+            self.upstream.writer.close()
+            self.upstream = await Upstream.open(self.upstream.port)
         return await self.upstream.exchange(self.request)
 
 

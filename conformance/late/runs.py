@@ -1,15 +1,18 @@
 """A run is one producer that plays one case. Its name is also its client id, transactional id and group."""
 
 import asyncio
-import time
+import random
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from checks import WAIT_S, CheckFailed
-from late.cases import FIRST, LAST, SECOND, THIRD, Case, Point, Step
+from late.cases import FIRST, LAST, SECOND, THIRD, Case, Point, Step, Way
 from late.drivers import Driver
 from late.proxy import Held, Kind
+
+IN_PARTITIONS = 32
+INIT_ATTEMPTS = 20
 
 
 @dataclass
@@ -18,7 +21,6 @@ class Transaction:
     offsets: dict[int, int] = field(default_factory=dict)
     # What the program was told. A commit that has failed may have succeeded, which makes this `None`.
     is_committed: bool | None = False
-    ended_s: float = 0
 
 
 class Program:
@@ -31,17 +33,26 @@ class Program:
         self.transactions: list[Transaction] = []
         self.errors: dict[Step, str] = {}
 
+    def __str__(self) -> str:
+        return self.name
+
     async def act(self, step: Step, order: str) -> bool:
         self.step = step
-        error = await self.driver.order(self.name, order)
+        try:
+            error = await self.driver.order(self.name, order)
+        except CheckFailed as stall:
+            raise CheckFailed(f"{self}: {step}: {stall}; {self.errors}") from None
         if error is not None:
             self.errors[step] = error
         return error is None
 
     async def start(self, number: int = FIRST) -> None:
-        if not await self.act(Step(number, "init"), self.init):
+        """Some libraries fail while the transaction of the last producer is being aborted."""
+        for _ in range(INIT_ATTEMPTS):
+            if await self.act(Step(number, "init"), self.init):
+                return
             await self.close()
-            await self.act(Step(number, "init again"), self.init)
+        raise CheckFailed(f"{self} does not start: {self.errors}")
 
     async def close(self) -> None:
         await self.driver.order(self.name, "close")
@@ -54,13 +65,14 @@ class Program:
         for action in actions:
             order = action
             if action.startswith("send"):
-                _, partition, letter = action.split()
+                _, partition, letter, *haste = action.split()
                 transaction.records.append(f"{self.name}:{number}{letter}")
-                order = f"send {partition} {transaction.records[-1]}"
+                order = " ".join(["send", partition, transaction.records[-1], *haste])
             elif action == "offsets":
                 # All transactions share the first partition, where an old offset could replace a newer one.
-                transaction.offsets = dict.fromkeys((0, number + 1), number + 1)
-                order = f"offsets {number + 1} {number + 1}"
+                own = 1 + number % (IN_PARTITIONS - 1)
+                transaction.offsets = dict.fromkeys((0, own), number + 1)
+                order = f"offsets {own} {number + 1}"
             succeeded = await self.act(Step(number, action), order)
             if action == "commit":
                 transaction.is_committed = succeeded or None
@@ -69,7 +81,6 @@ class Program:
                     await self.close()
                     await self.start(number)
                 break
-        transaction.ended_s = time.monotonic()
 
     def damage(self, records: Counter[str], offsets: Mapping[int, int]) -> list[str]:
         """Compares what a `read_committed` consumer gets, and the group's offsets, with what the program was told."""
@@ -92,12 +103,47 @@ class Program:
         return found
 
 
+class HonestProgram(Program):
+    """Commits and aborts at random. It is also the proxy's fault for its client, which only delays requests."""
+
+    detour = None
+
+    def __init__(self, name: str, driver: Driver, seed: int, delay_s: float) -> None:
+        super().__init__(name, driver)
+        self.choices, self.delays = random.Random(seed), random.Random(seed)
+        self.delay_s = delay_s
+
+    async def passes(self, kind: Kind) -> bool:
+        await asyncio.sleep(self.delays.uniform(0, self.delay_s))
+        return True
+
+    def keeps(self, kind: Kind, held: Held) -> bool:
+        return False
+
+    async def act(self, step: Step, order: str) -> bool:
+        if order == "abort":
+            # The abort meets its batches in the library's queue, on their way, or acknowledged.
+            await asyncio.sleep(self.choices.uniform(0, 0.01 + 2 * self.delay_s))
+        return await super().act(step, order)
+
+    async def play(self, transactions: int) -> None:
+        await self.start()
+        choose = self.choices
+        while len(self.transactions) < transactions and not self.errors:
+            haste = choose.choice(["", " hastily"])
+            sends = [f"send {choose.randrange(2)} {letter}{haste}" for letter in "abcd"[: choose.randint(1, 4)]]
+            offsets = choose.choice([[], ["offsets"]])
+            await self.transact(["begin", *sends, *offsets, "abort" if choose.random() < 0.7 else "commit"])
+        await self.close()
+
+
 class Run(Program):
     """It is also the proxy's fault for its client. A run without a point is a *baseline*, and delivers nothing."""
 
-    def __init__(self, name: str, driver: Driver, case: Case, point: Point | None, detour: int | None) -> None:
+    def __init__(self, name: str, driver: Driver, case: Case, point: Point | None, way: Way) -> None:
         super().__init__(name, driver, is_impatient=case.lost is not None)
-        self.case, self.point, self.detour = case, point, detour
+        self.case, self.point, self.way = case, point, way
+        self.detour = way.detour
         self.held: Held | None = None
         self.is_armed = False
         self.has_held = asyncio.Event()
@@ -107,7 +153,7 @@ class Run(Program):
 
     def __str__(self) -> str:
         when = f"delivered before {self.point}" if self.point else "never delivered"
-        return f"{self.name}: {self.case}, {when}{' to a follower' * bool(self.detour)}"
+        return f"{self.name}: {self.case}, {when}{self.way}"
 
     async def passes(self, kind: Kind) -> bool:
         if self.step.transaction == FIRST:
@@ -127,7 +173,7 @@ class Run(Program):
 
     async def _reach(self, point: Point) -> None:
         if point == self.point and self.held and not self.delivery:
-            self.delivery = asyncio.create_task(self.held.deliver())
+            self.delivery = asyncio.create_task(self.held.deliver(self.way.opens_connection))
         if self.delivery:
             await self.delivery
 
@@ -155,9 +201,20 @@ class Run(Program):
         assert self.held
         self.held.upstream.writer.close()
 
+    def is_undone(self) -> bool:
+        """Whether a batch that was given up has failed the transaction that it arrived in. The broker may store such a
+        batch, and then refuses the program's own."""
+        if not self.point or Kind.Produce != self.case.held or not self.case.lost:
+            return False
+        return any(self._is_send_at_delivery(step) for step in self.errors)
+
+    def _is_send_at_delivery(self, step: Step) -> bool:
+        return self.point is not None and step == self.point.step and step.action.startswith("send")
+
     def faults(self, baseline: "Run") -> list[str]:
         """The dropped connection explains the baseline's errors, but only those of the first transaction."""
-        excused = [step for step in baseline.errors if step.transaction == FIRST]
+        excused = [step for step in baseline.errors if step.transaction == FIRST or self.case.leaves_gap]
+        excused += filter(self._is_send_at_delivery, self.errors if self.is_undone() else [])
         found = [f"{step} has failed: {error}" for step, error in self.errors.items() if step not in excused]
         if self.point and not self.delivery:
             found.append("the request was not delivered")

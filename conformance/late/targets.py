@@ -13,16 +13,16 @@ from checks import WAIT_S, CheckFailed
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 from late import drivers
-from late.cases import Case, Point
+from late.cases import Case, Point, Way
 from late.proxy import HOST, Proxy
-from late.runs import Program, Run
+from late.runs import IN_PARTITIONS, HonestProgram, Program, Run
 from launch import Broker, reserve_port
 
 P = TypeVar("P", bound=Program)
 
 # Runs mostly wait for their library's timers.
 SIDE_BY_SIDE = 40
-OUT_PARTITIONS, IN_PARTITIONS = 2, 32
+OUT_PARTITIONS = 2
 _NUMBERS = itertools.count()
 
 
@@ -45,11 +45,13 @@ class Stage:
         self.settings = {"bootstrap.servers": bootstrap, "log_level": 2}
         self.runs: list[Run] = []
 
-    def program(self) -> Program:
-        return Program(f"run-{next(_NUMBERS)}", self.driver)
+    def honest_program(self, seed: int, delay_s: float) -> HonestProgram:
+        program = HonestProgram(f"run-{next(_NUMBERS)}", self.driver, seed, delay_s)
+        self.proxy.faults[program.name] = program
+        return program
 
-    def add(self, case: Case, point: Point | None = None, detour: int | None = None) -> Run:
-        run = Run(f"run-{next(_NUMBERS)}", self.driver, case, point, detour)
+    def add(self, case: Case, point: Point | None = None, way: Way | None = None) -> Run:
+        run = Run(f"run-{next(_NUMBERS)}", self.driver, case, point, way or Way())
         self.proxy.faults[run.name] = run
         self.runs.append(run)
         return run

@@ -1,18 +1,18 @@
 """Holds back one request of a producer, drops its connection, and delivers the request during a later transaction.
 
 It prints a table with the wrong runs of each client. Apache Kafka is the control, on which runs must go wrong.
+The tests `honest` hold nothing back, and their programs commit and abort at random.
 
 --short   plays only a sample on a single node
 """
 
 import asyncio
 import socket
-import statistics
 
 import pytest
 from checks import until
 from harness.toolchains import CONFORMANCE, shell
-from late.cases import SEND_0, SEND_1, cases_of, sample_of
+from late.cases import cases_of, sample_of, ways_of
 from late.drivers import CLIENTS, build
 from late.proxy import HOST
 from late.targets import behind_proxy, staged
@@ -20,7 +20,7 @@ from launch import ENVIRONMENT, Broker, Process, reserve_port
 from members import Cluster, Metrics
 
 each_client = pytest.mark.parametrize("client", CLIENTS, ids=str)
-HONEST_ROUNDS = 7
+HONEST_PROGRAMS, HONEST_TRANSACTIONS = 8, 60
 
 
 @pytest.fixture
@@ -44,7 +44,9 @@ def count_wrong(play, late_table):
         async def judged(stage):
             await scene(stage)
             wrong = await stage.wrong_runs()
-            late_table.setdefault(client.title, {})[column] = f"{len(wrong)} of {len(stage.runs)}"
+            undone = sum(run.is_undone() for run in stage.runs)
+            cell = f"{len(wrong)} of {len(stage.runs)}" + f" ({undone})" * bool(undone)
+            late_table.setdefault(client.title, {})[column] = cell
             print(f"{client}:", *wrong, sep="\n")
             return wrong
 
@@ -77,8 +79,8 @@ def sample(client, detours=(None,), between=None):
         for case in cases_of(client):
             stage.add(case)
             for point in sample_of(case):
-                for detour in detours:
-                    stage.add(case, point, detour)
+                for way in ways_of(client, detours):
+                    stage.add(case, point, way)
         await stage.play(stage.runs, between)
 
     return scene
@@ -94,7 +96,8 @@ def test_node(client, node, count_wrong, pytestconfig):
     async def every_point(stage):
         baselines = [stage.add(case) for case in cases_of(client)]
         await stage.play(baselines)
-        await stage.play([stage.add(baseline.case, point) for baseline in baselines for point in baseline.points])
+        points = [(baseline.case, point) for baseline in baselines for point in baseline.points]
+        await stage.play([stage.add(case, point, way) for case, point in points for way in ways_of(client)])
 
     wrong = count_wrong(client, node.routes, "One node", sample(client) if pytestconfig.option.short else every_point)
     assert not wrong
@@ -148,22 +151,17 @@ def test_kafka_is_the_control(version, count_wrong, tmp_path):
             assert any("is torn" in run or "is read" in run for run in wrong)
 
 
+@pytest.mark.parametrize("delay_s", [pytest.param(0, marks=pytest.mark.short), 0.03], ids=["healthy", "delayed"])
 @each_client
-def test_no_fault(client, node, play, late_table):
-    """A connection that was open before an abort may cost a retry, but no error."""
+def test_honest(client, delay_s, node, play, seed):
+    """No call fails or stalls, and no request counts as late."""
 
     async def scene(stage):
-        program = stage.program()
-        await program.start()
-        for end in ("abort", "commit", "commit") * HONEST_ROUNDS:
-            await program.transact(["begin", SEND_0, SEND_1, "offsets", end])
-        assert not program.errors
-        assert await stage.damage([program]) == {program: []}
-        return [transaction.ended_s for transaction in program.transactions]
+        programs = [stage.honest_program(seed + number, delay_s) for number in range(HONEST_PROGRAMS)]
+        await asyncio.gather(*(program.play(HONEST_TRANSACTIONS) for program in programs))
+        damage = await stage.damage(programs)
+        return [f"{one.name}: {one.errors} {damage[one]}" for one in programs if one.errors or damage[one]]
 
-    ends_s = play(client, node.routes, scene)
-    row = late_table.setdefault(client.title, {})
-    for first, column in enumerate(("No fault: abort to commit", "No fault: commit to commit")):
-        times_s = [ends_s[at + 1] - ends_s[at] for at in range(first, len(ends_s), 3)]
-        row[column] = f"{statistics.median(times_s) * 1000:.0f} ms"
-    row["No fault: refusals per abort"] = f"{late_requests(node) / HONEST_ROUNDS:.1f}"
+    failures = play(client, node.routes, scene)
+    assert not failures, "\n".join(failures)
+    assert late_requests(node) == 0

@@ -18,6 +18,8 @@ async def obey(name: str, order: list[str]) -> None:
             await PRODUCERS[name].start()
         case ["begin"]:
             await PRODUCERS[name].begin_transaction()
+        case ["send", partition, value, "hastily"]:
+            await PRODUCERS[name].send("out", value.encode(), partition=int(partition))
         case ["send", partition, value]:
             await PRODUCERS[name].send_and_wait("out", value.encode(), partition=int(partition))
         case ["offsets", partition, offset]:

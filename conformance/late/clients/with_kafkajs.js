@@ -1,6 +1,6 @@
 // The driver for KafkaJS. ../README.md describes its orders.
-const readline = require('node:readline')
 const { Kafka, logLevel } = require('kafkajs')
+const serve = require('./serve')
 
 const producers = new Map()
 const transactions = new Map()
@@ -30,17 +30,7 @@ const orders = {
   close: name => producers.get(name).disconnect(),
 }
 
-async function answer(line) {
-  const [name, order, ...words] = line.split(' ')
-  try {
-    await orders[order](name, ...words)
-    process.stdout.write(`${name} ok\n`)
-  } catch (error) {
-    process.stdout.write(`${name} error ${String(error).replaceAll('\n', ' ')}\n`)
-  }
-}
-
 // KafkaJS logs to the console, and standard output is for the answers.
 console.log = console.info = console.error
 process.env.KAFKAJS_NO_PARTITIONER_WARNING = '1'
-readline.createInterface({ input: process.stdin }).on('line', answer).on('close', () => process.exit())
+serve(orders)

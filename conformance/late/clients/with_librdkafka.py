@@ -1,10 +1,9 @@
 """The driver for librdkafka. ../README.md describes its orders."""
 
-import os
 import sys
-import threading
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from threaded import serve
 
 PRODUCERS: dict[str, Producer] = {}
 HASTY_S = 3
@@ -40,15 +39,4 @@ def obey(name: str, order: list[str]) -> None:
             PRODUCERS.pop(name, None)
 
 
-def answer(name: str, *order: str) -> None:
-    result = "ok"
-    try:
-        obey(name, list(order))
-    except Exception as failure:
-        result = f"error {failure!r}"
-    os.write(sys.stdout.fileno(), f"{name} {result}\n".encode())
-
-
-for line in sys.stdin:
-    threading.Thread(target=answer, args=line.split(), daemon=True).start()
-os._exit(0)
+serve(obey)

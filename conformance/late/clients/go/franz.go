@@ -40,8 +40,12 @@ func (p *franzProducer) begin() error {
 	return p.session.Begin()
 }
 
-func (p *franzProducer) send(partition int32, value string) error {
+func (p *franzProducer) send(partition int32, value string, isHasty bool) error {
 	record := &kgo.Record{Topic: "out", Partition: partition, Value: []byte(value)}
+	if isHasty {
+		p.session.Produce(context.Background(), record, nil)
+		return nil
+	}
 	return p.session.ProduceSync(context.Background(), record).FirstErr()
 }
 

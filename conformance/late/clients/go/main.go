@@ -14,7 +14,7 @@ import (
 type producer interface {
 	init(name string, isImpatient bool) error
 	begin() error
-	send(partition int32, value string) error
+	send(partition int32, value string, isHasty bool) error
 	offsets(partitions []int32, offset int64) error
 	commit() error
 	abort() error
@@ -37,8 +37,10 @@ func number(word string) int32 {
 func obey(name, order string, words []string) error {
 	if order == "init" {
 		var fresh producer = &franzProducer{}
-		if os.Args[1] == "sarama" {
+		if strings.HasSuffix(os.Args[1], "sarama") {
 			fresh = &saramaProducer{}
+		} else if os.Args[1] == "old-franz-go" {
+			fresh = &oldFranzProducer{}
 		}
 		if err := fresh.init(name, words[0] == "impatient"); err != nil {
 			return err
@@ -55,7 +57,7 @@ func obey(name, order string, words []string) error {
 	case "begin":
 		return p.begin()
 	case "send":
-		return p.send(number(words[0]), words[1])
+		return p.send(number(words[0]), words[1], len(words) > 2)
 	case "offsets":
 		return p.offsets([]int32{0, number(words[0])}, int64(number(words[1])))
 	case "commit":

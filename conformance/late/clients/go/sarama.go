@@ -24,7 +24,8 @@ func (p *saramaProducer) init(name string, isImpatient bool) (err error) {
 	return err
 }
 
-func (p *saramaProducer) send(partition int32, value string) error {
+// A SyncProducer always waits.
+func (p *saramaProducer) send(partition int32, value string, _ bool) error {
 	message := &sarama.ProducerMessage{Topic: "out", Partition: partition, Value: sarama.StringEncoder(value)}
 	_, _, err := p.producer.SendMessage(message)
 	return err

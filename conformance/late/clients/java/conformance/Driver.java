@@ -82,7 +82,14 @@ public final class Driver {
                 PRODUCERS.get(name).initTransactions();
             }
             case "begin" -> producer.beginTransaction();
-            case "send" -> send(producer, new ProducerRecord<>("out", Integer.valueOf(words[2]), null, words[3]));
+            case "send" -> {
+                var record = new ProducerRecord<String, String>("out", Integer.valueOf(words[2]), null, words[3]);
+                if (words.length > 4) {
+                    producer.send(record);
+                } else {
+                    send(producer, record);
+                }
+            }
             case "offsets" -> {
                 var offset = new OffsetAndMetadata(Long.parseLong(words[3]));
                 var own = new TopicPartition("in", Integer.parseInt(words[2]));

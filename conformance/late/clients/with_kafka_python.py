@@ -1,0 +1,39 @@
+"""The driver for kafka-python. ../README.md describes its orders."""
+
+import sys
+
+from kafka import KafkaProducer, OffsetAndMetadata, TopicPartition
+from kafka.conn import BrokerConnection
+from threaded import serve
+
+PRODUCERS: dict[str, KafkaProducer] = {}
+# The library reconnects to its coordinator only while that host's name has an address left to try, and otherwise hangs on
+# any broker. The proxy has only one address.
+BrokerConnection.connect_failed = lambda _: False
+
+
+def obey(name: str, order: list[str]) -> None:
+    match order:
+        case ["init", patience]:
+            retries = {"retries": 5} if patience == "impatient" else {}
+            servers = sys.argv[1].split(",")
+            PRODUCERS[name] = KafkaProducer(bootstrap_servers=servers, client_id=name, transactional_id=name, **retries)
+            PRODUCERS[name].init_transactions()
+        case ["begin"]:
+            PRODUCERS[name].begin_transaction()
+        case ["send", partition, value, *_]:
+            # It always waits. An abort that meets a batch in flight makes the library's sender spin, on any broker.
+            PRODUCERS[name].send("out", value.encode(), partition=int(partition)).get()
+        case ["offsets", partition, offset]:
+            position = OffsetAndMetadata(int(offset), "", -1)
+            offsets = {TopicPartition("in", index): position for index in (0, int(partition))}
+            PRODUCERS[name].send_offsets_to_transaction(offsets, name)
+        case ["commit"]:
+            PRODUCERS[name].commit_transaction()
+        case ["abort"]:
+            PRODUCERS[name].abort_transaction()
+        case ["close"]:
+            PRODUCERS.pop(name).close(0)
+
+
+serve(obey)
