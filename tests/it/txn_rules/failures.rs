@@ -88,7 +88,7 @@ fn a_coordinator_that_cannot_write_refuses_and_changes_nothing() {
             NOT_COORDINATOR,
             "AddOffsetsToTxn {version}"
         );
-        let staged = client.stage_in(version, ("id", owner), "group", &nobody, (FREE, 0, 9));
+        let staged = client.stage_in(version, ("id", owner), "group", &nobody, (FREE, 0, 8));
         assert_eq!(staged, NOT_COORDINATOR, "TxnOffsetCommit {version}");
     }
     for version in 0..=3 {
