@@ -123,11 +123,11 @@ impl Access {
         self.users.iter().map(|(user, _)| &**user)
     }
 
-    /// The number of users that have a credential.
     pub fn has_user(&self, user: &str) -> bool {
         self.credentials(user).next().is_some()
     }
 
+    /// The number of users that have a credential.
     pub fn user_count(&self) -> usize {
         self.users.len()
     }
