@@ -53,6 +53,14 @@ impl<K: Ord + Clone, V: Clone> Layered<K, V> {
         }
     }
 
+    /// Returns the row for a change. Only the turn's first call copies it.
+    pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
+        if !self.uncommitted.contains_key(key) {
+            self.put(key.clone(), self.base.get(key)?.clone());
+        }
+        self.uncommitted.get_mut(key)?.as_mut()
+    }
+
     /// Returns the row for a change that is never stored, and that `discard` therefore need not undo.
     pub(crate) fn get_mut_unstored(&mut self, key: &K) -> Option<&mut V> {
         match if self.uncommitted.is_empty() { None } else { self.uncommitted.get_mut(key) } {

@@ -248,7 +248,7 @@ impl Transactions {
                 "Largest fraction of its timeout that an open transaction has used, among transactions whose timeout exceeds transactions.max_timeout_ms",
             )?,
             commits_lost: registrar
-                .counter("late_commits_total", "Commits that arrived after a timeout had aborted their transaction, except where the application had already repeated the work")?,
+                .counter("late_commits_total", "Commits that arrived after a timeout or an operator had aborted their transaction, except where the application had already repeated the work")?,
             lost_commits: registrar.int_gauge("lost_commits", "Commits that arrived after a timeout or an operator had aborted their transaction, carried no consumer offsets, and are neither replayed nor dismissed")?,
             newest_lost: registrar.gauge(
                 "lost_commit_newest_timestamp_seconds",

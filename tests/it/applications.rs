@@ -364,6 +364,7 @@ fn a_commit_that_overtakes_a_transaction_shares_its_outcome() {
         ("before its first offsets", &[Plain(4), Plain(10), Sent(TEN), Sent(TWENTY), Abort], 4),
         ("before, and reset", &[Plain(4), Plain(10), Sent(TEN), Operator(10), Abort], 10),
         ("before, and moved by another member", &[Plain(4), Plain(10), Sent(TEN), Rejoin, Plain(20), Abort], 20),
+        ("after a commit", &[Plain(2), Plain(4), Sent(TEN), Plain(9), Commit, Plain(20), Sent(TWENTY), Abort], 9),
         ("a filter", &[Plain(4), Plain(10), Sent(BOTH), Abort], 10),
     ];
     let (broker, _) = by_hand();

@@ -109,13 +109,11 @@ impl CoordinatorState {
     }
 
     fn change_overtaken(&mut self, id: &TransactionalId, key: OffsetKey, change: impl FnOnce(&mut Overtaken)) {
-        let Some(mut txn) = self.txns.get(id).cloned() else { return };
-        let TxnState::Ongoing(open) = &mut txn.state else { return };
+        let Some(Txn { state: TxnState::Ongoing(open), .. }) = self.txns.get_mut(id) else { return };
         let Some(staged) = Arc::make_mut(&mut open.staged).get_mut(&key) else { return };
         change(staged.overtaken.get_or_insert_default());
         let row = StagedOffset { member: None, ..staged.clone() };
         self.rows.put(RowKey::Pending(id.clone(), key.group, key.part), Some(RowValue::Pending(row)));
-        self.txns.put(id.clone(), txn);
     }
 
     /// Call this after the id's open transaction has staged these offsets. If plain commits had passed them all, this stores
@@ -128,6 +126,8 @@ impl CoordinatorState {
         offsets: &[(PartitionId, ConsumerOffset)],
         now: Now,
     ) -> Option<Overtaking> {
+        // A plain commit that is older than the transaction can be has passed other work.
+        let longest_ms = self.txns.get(id).map_or(RUN_MS, |txn| RUN_MS.max(txn.timeout_ms.into()));
         let mut passed = Vec::new();
         for (part, position) in offsets {
             let key = OffsetKey { group: group.clone(), part: *part };
@@ -145,7 +145,7 @@ impl CoordinatorState {
             } else {
                 self.groups.get(group).is_some_and(|now| now.generation() == generation)
             };
-            if from < sent && is_same_member {
+            if from < sent && is_same_member && now.wall_ms.saturating_sub(stored.last_move.wall_ms) < longest_ms {
                 let earlier = EarlierCommit { order: stored.order, from };
                 passed.push((Overtaking { key, id: id.clone(), sent, committed, now }, earlier));
             }

@@ -416,6 +416,11 @@ impl CoordinatorState {
             let wall_ms = moved_wall_ms(before.as_ref(), &committed);
             let last_move = LastMove { wall_ms, by: Mover::Transaction(id.clone()), is_in_run: false };
             self.store_offset(key, committed.clone(), last_move);
+        } else if let Some(later) = self.offsets.get_mut(&key)
+            && let Mover::Member { from: from @ 0.., .. } = &mut later.last_move.by
+        {
+            // A later plain commit stays, and no abort may take it back to before this transaction (T-625).
+            *from = committed.position.offset.max(*from);
         }
         committed
     }

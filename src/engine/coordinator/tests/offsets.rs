@@ -272,7 +272,7 @@ fn a_sweep_removes_in_short_turns_what_has_expired_or_lost_its_topic() {
 
 #[test]
 fn an_abort_takes_back_a_minute_of_plain_commits() {
-    for (pause_ms, from) in [(59_999, 2), (60_000, 4)] {
+    for (pause_ms, age_ms, from) in [(59_999, 0, 2), (60_000, 0, 4), (0, 59_999, 2), (0, 3_600_000, 10)] {
         let mut bench = Bench::new();
         bench.plain("g", P, 2);
         let key = OffsetKey { group: "g".into(), part: P };
@@ -280,13 +280,14 @@ fn an_abort_takes_back_a_minute_of_plain_commits() {
             let committed = StoredOffset::new(bench.coordinator.next_order(), at(offset), now(ms));
             bench.coordinator.commit_offset(key.clone(), committed, Some(0));
         }
+        bench.ms = pause_ms + age_ms;
         let (id, producer) = ("a".into(), bench.init("a"));
         let number = bench.add("a", producer, &[], &["g"]);
         bench.stage("a", producer, "g", (P, 10));
-        bench.coordinator.note_earlier_commits(&id, &key.group, &no_member(), &[(P, at(10))], bench.now()).unwrap();
+        bench.coordinator.note_earlier_commits(&id, &key.group, &no_member(), &[(P, at(10))], bench.now());
         let ended = bench.coordinator.txn(&id).unwrap().ongoing().unwrap().clone();
         bench.decide("a", number, Outcome::Abort);
         bench.coordinator.settle_overtaken(&ended, Outcome::Abort, None, bench.now());
-        assert_eq!(bench.coordinator.reached_offset(&key), from, "T-625: {pause_ms}");
+        assert_eq!(bench.coordinator.reached_offset(&key), from, "T-625: {pause_ms} {age_ms}");
     }
 }
