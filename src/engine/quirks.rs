@@ -10,7 +10,7 @@
 //! | librdkafka | From commit f7c42733; tested 2.16.0 | #5511, #5456 | Its connection is closed if no offsets follow an AddOffsetsToTxn | `broker/api/stuck_producer.rs` |
 //! | librdkafka | From commit f7c42733; tested 2.16.0 | #5511 | Metadata lists a broker for a while after that broker has left | `broker/api/nodes.rs` |
 //! | librdkafka | Tested 2.17.0 | None known | A transactional batch gets UNKNOWN_PRODUCER_ID instead of the fatal OUT_OF_ORDER_SEQUENCE_NUMBER | `broker/api/produce.rs` |
-//! | All that name their software but Java, franz-go, Sarama and `@platformatic/kafka` | Tested librdkafka 2.17.0 | None known | They may use the sequence numbers of batches again that they have given up | `broker/api/late.rs` |
+//! | librdkafka | Tested 2.17.0 | None known | A batch that may be late is stored, and fails its transaction if another connection writes next | `broker/api/late.rs` |
 //! | franz-go | Tested 1.20.7, 1.22.6 | None known | Its batches are not suspected of being late, because it gives up none | `broker/api/late.rs` |
 //! | franz-go | Tested 1.22.3 | #358, #1426: intended | The log warns that the client will not read a recreated topic | `broker/api/refusal_log.rs` |
 //! | KafkaJS, Sarama, kafka-python | Tested 2.2.4, 1.45.2, 2.3.3 | None known | They name no software and send old versions. They wait for each response, and need not repeat a request that may be late. | `broker/api/late.rs` |
@@ -54,12 +54,12 @@ pub fn is_librdkafka(name: &str, version: &str) -> bool {
     [name, version].iter().any(|text| text.contains("rdkafka") || text.starts_with("confluent-kafka"))
 }
 
-/// Returns what the client with this software name does with a batch that has had no response.
-pub fn batch_style(name: &str) -> ClientStyle {
+/// Returns what that client does with a batch that has had no response.
+pub fn batch_style(name: &str, version: &str) -> ClientStyle {
     match name {
         FRANZ_GO => ClientStyle::KeepsBatches,
-        "apache-kafka-java" | "sarama" | "platformatic-kafka" => ClientStyle::Pipelined,
-        _ => ClientStyle::ReusesSequences,
+        _ if is_librdkafka(name, version) => ClientStyle::ReusesSequences,
+        _ => ClientStyle::Pipelined,
     }
 }
 

@@ -183,7 +183,7 @@ fn late_batches_that_were_stored_fail_their_transaction() {
         ("librdkafka", "next", None, UNKNOWN_PRODUCER_ID),
         ("librdkafka", "next", crash, UNKNOWN_PRODUCER_ID),
         ("librdkafka", "next", stop, UNKNOWN_PRODUCER_ID),
-        ("app", "a", None, OUT_OF_ORDER_SEQUENCE_NUMBER),
+        ("app", "c", None, OUT_OF_ORDER_SEQUENCE_NUMBER),
     ] {
         let mut broker = TestBroker::start();
         let [mut stalled, mut control] = [(); 2].map(|()| open(broker.connect(), software));
@@ -213,14 +213,17 @@ fn late_batches_that_were_stored_fail_their_transaction() {
 fn batches_whose_responses_were_lost_are_repeated_over_a_new_connection() {
     use Request::{AddPartitions, End, Produce};
     let broker = TestBroker::start();
-    for (software, commits_before) in [("librdkafka", true), ("kgo", false), ("apache-kafka-java", false)] {
+    for (software, commits_before, acknowledged) in
+        [("librdkafka", true, 0), ("rust-rdkafka", false, 4), ("kgo", false, 0), ("app", false, 0)]
+    {
         let [mut lost, mut control] = [(); 2].map(|()| open(broker.connect(), software));
         let mut producer = Producer::new(&mut control, software, true);
         producer.play(&mut control, &[AddPartitions, End(commits_before), AddPartitions], "");
+        producer.play(&mut lost, &vec![Produce; acknowledged], "once");
         producer.clone().play(&mut lost, &[Produce, Produce], "once");
         producer.play(&mut open(broker.connect(), software), &[Produce, Produce], "once");
         producer.play(&mut control, &[End(true)], "");
-        assert_eq!(control.read_all(software, 0, Isolation::ReadCommitted), ["once-0"; 2]);
+        assert_eq!(control.read_all(software, 0, Isolation::ReadCommitted), vec!["once-0"; acknowledged + 2]);
     }
 }
 

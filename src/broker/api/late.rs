@@ -18,7 +18,7 @@ pub(super) type Prints<'a> = &'a (dyn Fn() -> Vec<Fingerprint> + Sync);
 /// software, and send versions from before the flexible ones. Only old franz-go sends the newest Produce without a name.
 fn style(call: &Call) -> ClientStyle {
     match (call.peer.state.software.get(), call.api, call.version) {
-        (Some((name, _)), Api::Produce, _) => batch_style(name),
+        (Some((name, version)), Api::Produce, _) => batch_style(name, version),
         (None, Api::Produce, 12..) => ClientStyle::KeepsBatches,
         (None, api, version) if version < api.versions().flexible => ClientStyle::Serial,
         _ => ClientStyle::Pipelined,

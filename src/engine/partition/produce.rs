@@ -183,7 +183,7 @@ impl Partition {
         let checked = carrier.check(known.grant.carrier, origin);
         checked.inspect_err(|_| self.pending_retries.record(header, RetryCause::Other, now))?;
         match entry {
-            Some(entry) if carrier.fails_on_switch(origin) && entry.has_open_batches_besides(header) => {
+            Some(entry) if carrier.fails_on_switch(origin) && entry.may_hold_late_batches_besides(header) => {
                 Err(Refusal::OutOfOrderSequence.into())
             }
             Some(_) | None => Ok(()),

@@ -103,11 +103,11 @@ impl ProducerEntry {
         }
     }
 
-    /// Whether the open transaction has a batch with other sequences than this one.
-    pub(super) fn has_open_batches_besides(&self, header: &Header) -> bool {
-        let is_only =
-            |batch: &RetainedBatch| self.open == Some(batch.base_offset()) && self.recent.newest() == Some(batch);
-        self.open.is_some() && !self.duplicate_of(header).is_some_and(is_only)
+    /// Whether late batches may make up the open transaction, and this one does not just repeat them. A client has no more
+    /// batches under way than are retained, so a further one shows that it has had a response.
+    pub(super) fn may_hold_late_batches_besides(&self, header: &Header) -> bool {
+        let first = self.recent.iter().find(|batch| self.open == Some(batch.base_offset()));
+        first.is_some() && (first != self.recent.newest() || first != self.duplicate_of(header))
     }
 
     /// Returns the retained batch with the same epoch and the same first and last sequence (T-352).

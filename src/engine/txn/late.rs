@@ -219,9 +219,10 @@ impl BatchCarrier {
 
     /// Records that a batch is stored, or is a duplicate.
     pub(crate) fn carry(&mut self, origin: Origin) {
+        // The first batches of a connection that has outlived a leader can be from before any number of commits.
+        let is_first = origin.rank() != self.last.rank;
+        self.is_doubted |= is_first && origin.alive == UNKNOWN && origin.style == ClientStyle::ReusesSequences;
         self.last = Carrier::of(origin);
-        // A connection that has outlived a leader can have batches from before any number of commits.
-        self.is_doubted |= origin.alive == UNKNOWN && origin.style == ClientStyle::ReusesSequences;
     }
 
     /// Keeps the connection that was known before the log was read again.

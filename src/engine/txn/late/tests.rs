@@ -141,6 +141,17 @@ fn a_serial_client_needs_no_repeat_t_261() {
 }
 
 #[test]
+fn only_the_first_transaction_of_a_connection_that_has_outlived_a_leader_is_doubted() {
+    let arrival = Arrival { connection: 1, tick: FIRST_TICK, style: ClientStyle::ReusesSequences, is_produce: true };
+    let origin = Liveness::default().arrive(arrival, &Vec::new);
+    let mut batches = BatchCarrier::NEW;
+    for is_doubted in [true, false] {
+        batches.carry(origin);
+        assert_eq!(std::mem::take(&mut batches.is_doubted), is_doubted);
+    }
+}
+
+#[test]
 fn a_fingerprint_ignores_only_the_order_of_entries() {
     let print = |subject, entries: [(i32, i64); 2]| Fingerprint::of(subject, entries);
     assert_eq!(print("a", [(0, 5), (1, 7)]), print("a", [(1, 7), (0, 5)]));
