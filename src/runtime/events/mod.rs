@@ -88,7 +88,7 @@ pub enum Event<'a> {
     Discarded { number: u64 },
     /// A producer lost its id or used an old epoch. `previous` comes from [`Events::previous_client`].
     Fenced { fencing: &'a Fencing, previous: Option<PreviousClient> },
-    /// A commit has arrived after a timeout had aborted its transaction.
+    /// A commit has arrived after a timeout or an operator had aborted its transaction.
     CommitLost(Numbered),
     /// A commit was refused because a restore had aborted its transaction.
     CommitAfterRestore { id: TransactionalId, now: Now },

@@ -347,7 +347,8 @@ OUTCOMES = [
 LOST = [
     stat(
         "Lost commits",
-        "Commits that arrived after a timeout had aborted their transaction, and are neither replayed nor "
+        "Commits that arrived after a timeout or an operator had aborted their transaction, and are neither "
+        "replayed nor "
         "dismissed. Transactions that included consumer offsets are not counted, but `oncelog txn lost` lists them "
         "too. A replay writes the records again, so use it only for an application that, like Flink, does not "
         "repeat the work.",
@@ -374,7 +375,8 @@ LOST = [
     ),
     series(
         "Late commits",
-        "Commits per second that arrived after a timeout had aborted their transaction. The log names their ids.",
+        "Commits per second that arrived after a timeout or an operator had aborted their transaction. "
+        "The log names their ids.",
         [("sum(rate(oncelog_late_commits_total{@}[~]))", "commits")],
         unit="ops",
     ),
