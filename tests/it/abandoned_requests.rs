@@ -1,7 +1,7 @@
 //! V-134 with a whole broker, with and without TLS: what a client has given up is not applied later.
 
 use kafka_protocol::messages::{ApiVersionsRequest, MetadataRequest};
-use oncelog_test_support::error_codes::OUT_OF_ORDER_SEQUENCE_NUMBER;
+use oncelog_test_support::error_codes::{OUT_OF_ORDER_SEQUENCE_NUMBER, TRANSACTION_ABORTABLE};
 
 use crate::process::child::{Server, eventually};
 use crate::process::serve;
@@ -91,8 +91,7 @@ fn a_batch_that_waited_through_an_abort_fails_the_next_transaction() {
             let batch = Batch::transactional(producer, 0, 1).values("committed", 1);
             let mut next = connect(&stage.server, stage.has_tls);
             assert_eq!(next.produce(id, 0, Some(id), &batch).code, OUT_OF_ORDER_SEQUENCE_NUMBER);
-            stage.control.end_txn_surely(id, producer, false);
-            assert!(stage.control.read_all(id, 0, Isolation::ReadCommitted).is_empty());
+            assert_eq!(stage.control.end_txn(id, producer, true), TRANSACTION_ABORTABLE);
         }
     }
 }

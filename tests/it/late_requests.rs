@@ -6,7 +6,7 @@ use kafka_protocol::messages::{ApiVersionsRequest, EndTxnRequest, EndTxnResponse
 use kafka_protocol::protocol::Decodable;
 use oncelog_test_support::error_codes::{
     COORDINATOR_LOAD_IN_PROGRESS, NOT_ENOUGH_REPLICAS, OUT_OF_ORDER_SEQUENCE_NUMBER, PRODUCER_FENCED,
-    UNKNOWN_PRODUCER_ID,
+    TRANSACTION_ABORTABLE, UNKNOWN_PRODUCER_ID,
 };
 
 use crate::broker::TestBroker;
@@ -309,13 +309,14 @@ fn kafkajs_is_not_asked_to_repeat_an_end_on_its_newest_connection() {
 fn no_copy_of_a_batch_that_kafkajs_has_given_up_is_committed() {
     use Request::{AddPartitions, End, Produce};
     let broker = TestBroker::start();
-    for (id, is_own_first) in [("own-first", true), ("copies-first", false)] {
+    for (id, late_records, is_own_first) in [("own-first", 1, true), ("copies-first", 1, false), ("longer", 2, false)] {
         let mut stalled = broker.connect();
         let mut producer = Producer::new(&mut stalled, id, true);
         producer.play(&mut stalled, &[AddPartitions], "");
         let mut client = broker.connect();
         producer.play(&mut client, &[End(false), AddPartitions], "");
-        let late = produce_request(id, 0, Some(id), Batch::transactional(producer.pid, 0, 1).values("late", 1).bytes());
+        let late = Batch::transactional(producer.pid, 0, late_records).values("late", late_records);
+        let late = produce_request(id, 0, Some(id), late.bytes());
         let mut opened_late = broker.connect();
         let mut copies = || [(); 2].map(|()| Appended::of(&opened_late.call(7, &late)).code);
         if is_own_first {
@@ -326,6 +327,7 @@ fn no_copy_of_a_batch_that_kafkajs_has_given_up_is_committed() {
             let codes = [(); 2].map(|()| producer.send(&mut client, Produce, "own"));
             assert_eq!(codes, [NOT_ENOUGH_REPLICAS, OUT_OF_ORDER_SEQUENCE_NUMBER]);
         }
+        assert_eq!(producer.send(&mut client, End(true), ""), TRANSACTION_ABORTABLE, "{id}: the error is ignored");
     }
 }
 

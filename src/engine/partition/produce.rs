@@ -190,6 +190,16 @@ impl Partition {
         }
     }
 
+    /// Returns the open transaction if this refused batch begins where one of its batches does. Its client has then given
+    /// that one up, and may commit although the refusal leaves records out (T-352a).
+    pub fn contradicted_txn(&self, header: &Header, refusal: Refusal) -> Option<u64> {
+        let entry = self.producers.get(&header.producer_id).filter(|entry| entry.epoch == header.producer_epoch)?;
+        let first = entry.open.filter(|_| refusal == Refusal::OutOfOrderSequence && header.is_transactional())?;
+        let is_replaced =
+            |batch: &RetainedBatch| batch.last_offset >= first && batch.base_sequence() == header.base_sequence;
+        self.granted_txn(header.producer_id).filter(|_| entry.recent.iter().any(is_replaced))
+    }
+
     /// Records the connection of a batch that [`Self::admit`] has accepted.
     pub fn record_origin(&mut self, header: &Header, origin: Origin) {
         if header.is_transactional()

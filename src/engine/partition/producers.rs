@@ -33,7 +33,7 @@ impl RetainedBatch {
     }
 
     /// Sequences wrap at 2^31, so the delta is subtracted by adding its negation (T-351).
-    fn base_sequence(&self) -> i32 {
+    pub(super) fn base_sequence(&self) -> i32 {
         add_sequence(self.last_sequence, self.offset_delta.wrapping_neg())
     }
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use oncelog_engine::batch::RecordsError;
 use oncelog_engine::batch::repeat::Repeat;
-use oncelog_engine::{Offset, PartitionId, Refusal};
+use oncelog_engine::{Offset, PartitionId, Refusal, TransactionalId};
 use oncelog_metrics::SequenceError;
 
 use super::Broker;
@@ -30,13 +30,18 @@ impl Broker {
             self.metrics().duplicate_batch();
             return Ok(produced);
         }
-        // The client hears of the refusal only once its transaction cannot commit any more.
-        if let (Some(id), Some(number)) = (batch.id, txn_no) {
-            self.request(Command::ForbidCommit { id, number }).await?;
-        }
+        self.forbid_commit(batch.id, txn_no).await?;
         self.metrics().sequence_error(SequenceError::OutOfOrder);
         self.router.partitions.warnings().sequence_reused(part, batch.header.producer_id, self.clock().now());
         Err(Refusal::OutOfOrderSequence)
+    }
+
+    /// A client must hear that its batch has other records only once its transaction cannot commit any more.
+    pub(super) async fn forbid_commit(&self, id: Option<TransactionalId>, txn_no: Option<u64>) -> Result<(), Refusal> {
+        if let (Some(id), Some(number)) = (id, txn_no) {
+            self.request(Command::ForbidCommit { id, number }).await?;
+        }
+        Ok(())
     }
 
     async fn has_stored_records(&self, part: PartitionId, offset: Offset, batch: &Batch) -> Result<bool, Refusal> {

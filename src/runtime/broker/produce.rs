@@ -75,7 +75,7 @@ impl Broker {
                 storing = match &mut storing {
                     Storing::Appending(reply) => match appended(ready!(Pin::new(reply).poll(context)))? {
                         Appended::Stored(produced) => return Poll::Ready(Ok(produced)),
-                        doubt @ (Appended::Duplicate(_) | Appended::Unverified) => {
+                        doubt @ (Appended::Duplicate(_) | Appended::Contradicts { .. } | Appended::Unverified) => {
                             Storing::Checking(Box::pin(self.check(part, batch.clone(), origin, doubt)))
                         }
                     },
@@ -109,6 +109,13 @@ impl Broker {
                 .confirm_duplicate(part, batch, *duplicate)
                 .await
                 .map_err(|refusal| AppendRefusal { refusal, log_start: Some(duplicate.produced.log_start) }),
+            Appended::Contradicts { txn_no, log_start } => {
+                let refusal = self.forbid_commit(batch.id, Some(txn_no)).await.err();
+                Err(AppendRefusal {
+                    refusal: refusal.unwrap_or(Refusal::OutOfOrderSequence),
+                    log_start: Some(log_start),
+                })
+            }
             Appended::Unverified => Err(refused(Refusal::ConcurrentTransactions)),
         }
     }
@@ -156,10 +163,14 @@ fn refused(refusal: Refusal) -> AppendRefusal {
     AppendRefusal { refusal, log_start: None }
 }
 
-/// What a partition has done with a batch that it has not refused.
+/// What a partition has done with a batch, unless it has simply refused it.
 enum Appended {
     Stored(Produced),
     Duplicate(Box<Duplicate>),
+    Contradicts {
+        txn_no: u64,
+        log_start: Offset,
+    },
     /// The partition has no grant for it.
     Unverified,
 }
@@ -169,6 +180,7 @@ fn appended(reply: Reply) -> Result<Appended, AppendRefusal> {
     match reply {
         Reply::Produced(produced) => Ok(Appended::Stored(produced)),
         Reply::Duplicate(duplicate) => Ok(Appended::Duplicate(duplicate)),
+        Reply::Contradicts { txn_no, log_start } => Ok(Appended::Contradicts { txn_no, log_start }),
         Reply::Unverified => Ok(Appended::Unverified),
         Reply::RefusedAt(refusal, log_start) => Err(AppendRefusal { refusal, log_start: Some(log_start) }),
         Reply::Refused(refusal) => Err(refused(refusal)),

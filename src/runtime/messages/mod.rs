@@ -430,6 +430,11 @@ pub enum Reply {
     Produced(Produced),
     /// The batch has the sequences of one that is on disk. The caller must compare their records.
     Duplicate(Box<Duplicate>),
+    /// A client's batch is refused, and takes the place of one in its open transaction. The caller must forbid the commit.
+    Contradicts {
+        txn_no: u64,
+        log_start: Offset,
+    },
     /// The partition has no grant for a transactional batch. The caller must send [`Command::Verify`].
     Unverified,
     /// DescribeProducers.

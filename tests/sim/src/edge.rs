@@ -376,6 +376,7 @@ impl Edge {
         Some(match answer {
             Reply::Done if exchange.has_other_records => ClientReply::Refused(Refusal::OutOfOrderSequence),
             Reply::Duplicate(duplicate) => return self.compare(harness, exchange, *duplicate),
+            Reply::Contradicts { txn_no, .. } => return self.forbid_commit(harness, exchange, Some(txn_no)),
             Reply::Group(answer) if exchange.verifying => match group_reply(*answer) {
                 // Like the real check, this accepts a rebalance in progress.
                 ClientReply::Done | ClientReply::Refused(Refusal::RebalanceInProgress) => {
@@ -443,7 +444,16 @@ impl Edge {
         if (Repeat { stored: &stored, sent: &sent }).has_same_records(CodecBudget::MAX).unwrap() {
             return Some(ClientReply::Produced(from));
         }
-        let (Some(id), Some(number)) = (id, duplicate.txn_no) else {
+        self.forbid_commit(harness, exchange, duplicate.txn_no)
+    }
+
+    fn forbid_commit(
+        &mut self,
+        harness: &mut Harness,
+        exchange: &Exchange,
+        txn_no: Option<u64>,
+    ) -> Option<ClientReply> {
+        let (Request::Produce { id: Some(id), .. }, Some(number)) = (&exchange.request, txn_no) else {
             return Some(ClientReply::Refused(Refusal::OutOfOrderSequence));
         };
         let to = harness.send(Command::ForbidCommit { id: id.as_str().into(), number });

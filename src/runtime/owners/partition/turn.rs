@@ -327,7 +327,12 @@ impl PartitionOwner {
             }
             Err(NotAdmitted::Refused(refusal)) => {
                 self.settings.events.count_refused_batch(refusal);
-                (Reply::RefusedAt(refusal, self.engine.log_start()), Until::Synced)
+                let log_start = self.engine.log_start();
+                let reply = match append.origin.and_then(|_| self.engine.contradicted_txn(&append.header, refusal)) {
+                    Some(txn_no) => Reply::Contradicts { txn_no, log_start },
+                    None => Reply::RefusedAt(refusal, log_start),
+                };
+                (reply, Until::Synced)
             }
             Err(NotAdmitted::Unverified) => (Reply::Unverified, Until::Nothing),
             Err(NotAdmitted::Deciding) => (Reply::Refused(Refusal::ConcurrentTransactions), Until::Nothing),
