@@ -100,7 +100,7 @@ pub(crate) fn run(flags: &Verify, root: &Path, out: &mut dyn Write) -> Result<()
     }
     let start_marks_it = is_copy && !accepts && report.refused.is_none();
     report.restored = start_marks_it || restored::is_marked(&OsDisk::read_only(root)?)?;
-    report.tells_effect = accepts;
+    report.tells_effect = accepts || start_marks_it;
     out.write_all(if flags.json { report.json()? } else { report.text() }.as_bytes())?;
     report.verdict(&label.to_string()).map_err(VerifyError::Failed)
 }

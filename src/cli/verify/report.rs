@@ -32,7 +32,7 @@ pub(super) struct Report {
     pub(super) accepted: bool,
     /// Whether the next startup fences all clients.
     pub(super) restored: bool,
-    /// Whether the text says so, as it does for `--accept-copy`.
+    /// Whether the text says so, as it does for `--accept-copy` and for the copy of a stopped broker.
     #[serde(skip)]
     pub(super) tells_effect: bool,
     /// Whether there is damage of the kind that `oncelog repair` mends.
