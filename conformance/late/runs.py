@@ -204,7 +204,7 @@ class Run(Program):
     def is_undone(self) -> bool:
         """Whether a batch that was given up has failed the transaction that it arrived in. The broker may store such a
         batch, and then refuses the program's own."""
-        if not self.point or Kind.Produce != self.case.held or not self.case.lost:
+        if self.case.held != Kind.Produce or self.case.lost is None:
             return False
         return any(self._is_send_at_delivery(step) for step in self.errors)
 

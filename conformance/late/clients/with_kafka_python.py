@@ -15,9 +15,9 @@ BrokerConnection.connect_failed = lambda _: False
 def obey(name: str, order: list[str]) -> None:
     match order:
         case ["init", patience]:
-            retries = {"retries": 5} if patience == "impatient" else {}
+            waits = {"request_timeout_ms": 8000, "delivery_timeout_ms": 9000} if patience == "impatient" else {}
             servers = sys.argv[1].split(",")
-            PRODUCERS[name] = KafkaProducer(bootstrap_servers=servers, client_id=name, transactional_id=name, **retries)
+            PRODUCERS[name] = KafkaProducer(bootstrap_servers=servers, client_id=name, transactional_id=name, **waits)
             PRODUCERS[name].init_transactions()
         case ["begin"]:
             PRODUCERS[name].begin_transaction()
