@@ -204,6 +204,7 @@ impl BatchCarrier {
     pub(crate) fn check(self, granted: Carrier, origin: Origin) -> Result<(), Refusal> {
         if self.is_doubted && !matches!(origin.style, ClientStyle::KeepsBatches | ClientStyle::ReusesSequences) {
             granted.check(origin)?;
+            late_unless(origin.rank() == self.last.rank || origin.alive != UNKNOWN)?;
         }
         late_unless(
             origin.rank() >= self.last.rank || origin.alive >= self.last.since || is_in(Bug::OldConnectionWrites),

@@ -134,6 +134,7 @@ fn a_serial_client_needs_no_repeat_t_261() {
             ("a commit that opens its connection", "A+ Ai Ap B? Be", &[4]),
             ("its abort follows refused offsets", "A+ Ai Ap B? Bg Ba", &[4]),
             ("only a repeat answers the refusal of a batch", "A+ Ai Ap B+ Ba Bp Ab1 Ab2 Ab2", &[6, 7]),
+            ("a batch that opens its connection after an abort", "A+ Ai Ap Aa Ap B~ Bb1 C? Cb2", &[8]),
             ("the first request after a take-over", "Ae", &[0]),
             ("offsets over a connection that it has left", "A+ Ai Ag Ao1 B~ C~ Ca Cg Bo1", &[8]),
         ],
