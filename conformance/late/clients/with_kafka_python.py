@@ -4,9 +4,12 @@ import sys
 
 from kafka import KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.conn import BrokerConnection
+from kafka.errors import OutOfOrderSequenceNumberError
 from threaded import serve
 
 PRODUCERS: dict[str, KafkaProducer] = {}
+# The library keeps a sequence number that was refused, so only a new producer can go on after the abort.
+OUT_OF_SEQUENCE: set[str] = set()
 # The library reconnects to its coordinator only while that host's name has an address left to try, and otherwise hangs on
 # any broker. The proxy has only one address.
 BrokerConnection.connect_failed = lambda _: False
@@ -23,7 +26,11 @@ def obey(name: str, order: list[str]) -> None:
             PRODUCERS[name].begin_transaction()
         case ["send", partition, value, *_]:
             # It always waits. An abort that meets a batch in flight makes the library's sender spin, on any broker.
-            PRODUCERS[name].send("out", value.encode(), partition=int(partition)).get()
+            try:
+                PRODUCERS[name].send("out", value.encode(), partition=int(partition)).get()
+            except OutOfOrderSequenceNumberError:
+                OUT_OF_SEQUENCE.add(name)
+                raise
         case ["offsets", partition, offset]:
             position = OffsetAndMetadata(int(offset), "", -1)
             offsets = {TopicPartition("in", index): position for index in (0, int(partition))}
@@ -32,6 +39,10 @@ def obey(name: str, order: list[str]) -> None:
             PRODUCERS[name].commit_transaction()
         case ["abort"]:
             PRODUCERS[name].abort_transaction()
+            if name in OUT_OF_SEQUENCE:
+                OUT_OF_SEQUENCE.remove(name)
+                obey(name, ["close"])
+                obey(name, ["init", "patient"])
         case ["close"]:
             PRODUCERS.pop(name).close(0)
 
