@@ -51,6 +51,10 @@ pub(super) async fn declare(broker: &Broker, config: &Config) -> Result<(), Star
     if member.is_none() {
         declared_access::refuse_unenforced(broker, config)?;
     }
+    // A full disk must not stop a startup.
+    if let Err(why) = broker.store_lifetimes(config).await {
+        tracing::warn!(?why, "the settings that keep data are not stored, so give them at the next startup too");
+    }
     declare_topics(broker, &config.create_topics).await.or_else(|error| skip("create_topics", error))?;
     declared_access::declare(broker, config).await.or_else(|error| skip("all declared users and ACLs", error))?;
     broker.limit_state(config.memory.state_bytes).await.map_err(failed)

@@ -12,6 +12,7 @@ mod following;
 mod http_ports;
 mod kafka_volume;
 mod leader;
+mod lifetimes;
 mod listener_security;
 mod local_token;
 mod member_ports;

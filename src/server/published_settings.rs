@@ -7,6 +7,9 @@ use oncelog_cluster::members::settings::{Login, Settings, Strictness};
 use oncelog_config::{ClientAuth, Config, IsolationLevel, Jwks, Listener, Mechanism, OAuth, Tls};
 use oncelog_engine::{SortedMap, SortedSet};
 
+/// The previous release lacks these, so that its members would always differ.
+const UNPUBLISHED: [&str; 2] = ["topics.max_compaction_lag_ms", "producers.id_expiration_ms"];
+
 pub(super) fn of(config: &Config) -> Settings {
     let strictness = match (config.acl.enabled, config.acl.allow_everyone_if_no_acl_found) {
         (false, _) => Strictness::Off,
@@ -45,15 +48,7 @@ fn general_values(config: &Config) -> SortedMap<String, String> {
         ("users", summary(config.users.iter().map(|user| user.name.clone()))),
         ("remove_undeclared", config.remove_undeclared.to_string()),
         ("topics.allow_delete", topics.allow_delete.to_string()),
-        ("topics.cleanup_policy", format!("[{}]", topics.cleanup_policy)),
-        ("topics.retention_ms", topics.retention_ms.to_string()),
-        ("topics.retention_bytes", topics.retention_bytes.to_string()),
-        ("topics.delete_retention_ms", topics.delete_retention_ms.to_string()),
-        ("topics.min_compaction_lag_ms", topics.min_compaction_lag_ms.to_string()),
-        ("groups.offsets_retention_minutes", config.groups.offsets_retention_minutes.to_string()),
-        ("transactions.id_expiration_ms", transactions.id_expiration_ms.to_string()),
         ("transactions.version", transactions.version.to_string()),
-        ("cluster.history_ms", config.cluster.history_ms.to_string()),
         ("cluster.relax_acls", config.cluster.relax_acls.to_string()),
         ("cluster.reads", format!("{:?}", config.cluster.reads).to_lowercase()),
     ];
@@ -63,7 +58,10 @@ fn general_values(config: &Config) -> SortedMap<String, String> {
     let prefixes = &transactions.max_timeout_ms_by_prefix;
     let limits = prefixes.iter().map(|limit| format!("{}:{}", limit.prefix, limit.max_ms));
     let timeouts = (!prefixes.is_empty()).then(|| ("transactions.max_timeout_ms_by_prefix", summary(limits)));
-    values.into_iter().chain(isolation).chain(timeouts).map(|(key, value)| (key.to_owned(), value)).collect()
+    let mut lifetimes = config.lifetimes();
+    lifetimes.retain(|key, _| !UNPUBLISHED.contains(&key.as_str()));
+    let values = values.into_iter().chain(isolation).chain(timeouts);
+    values.map(|(key, value)| (key.to_owned(), value)).chain(lifetimes).collect()
 }
 
 fn logins_of(port: &str, listener: &Listener, config: &Config) -> Vec<Login> {

@@ -3,10 +3,10 @@
 use super::serving::Shared;
 use super::settings::{PartitionSources, coordinator_limits, defaults, space_limits};
 use super::startup::stage;
-use super::{StartError, Wrap, restart};
+use super::{StartError, Wrap, lifetimes, restart};
 use oncelog_broker::telemetry::Traces;
 use oncelog_clock::Clock;
-use oncelog_config::Config;
+use oncelog_config::{Config, Lifetimes};
 use oncelog_engine::TopicId;
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_runtime::events::timelines::Timelines;
@@ -96,7 +96,11 @@ pub(super) struct Recovered {
 }
 
 /// Steps 4 to 6: brings `meta.db` and the logs into agreement.
-pub(super) fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, StartError> {
+pub(super) fn recover(
+    inputs: Inputs,
+    data_dir: DataDir,
+    of_last_leader: Option<&Lifetimes>,
+) -> Result<Recovered, StartError> {
     let Inputs { config, clock, shared, wrap_store, traces, timelines } = inputs;
     let _span = stage(traces.as_ref(), "recover").entered();
     let tracer = traces.map(|traces| traces as Arc<dyn TxnTracer>);
@@ -105,8 +109,8 @@ pub(super) fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, St
     let sources = PartitionSources { disk: Arc::clone(&data_dir.disk), defaults, clean: data_dir.boot.clean };
     let recovery = Recovery {
         limits: coordinator_limits(&config),
-        config,
-        clock,
+        config: Arc::clone(&config),
+        clock: clock.clone(),
         events: Events::new(shared.metrics)
             .with_connected(shared.connected)
             .with_tracer(tracer)
@@ -116,5 +120,7 @@ pub(super) fn recover(inputs: Inputs, data_dir: DataDir) -> Result<Recovered, St
         source: &|catalog, row| sources.of(catalog, row),
         busy_pause: Duration::from_millis(100),
     };
-    Ok(Recovered { owners: recovery.run(data_dir)?, sources })
+    let recovered = Recovered { owners: recovery.run(data_dir)?, sources };
+    lifetimes::check(&config, &recovered, of_last_leader, clock.now().wall_ms)?;
+    Ok(recovered)
 }

@@ -11,6 +11,7 @@
 //!    clients are fenced if the data was restored, and the logs that may hold unfinished transactions are opened.
 //!    Pending markers are written, orphans are aborted and grants are restored. The changed rows are flushed last.
 //!    Every other partition is opened at its first use. Damage that an earlier run has found is reported again.
+//!    The startup ends here if a default would delete what earlier settings have kept (`lifetimes.rs`).
 //! 7. **Start the threads** of the coordinator, the journal, the partition pool, retention, compaction and disk space.
 //! 8. **Apply the topics, users and ACLs** from the configuration, with the same commands that client requests use.
 //! 9. **Listen and accept.** No request is read earlier, so no client sees a partly recovered state.
@@ -142,7 +143,7 @@ pub(super) async fn open(
     } else {
         let ports = open_if_empty(sockets, &config.data_dir, &progress.is_listening)?;
         let data_dir = open_data_dir(&config, &clock, wrap_disk, traces.as_ref())?;
-        (Waiting::Single(Box::new((ports, keys, http_tls))), recover(inputs, data_dir)?, None)
+        (Waiting::Single(Box::new((ports, keys, http_tls))), recover(inputs, data_dir, None)?, None)
     };
     let on_broken = if let Some(leader) = &leader { leader.rescuing_before(on_broken) } else { on_broken };
     let leadership = leader.as_ref().map(|leader| Arc::clone(&leader.leadership));

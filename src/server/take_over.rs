@@ -94,8 +94,9 @@ fn run_steps(
     let mut leader = Leader::start(Arc::clone(&writer), member)?;
 
     // 5 to 7. Open the rows, recover, and confirm.
+    let last_leader = member.membership.last_leaders_settings();
     let recovered = open_cluster(&member.config, &writer, wrap_disk)
-        .and_then(|data_dir| recover(inputs, data_dir))
+        .and_then(|data_dir| recover(inputs, data_dir, last_leader.as_ref().map(|settings| &settings.values)))
         .and_then(|recovered| leader.finish_recovery(&member.config).map(|()| recovered));
     match recovered {
         Ok(recovered) => Ok((recovered, leader)),

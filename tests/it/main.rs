@@ -49,6 +49,7 @@ mod journal;
 mod lags;
 mod large_fetches;
 mod late_requests;
+mod lifetimes;
 mod limits;
 mod lineage;
 mod listeners;

@@ -46,6 +46,12 @@ pub(super) async fn run(mut copier: Copier<'_>, config: &Config, even_active: bo
     let positions = state.groups.values().flat_map(|group| group.positions.values());
     let epochs = copier.copied.values().map(|copied| copied.epoch).chain(positions.map(|it| it.leader_epoch));
     let highest = epochs.max().unwrap_or(0);
+    // The topics follow these defaults where the source has the same.
+    let mut rows = Rows::default();
+    for (key, value) in config.lifetimes() {
+        rows.put(RowKey::Lifetime(key), Some(RowValue::Lifetime(value)));
+    }
+    copier.target.commit(&rows)?;
     copier.target.finish(highest)?;
     Ok(report)
 }

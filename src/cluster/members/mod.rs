@@ -107,14 +107,16 @@ pub enum Eligibility {
     Declarations,
     /// A member of a release before the previous one is running.
     OldMember,
+    KeepsLess,
 }
 
 impl Eligibility {
-    const ALL: [Self; 5] = [Self::Eligible, Self::LaxAcls, Self::SharedAddress, Self::Declarations, Self::OldMember];
+    const ALL: [Self; 6] =
+        [Self::Eligible, Self::LaxAcls, Self::SharedAddress, Self::Declarations, Self::OldMember, Self::KeepsLess];
 
     /// Whether it neither serves clients nor claims the lead.
     pub fn is_refused(self) -> bool {
-        matches!(self, Self::LaxAcls | Self::SharedAddress | Self::OldMember)
+        matches!(self, Self::LaxAcls | Self::SharedAddress | Self::OldMember | Self::KeepsLess)
     }
 
     pub fn as_str(self) -> &'static str {
@@ -124,6 +126,7 @@ impl Eligibility {
             Self::SharedAddress => "another member advertises its address",
             Self::Declarations => "its declared users or ACLs exceed its limits",
             Self::OldMember => "another member runs a release that is too old",
+            Self::KeepsLess => "it lacks a setting by which the cluster keeps data",
         }
     }
 }

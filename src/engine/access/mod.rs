@@ -22,11 +22,11 @@ pub use kinds::{Operation, PatternType, Permission, ResourceType, ScramMechanism
 pub use permissions::{Permissions, Policy};
 pub use principal::Principal;
 
-use crate::Refusal;
 use crate::client_metrics::Subscriptions;
 use crate::counts::without;
 use crate::quota::Quotas;
 use crate::shared_map::SharedMap;
+use crate::{Refusal, SortedMap};
 use host::Host;
 
 /// The only name that the cluster resource has.
@@ -59,11 +59,18 @@ pub struct Access {
     users: SharedMap<Arc<str>, Arc<[(ScramMechanism, ScramCredential)]>>,
     secret: Option<SaltSecret>,
     pub declared: DeclaredAccess,
+    /// The values in force of the settings that delete data, by key.
+    pub(crate) lifetimes: Arc<SortedMap<String, String>>,
     pub quotas: Quotas,
     pub subscriptions: Subscriptions,
 }
 
 impl Access {
+    /// Returns `None` for data that no broker has stored them in yet.
+    pub fn lifetimes(&self) -> Option<&SortedMap<String, String>> {
+        Some(&*self.lifetimes).filter(|stored| !stored.is_empty())
+    }
+
     /// A snapshot of these ACLs and credentials, which are not checked.
     pub fn of(
         acls: impl IntoIterator<Item = Acl>,

@@ -6,7 +6,7 @@ use super::CoordinatorState;
 use super::memory::{STATE_IS_FULL, StateKind};
 use super::rows::{RowKey, RowValue};
 use crate::access::{Access, AccessError, Acl, AclFilter, CredentialChange, DeclaredAccess, SaltSecret};
-use crate::{Refusal, SortedSet};
+use crate::{Refusal, SortedMap, SortedSet};
 
 /// Comparisons that one DeleteAcls may take beyond one for each ACL.
 const EXTRA_COMPARISONS: usize = 5_000_000;
@@ -87,6 +87,13 @@ impl CoordinatorState {
     pub fn store_declared_access(&mut self, declared: &DeclaredAccess) {
         self.rows.put(RowKey::DeclaredAccess, Some(RowValue::DeclaredAccess(declared.clone())));
         self.access_mut().declared = declared.clone();
+    }
+
+    pub fn store_lifetimes(&mut self, lifetimes: &SortedMap<String, String>) {
+        for (key, value) in lifetimes {
+            self.rows.put(RowKey::Lifetime(key.clone()), Some(RowValue::Lifetime(value.clone())));
+        }
+        Arc::make_mut(&mut self.access_mut().lifetimes).extend(lifetimes.clone());
     }
 
     fn check_credential(&self, change: &CredentialChange) -> Result<(), AccessError> {

@@ -18,7 +18,7 @@ use crate::quota::{Entity, Rates};
 use crate::txn::end::{MarkerState, PendingMarkers};
 use crate::txn::lost::replayed_by;
 use crate::txn::{Ongoing, StagedOffset, Txn, TxnState};
-use crate::{Epoch, GroupId, Now, PartitionId, Producer, TransactionalId};
+use crate::{Epoch, GroupId, Now, PartitionId, Producer, SortedMap, TransactionalId};
 
 /// Every row of `meta.db`, decoded.
 #[derive(Debug, Default)]
@@ -45,6 +45,7 @@ pub struct LoadedRows {
     /// The secret that was stored with the first credential.
     pub salt_secret: Option<SaltSecret>,
     pub declared_access: Option<DeclaredAccess>,
+    pub lifetimes: SortedMap<String, String>,
     pub quotas: Vec<(Entity, Rates)>,
     pub subscriptions: Vec<(String, Arc<Subscription>)>,
 }
@@ -55,6 +56,7 @@ impl LoadedRows {
         let mut access = Access::of(self.acls.drain(..), self.credentials.drain(..));
         access.set_secret(self.salt_secret.take());
         access.declared = self.declared_access.take().unwrap_or_default();
+        access.lifetimes = std::mem::take(&mut self.lifetimes).into();
         self.quotas.drain(..).for_each(|(entity, rates)| access.quotas.set(entity, rates));
         self.subscriptions.drain(..).for_each(|(name, subscription)| access.subscriptions.set(name, subscription));
         access

@@ -78,6 +78,8 @@ pub enum RowKey {
     Credential(String, ScramMechanism),
     SaltSecret,
     DeclaredAccess,
+    /// The value in force of a setting that deletes data, by the setting's key.
+    Lifetime(String),
     Quota(Entity),
     /// A subscription to client metrics, by name.
     Subscription(String),
@@ -112,6 +114,7 @@ pub enum RowValue {
     /// The secret of the salts of unknown users.
     SaltSecret(SaltSecret),
     DeclaredAccess(DeclaredAccess),
+    Lifetime(String),
     Quota(Rates),
     Subscription(Arc<Subscription>),
 }

@@ -133,6 +133,7 @@ async fn upgrade(site: &Site) -> ApiResult {
     let unstored = |why| ApiError::unavailable(format!("the declarations are not stored ({why}): repeat the upgrade"));
     ops.broker.store_declarations(&ops.config.create_topics).await.map_err(unstored)?;
     ops.broker.store_declared_access(&ops.config).await.map_err(unstored)?;
+    ops.broker.store_lifetimes(&ops.config).await.map_err(unstored)?;
     let is_confirmed = ops.broker.confirm_lead().await;
     if is_confirmed {
         site.reply(Upgrade { previous_format, format })

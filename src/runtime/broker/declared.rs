@@ -46,6 +46,16 @@ impl Broker {
         self.request(Command::StoreDeclarations(topics.iter().map(topic_spec).collect())).await.map(drop)
     }
 
+    /// Stores how long the settings keep data, so that a later startup without them deletes nothing.
+    pub async fn store_lifetimes(&self, config: &Config) -> Result<(), Refusal> {
+        let mut changed = config.lifetimes();
+        changed.retain(|key, value| self.access().lifetimes().and_then(|stored| stored.get(key)) != Some(value));
+        if changed.is_empty() || !self.can_store(RowFormat::Release080) {
+            return Ok(());
+        }
+        self.request(Command::ChangeAccess(AccessChange::StoreLifetimes(changed))).await.map(drop)
+    }
+
     /// Call this after the [withdrawn](crate::policy::withdrawn) entries are deleted and before new ones are created. No crash can then leave an
     /// entry that a declaration has created and that is not known as declared.
     pub async fn store_declared_access(&self, config: &Config) -> Result<(), Refusal> {

@@ -356,6 +356,7 @@ impl Candidate {
             &self.follower,
             &self.membership.view(),
             access.as_deref(),
+            self.membership.last_leaders_settings().as_deref(),
         ));
         let node = self.follower.replicated_state().node_id();
         let writer = self.follower.replicated_state().writer_id();

@@ -2,11 +2,11 @@
 
 use oncelog_cluster::Follower;
 use oncelog_cluster::members::differences::old_member;
-use oncelog_config::Config;
+use oncelog_config::{Config, Lifetimes};
 use oncelog_engine::SortedSet;
 use oncelog_engine::access::{Access, Acl};
 
-use super::{Contact, Description, Eligibility, KnownMembers, Standing, Strictness};
+use super::{Contact, Description, Eligibility, KnownMembers, Settings, Standing, Strictness};
 use crate::policy::withdrawn;
 
 /// Why a follower is not ready.
@@ -22,6 +22,7 @@ pub(super) fn assess(
     follower: &Follower,
     view: &KnownMembers,
     access: Option<&Access>,
+    last_leader: Option<&Settings>,
 ) -> Option<Ineligible> {
     // Only a broker that is still joining refuses to work with an old member. Otherwise starting one old broker would
     // stop the brokers that already serve clients.
@@ -31,8 +32,15 @@ pub(super) fn assess(
     let contact = follower.replicated_state().contact()?;
     let lax =
         lax_acls(contact.settings.as_ref()?.strictness, follower.strictness()).filter(|_| !config.cluster.relax_acls);
-    lax.or_else(|| shared_address(follower.replicated_state().node_id(), contact, view))
+    let in_force = access.and_then(Access::lifetimes).or(last_leader.map(|settings| &settings.values));
+    lax.or_else(|| keeps_less(config, in_force?))
+        .or_else(|| shared_address(follower.replicated_state().node_id(), contact, view))
         .or_else(|| declarations(config, access?))
+}
+
+fn keeps_less(config: &Config, in_force: &Lifetimes) -> Option<Ineligible> {
+    let why = format!("this broker neither serves nor leads, because {}", config.check_lifetimes(in_force).err()?);
+    Some(Ineligible { eligibility: Eligibility::KeepsLess, why })
 }
 
 fn declarations(config: &Config, access: &Access) -> Option<Ineligible> {

@@ -81,6 +81,8 @@ pub struct Membership {
     timing: Arc<dyn Timing>,
     /// This broker's settings that the members compare with each other.
     settings: Arc<Settings>,
+    /// Those of the last leader that this broker has followed.
+    leaders_settings: Mutex<Option<Arc<Settings>>>,
     ineligible: Mutex<Option<Ineligible>>,
     view: watch::Sender<KnownMembers>,
     pub logs: FollowedLogs,
@@ -121,6 +123,7 @@ impl Membership {
         Self {
             timing,
             settings,
+            leaders_settings: Mutex::new(None),
             ineligible: Mutex::new(None),
             view: watch::Sender::default(),
             logs: FollowedLogs::default(),
@@ -252,6 +255,15 @@ impl Membership {
 
     pub fn settings(&self) -> &Settings {
         &self.settings
+    }
+
+    /// Returns the settings of the last other leader that this was called for, also once that leader is gone.
+    pub fn last_leaders_settings(&self) -> Option<Arc<Settings>> {
+        let view = self.view();
+        let mut known = self.leaders_settings.lock();
+        let leader = view.members.iter().find(|member| Lead::Other(member.writer) == view.lead);
+        *known = leader.and_then(|leader| leader.contact.as_ref()?.settings.clone()).or(known.take());
+        known.clone()
     }
 
     /// Whether `leader` would also accept a client that has authenticated with `credential` on this follower's `port`.

@@ -142,6 +142,7 @@ fn take_row(loaded: &mut LoadedRows, key: RowKey, value: RowValue) {
         (RowKey::Quota(entity), RowValue::Quota(rates)) => loaded.quotas.push((entity, rates)),
         (RowKey::Subscription(name), RowValue::Subscription(row)) => loaded.subscriptions.push((name, row)),
         (RowKey::DeclaredAccess, RowValue::DeclaredAccess(declared)) => loaded.declared_access = Some(declared),
+        (RowKey::Lifetime(key), RowValue::Lifetime(value)) => drop(loaded.lifetimes.insert(key, value)),
         (RowKey::SaltSecret, RowValue::SaltSecret(secret)) => loaded.salt_secret = Some(secret),
         (key, _) => panic!("{key:?} holds another kind of row"),
     }

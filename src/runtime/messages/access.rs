@@ -1,5 +1,6 @@
 //! The changes of ACLs, credentials, quotas and subscriptions that the coordinator stores.
 
+use oncelog_config::Lifetimes;
 use oncelog_engine::access::{AccessError, Acl, CredentialChange, DeclaredAccess, SaltSecret};
 use oncelog_engine::quota::QuotaChange;
 
@@ -11,6 +12,8 @@ pub enum AccessChange {
     AlterCredentials(Vec<CredentialChange>, SaltSecret),
     /// A cluster in an earlier format must not get it.
     StoreDeclared(DeclaredAccess),
+    /// Nor this.
+    StoreLifetimes(Lifetimes),
     AlterQuotas {
         changes: Vec<QuotaChange>,
         validate_only: bool,

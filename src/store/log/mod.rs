@@ -69,7 +69,7 @@ pub use redo::Redo;
 pub use replay::Replay;
 pub use restore_gaps::restore_gaps_of;
 pub use retention::{
-    DroppedSegments, FilesLeft, bytes_of, end_of, has_deleted_segment, may_expire, unverified_bytes_of,
+    DroppedSegments, FilesLeft, begins_before, bytes_of, end_of, has_deleted_segment, may_expire, unverified_bytes_of,
 };
 pub use salvage::Salvaged;
 pub use scrub::Scrub;

@@ -11,8 +11,8 @@ use oncelog_engine::log::{Entry, Retention, SegmentSpan, SegmentStats, TimeEntry
 use crate::StoreError;
 use crate::disk::Disk;
 use crate::log::open::list;
-use crate::log::segment::{LogDir, Segment, path_text, remove_if_there};
-use crate::log::window::as_u64;
+use crate::log::segment::{LogDir, Segment, WALK_BYTES, path_text, remove_if_there};
+use crate::log::window::{Walked, Window, as_u64};
 use crate::log::{FileState, Log, LogReader, ReadMode, RecoveryPoint};
 use crate::names::saved_from;
 
@@ -187,6 +187,30 @@ pub fn may_expire(disk: &dyn Disk, dir: &Path, retention: &Retention, now_ms: i6
         None => Ok(i64::MAX),
     };
     retention.expired(&extents, Offset::MAX, now_ms, &mut time_of).map(|count| count > 0)
+}
+
+/// Whether the first segment of an unopened log has records, and all of them are older than `wall_ms`.
+pub fn begins_before(disk: &dyn Disk, dir: &Path, wall_ms: i64) -> Result<bool, StoreError> {
+    let only = match list_segments(disk, dir)?.as_slice() {
+        [] => return Ok(false),
+        [only] => *only,
+        [first, ..] => return Ok(estimate_newest_ms(disk, dir, first.base, i64::MAX)? < wall_ms),
+    };
+    // The time index of the active segment lacks its last batches.
+    let path = dir.join(file_name(only.base, FileKind::Log));
+    let file = disk.open(&path).map_err(|error| StoreError::from_read(&path_text(&path), &error))?;
+    let mut window = Window::new(file, path, only.bytes, WALK_BYTES);
+    let (mut pos, mut newest_ms) = (0, -1);
+    while newest_ms < wall_ms
+        && let Walked::Batch(header, size) = window.walk(pos)?
+    {
+        newest_ms = header.max_timestamp.max(newest_ms);
+        pos = pos.saturating_add(as_u64(size));
+    }
+    if newest_ms < 0 {
+        newest_ms = modified_ms(disk, window.path())?;
+    }
+    Ok(pos > 0 && newest_ms < wall_ms)
 }
 
 /// [`LogReader::has_deleted_segment`] for an unopened log.

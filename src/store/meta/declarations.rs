@@ -1,5 +1,5 @@
-//! The tables of what the settings have last declared: the configs of each topic, and the users and ACLs. They are
-//! created by the commit that first needs one, also in a replica, so that a cluster in an earlier format keeps a `meta.db` of that format.
+//! The tables of what the settings have last declared: the configs of each topic, the users and ACLs, and how long data is kept.
+//! They are created by the commit that first needs one, also in a replica, so that a cluster in an earlier format keeps a `meta.db` of that format.
 
 use rusqlite::Connection;
 
@@ -14,6 +14,7 @@ use crate::StoreError;
 
 const NAME: &str = "declaration";
 const ACCESS: &str = "declared_access";
+const LIFETIME: &str = "lifetime";
 const TABLES: &str = "
     CREATE TABLE IF NOT EXISTS declaration (topic BLOB PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID;
     CREATE TABLE declared_access (one INTEGER PRIMARY KEY CHECK (one = 1), digests BLOB NOT NULL);";
@@ -26,7 +27,24 @@ pub(super) fn create_tables(db: &Connection, checksum: &mut Checksum) -> rusqlit
     schema::migrate(db, RowFormat::Release070)
 }
 
+pub(super) fn create_lifetimes(db: &Connection, checksum: &mut Checksum) -> rusqlite::Result<()> {
+    if db.table_exists(None, LIFETIME)? {
+        return Ok(());
+    }
+    let table = "CREATE TABLE lifetime (setting TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID";
+    checksum.change_tables(db, &[SCHEMA], || db.execute_batch(table))?;
+    schema::migrate(db, RowFormat::Release080)
+}
+
 impl Tables<'_> {
+    pub(super) fn load_lifetimes(&self) -> Result<SortedMap<String, String>, StoreError> {
+        if !self.db.table_exists(None, LIFETIME).map_err(|error| sql_error(LIFETIME, &error))? {
+            return Ok(SortedMap::new());
+        }
+        let rows = self.rows(LIFETIME, "SELECT * FROM lifetime", |row| Ok(Some((row.get(0)?, row.get(1)?))))?;
+        Ok(rows.into_iter().collect())
+    }
+
     pub(super) fn load_declarations(&self) -> Result<SortedMap<TopicId, TopicSettings>, StoreError> {
         if !self.db.table_exists(None, NAME).map_err(|error| sql_error(NAME, &error))? {
             return Ok(SortedMap::new());

@@ -126,6 +126,7 @@ impl Tables<'_> {
             quotas: self.load_quotas()?,
             subscriptions: self.load_subscriptions()?,
             declared_access: self.load_declared_access()?,
+            lifetimes: self.load_lifetimes()?,
             ..self.load_access()?
         })
     }

@@ -367,6 +367,7 @@ fn is_journaled(key: &RowKey) -> bool {
         | RowKey::Subscription(_)
         | RowKey::Declaration(_)
         | RowKey::DeclaredAccess
+        | RowKey::Lifetime(_)
         | RowKey::LeaderEpoch => false,
         RowKey::IdCounters
         | RowKey::Topic(_)
@@ -436,7 +437,7 @@ fn may_use_reserve(rows: &Rows) -> bool {
     let is_essential = |key: &RowKey| match key {
         RowKey::Txn(_) | RowKey::PendingMarkers(_) | RowKey::Unfinished(_) | RowKey::Part(_) => true,
         // A startup stores its gap and its declarations before it serves.
-        RowKey::History(_) | RowKey::Declaration(_) | RowKey::DeclaredAccess => true,
+        RowKey::History(_) | RowKey::Declaration(_) | RowKey::DeclaredAccess | RowKey::Lifetime(_) => true,
         // A Deny or a new password revokes access, which has to work on a full disk too.
         RowKey::Acl(_) | RowKey::Credential(..) | RowKey::SaltSecret => true,
         // A quota slows down the client that is filling the disk.

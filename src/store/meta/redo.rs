@@ -64,6 +64,8 @@ pub(super) enum Statement {
     DropDeclaration,
     PutDeclaredAccess,
     DropDeclaredAccess,
+    PutLifetime,
+    DropLifetime,
 }
 
 /// A table, and the query that finds the rows which a statement changes, given the statement's first parameters.
@@ -87,6 +89,7 @@ const SALT_SECRET: Changed = ("salt_secret", "SELECT * FROM salt_secret");
 const SUBSCRIPTION: Changed = ("client_metrics", "SELECT * FROM client_metrics WHERE name = ?1");
 const DECLARATION: Changed = ("declaration", "SELECT * FROM declaration WHERE topic = ?1");
 const DECLARED_ACCESS: Changed = ("declared_access", "SELECT * FROM declared_access");
+const LIFETIME: Changed = ("lifetime", "SELECT * FROM lifetime WHERE setting = ?1");
 const START: Changed = ("start", "SELECT * FROM start");
 const BOOT: Changed = ("boot", "SELECT * FROM boot");
 const QUOTA: Changed =
@@ -115,7 +118,7 @@ enum Leaves {
     Queried,
 }
 
-const SQL: [(Changed, Leaves, &str); 42] = [
+const SQL: [(Changed, Leaves, &str); 44] = [
     (MARK, OnlyRow, "UPDATE mark SET producer_ids_end = ?1, next_part = ?2"),
     (PENDING_OF_TXN, Nothing, "DELETE FROM pending WHERE txn = ?1"),
     (TOPIC, Row, "INSERT OR REPLACE INTO topic VALUES (?1, ?2)"),
@@ -158,6 +161,8 @@ const SQL: [(Changed, Leaves, &str); 42] = [
     (DECLARATION, Nothing, "DELETE FROM declaration WHERE topic = ?1"),
     (DECLARED_ACCESS, Queried, "INSERT OR REPLACE INTO declared_access VALUES (1, ?1)"),
     (DECLARED_ACCESS, Queried, "DELETE FROM declared_access"),
+    (LIFETIME, Queried, "INSERT OR REPLACE INTO lifetime VALUES (?1, ?2)"),
+    (LIFETIME, Queried, "DELETE FROM lifetime WHERE setting = ?1"),
 ];
 
 pub(super) fn encode(number: u64, rows: &Rows) -> Result<Vec<u8>, Error> {
@@ -366,6 +371,9 @@ pub(super) fn execute(
         if number >= Statement::PutDeclaration as u8 {
             declarations::create_tables(db, checksum)?;
         }
+        if number >= Statement::PutLifetime as u8 {
+            declarations::create_lifetimes(db, checksum)?;
+        }
         let mut statement = db.prepare_cached(sql)?;
         let key_columns = key_columns(table);
         while next == Some(number) {
@@ -487,6 +495,9 @@ fn put(out: &mut Writer, key: &RowKey, value: &RowValue) -> Result<(), Error> {
         (RowKey::DeclaredAccess, RowValue::DeclaredAccess(declared)) => {
             add(out, Statement::PutDeclaredAccess, &[Blob(declared.as_bytes())]);
         }
+        (RowKey::Lifetime(key), RowValue::Lifetime(value)) => {
+            add(out, Statement::PutLifetime, &[key.as_str().into(), value.as_str().into()]);
+        }
         (RowKey::SaltSecret, RowValue::SaltSecret(secret)) => add(out, Statement::PutSaltSecret, &[Blob(&secret.0)]),
         (key, _) => return Err(Error::InvalidParameterName(format!("{key:?} with another kind of row"))),
     }
@@ -531,6 +542,7 @@ fn remove(out: &mut Writer, key: &RowKey) {
         RowKey::SaltSecret => add(out, Statement::DropSaltSecret, &[]),
         RowKey::Quota(entity) => quotas::encode(out, entity, None),
         RowKey::Subscription(name) => subscriptions::encode(out, name, None),
+        RowKey::Lifetime(key) => add(out, Statement::DropLifetime, &[key.as_str().into()]),
         RowKey::IdCounters | RowKey::LeaderEpoch => {}
     }
 }

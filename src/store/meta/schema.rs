@@ -41,7 +41,7 @@ pub(super) struct Version(i64);
 pub enum RowFormat {
     /// Declarations, groups that are on record, and the history's moves and takeovers.
     Release070,
-    /// Transactions that an operator has aborted, and the history's moves by an abort.
+    /// Transactions that an operator has aborted, the history's moves by an abort, and the values of the settings that delete.
     Release080,
 }
 

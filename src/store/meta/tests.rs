@@ -205,6 +205,7 @@ fn rows_of(loaded: LoadedRows) -> SortedMap<RowKey, RowValue> {
     let subscriptions = loaded.subscriptions.into_iter();
     rows.extend(subscriptions.map(|(name, row)| (RowKey::Subscription(name), RowValue::Subscription(row))));
     rows.extend(loaded.declared_access.map(|declared| (RowKey::DeclaredAccess, RowValue::DeclaredAccess(declared))));
+    rows.extend(loaded.lifetimes.into_iter().map(|(key, value)| (RowKey::Lifetime(key), RowValue::Lifetime(value))));
     rows.extend(loaded.salt_secret.map(|secret| (RowKey::SaltSecret, RowValue::SaltSecret(secret))));
     rows
 }
@@ -652,12 +653,13 @@ fn client_rows() -> Vec<(RowKey, RowValue)> {
 }
 
 /// An ACL, a credential, the secret and a declaration.
-fn access_rows() -> [(RowKey, RowValue); 4] {
+fn access_rows() -> [(RowKey, RowValue); 5] {
     let mechanism = ScramMechanism::Sha512;
     [
         (RowKey::Acl(Arc::new(acl("deny a\0ü TwoPhaseCommit transactional-id 007+ ::1"))), RowValue::Acl),
         (RowKey::Credential("1e3".into(), mechanism), RowValue::Credential(credential(mechanism, 16_384))),
         (RowKey::SaltSecret, RowValue::SaltSecret(SaltSecret([7; 32]))),
+        (RowKey::Lifetime("topics.retention_ms".into()), RowValue::Lifetime("-1".into())),
         (
             RowKey::DeclaredAccess,
             RowValue::DeclaredAccess(oncelog_engine::access::DeclaredAccess::of(["1e3", "b"], [])),
@@ -698,7 +700,7 @@ fn access_tables_that_hit_a_full_disk_are_created_by_a_later_commit() {
     assert_eq!(rows_of(meta.load().unwrap()).len(), 1);
     meta.db.pragma_update(None, "max_page_count", 1_000).unwrap();
     meta.commit(&put(access_rows())).unwrap();
-    assert_eq!(rows_of(meta.load().unwrap()).len(), 5);
+    assert_eq!(rows_of(meta.load().unwrap()).len(), 6);
     assert_eq!(meta.db.query_row("PRAGMA user_version", [], |row| row.get(0)), Ok(6));
 }
 

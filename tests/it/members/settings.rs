@@ -11,6 +11,7 @@ use tokio::runtime::Runtime;
 
 use super::{Follower, follower_on, leader, log_in, metric, secure, set_password, spawn_follower};
 use crate::broker::TestBroker;
+use crate::lifetimes::{give_retention, omit_retention};
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation::ReadCommitted;
 use crate::raw::data::{Fetched, fetch_request};
@@ -76,6 +77,22 @@ fn a_lax_broker_neither_serves_nor_leads_until_it_is_told_to() {
 }
 
 #[test]
+fn a_broker_that_lacks_the_retention_neither_serves_nor_leads() {
+    let mut leader = leader(|config| give_retention(config, -1));
+    let refused = spawn(&leader, 2, omit_retention);
+    await_unready(&refused, "kept with topics.retention_ms = -1");
+    await_warning(&leader, "node 2 is not ready, because it lacks a setting");
+    leader.stop();
+    let newcomer = spawn(&leader, 3, omit_retention);
+    await_unready(&newcomer, "kept with topics.retention_ms = -1");
+
+    let explicit = spawn(&leader, 4, |config| give_retention(config, 1_000));
+    eventually("a leader", || explicit.started.is_finished().then_some(()));
+    assert_eq!(metric(refused.admin, "oncelog_cluster_claims_total"), 0.0);
+    eventually("a cluster that takes the first one too", || page(&refused.admin.to_string(), "/readyz"));
+}
+
+#[test]
 fn the_cluster_becomes_stricter_once_all_its_live_members_are_and_stays_so() {
     let mut first = leader(|_| {});
     let lax = follower_on(&first, 2, first.back_ends.connect(), |_| {});
@@ -98,7 +115,7 @@ fn other_differences_only_warn() {
     let leader = leader(|_| {});
     let rows: [(&str, Change); 5] = [
         ("cluster.relax_acls", |config| config.cluster.relax_acls = true),
-        ("topics.retention_ms: 1000 on node 3", |config| config.topics.retention_ms = 1_000),
+        ("topics.retention_ms: 1000 on node 3", |config| give_retention(config, 1_000)),
         ("cluster.history_ms", |config| config.cluster.history_ms *= 2),
         ("acl.super_users: 1 with the digest", |config| config.acl.super_users = vec!["User:root".to_owned()]),
         ("listeners.external: PLAINTEXT (anonymous) on node", |config| {

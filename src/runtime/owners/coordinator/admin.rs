@@ -259,6 +259,10 @@ impl Coordinator {
                 self.state.store_declared_access(declared);
                 Reply::Done
             }
+            AccessChange::StoreLifetimes(lifetimes) => {
+                self.state.store_lifetimes(lifetimes);
+                Reply::Done
+            }
             AccessChange::AlterQuotas { changes, validate_only } => self.alter_quotas(changes, *validate_only, audit),
         };
         effects.reply(to, reply);

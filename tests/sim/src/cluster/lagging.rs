@@ -216,6 +216,7 @@ impl World {
             rows.put(RowKey::Declaration(TopicId([2; 16])), Some(RowValue::Declaration(TopicSettings::default())));
             let declared = oncelog_engine::access::DeclaredAccess::of([], [&acl_of(number)]);
             rows.put(RowKey::DeclaredAccess, Some(RowValue::DeclaredAccess(declared)));
+            rows.put(RowKey::Lifetime("topics.retention_ms".into()), Some(RowValue::Lifetime(number.to_string())));
         }
         self.rows.commit(&rows).unwrap();
         self.writer().confirm().unwrap();

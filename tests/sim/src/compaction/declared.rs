@@ -1,4 +1,4 @@
-//! Each start stores another declaration of the topic and of the users. The next start must find the last one that was
+//! Each start stores another declaration of the topic, of the users and of the default retention. The next start must find the last one that was
 //! acknowledged, or a later one.
 
 use oncelog_engine::ReplyTo;
@@ -24,6 +24,8 @@ impl Declared {
         let spec = CreateTopic { configs, ..CreateTopic::by_defaults(TOPIC) };
         let users = DeclaredAccess::of([self.sent.to_string().as_str()], []);
         harness.send(Command::ChangeAccess(AccessChange::StoreDeclared(users)));
+        let lifetimes = [(KEY.to_owned(), self.sent.to_string())].into_iter().collect();
+        harness.send(Command::ChangeAccess(AccessChange::StoreLifetimes(lifetimes)));
         self.asked = Some(harness.send(Command::StoreDeclarations(vec![spec])));
     }
 
@@ -42,6 +44,8 @@ impl Declared {
         let users = &harness.coordinator().access().declared;
         let has_users = (stored..=self.sent).any(|number| users.has_user(&number.to_string()));
         assert!(stored == 0 || has_users, "P1: the users of declaration {stored} are lost");
+        let retention = harness.coordinator().access().lifetimes().map_or(0, |all| all[KEY].parse().unwrap());
+        assert!((stored..=self.sent).contains(&retention), "P1: the retention of declaration {stored} is lost");
         stored > 0
     }
 }
