@@ -113,9 +113,10 @@ fn offsets_that_expire_are_on_record_t_636() {
     let (broker, mut client, clock) = with_clock(|config| config.groups.offsets_retention_minutes = 1);
     assert_eq!(client.create_topic("in", 1), 0);
     process(&mut client, "first", 1);
+    reset(&mut client, "g", 0, 2);
     clock.advance(3_600_000);
     until("the offset expires", || client.offset_fetch("g", "in", 0, false).1 < 0);
-    assert_eq!(moves(&broker)[1], json!(["expiry", [[0, 1, null]]]));
+    assert_eq!(moves(&broker)[2], json!(["expiry", [[0, 2, null]]]));
 }
 
 #[test]

@@ -405,7 +405,9 @@ impl CoordinatorState {
     /// Stores a staged offset at the commit decision, unless a later write has replaced it (T-823). Consumers see the
     /// old value until [`Self::publish_offset`].
     fn decide_offset(&mut self, id: &TransactionalId, key: OffsetKey, staged: StagedOffset, now: Now) -> StoredOffset {
-        let committed = StoredOffset::new(staged.order, staged.position, now);
+        // Without its offset, a service that has been away would repeat or skip all of its input (O-641a).
+        let committed =
+            StoredOffset { expires_wall_ms: Some(i64::MAX), ..StoredOffset::new(staged.order, staged.position, now) };
         let before = self.offsets.get(&key).cloned();
         let mask = match self.masks.get(&key).cloned() {
             Some(mask) => OffsetMask { holders: mask.holders.saturating_add(1), ..mask },

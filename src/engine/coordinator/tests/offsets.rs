@@ -271,6 +271,23 @@ fn a_sweep_removes_in_short_turns_what_has_expired_or_lost_its_topic() {
 }
 
 #[test]
+fn only_a_plain_commit_expires_o_641a() {
+    let mut bench = Bench::new();
+    bench.plain("g", Q, 1);
+    let producer = bench.init("a");
+    let number = bench.add("a", producer, &[P], &["g"]);
+    bench.stage("a", producer, "g", (P, 2));
+    let decision_id = bench.decide("a", number, Outcome::Commit);
+    bench.complete(decision_id.unwrap());
+    bench.coordinator.begin_sweep();
+    while bench.coordinator.is_sweeping() {
+        bench.coordinator.sweep(0, 0, now(1_000_000));
+        bench.coordinator.commit();
+    }
+    assert_eq!(bench.coordinator.stored_offsets(&"g".into()).map(|(part, _)| part).collect::<Vec<_>>(), [P]);
+}
+
+#[test]
 fn an_abort_takes_back_a_minute_of_plain_commits() {
     for (pause_ms, age_ms, from) in [(59_999, 0, 2), (60_000, 0, 4), (0, 59_999, 2), (0, 3_600_000, 10)] {
         let mut bench = Bench::new();
