@@ -22,6 +22,7 @@ pub(super) struct Transactions {
     lost_commits: IntGauge,
     newest_lost: Gauge,
     unfinished_bytes: IntGauge,
+    evictions: IntCounter,
     waiting_history_bytes: IntGauge,
     oldest_entry_age: Gauge,
     dropped_entries: IntCounter,
@@ -195,6 +196,10 @@ impl Metrics {
         self.transactions.commits_lost.inc();
     }
 
+    pub fn unfinished_evicted(&self) {
+        self.transactions.evictions.inc();
+    }
+
     pub fn set_lost_commits(&self, lost: &LostCommits) {
         self.transactions.lost_commits.set(count(lost.count));
         self.transactions.newest_lost.set(lost.newest_wall_ms.map_or(0.0, seconds));
@@ -258,6 +263,7 @@ impl Transactions {
                 "timed_out_transactions_bytes",
                 "Memory used to remember where the records of timed-out transactions are, and of those that an operator has aborted, at most a sixteenth of memory.state_bytes",
             )?,
+            evictions: registrar.counter("timed_out_transactions_evicted_total", "Times that the broker lacked the memory to remember an aborted transaction whose commit may be lost")?,
             waiting_history_bytes: registrar.int_gauge(
                 "history_waiting_bytes",
                 "Memory of the entries that are kept in meta.db until they are on disk in the topic __transactions",

@@ -297,7 +297,27 @@ fn a_compacted_transaction_is_forgotten_at_each_stage_also_in_logs_that_are_not_
         broker.stop();
         broker.start_again(|parts| parts.clock = clock.clone());
         assert!(series(&broker, "oncelog_timed_out_transactions_bytes") > 0.0, "{stage}: its id has not expired");
+        if stage == "lost" {
+            until("a sweep after the id has expired", || {
+                clock.advance(86_400_000);
+                broker.connect().state_of("sink").is_err()
+            });
+            assert_eq!(series(&broker, "oncelog_lost_commits"), 1.0);
+            says(&broker, "dismiss sink --yes", true, "dismissed");
+        }
         await_forgetting(&broker, &clock, 86_400_000);
+    }
+}
+
+#[test]
+fn an_eviction_is_counted() {
+    let (broker, mut client, clock) = with_clock(|config| config.memory.state_bytes = 1 << 20);
+    let evictions = || series(&broker, "oncelog_timed_out_transactions_evicted_total");
+    let id = "a".repeat(20_000);
+    for is_evicted in [false, true] {
+        begin(&mut client, &id, "v");
+        time_out(&mut client, &clock, &id);
+        assert_eq!(evictions() > 0.0, is_evicted);
     }
 }
 

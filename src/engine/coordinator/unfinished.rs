@@ -286,12 +286,12 @@ impl CoordinatorState {
     }
 
     /// Forgets those whose work was repeated. Those whose records are all deleted or compacted go once they are older than an
-    /// idle transactional id may get. Until then, a late commit is still reported.
+    /// idle transactional id may get. Until then, a late commit is still reported. One that awaits an operator stays.
     pub(super) fn expire_unfinished(&mut self, expiration_ms: i64, now: Now) {
         self.unfinished.clean_ends.retain(|part, _| self.parts.committed(part).is_some());
         let oldest = now.wall_ms.saturating_sub(expiration_ms);
-        let is_over =
-            |txn: &UnfinishedTxn| self.is_repeated(txn) || txn.aborted_wall_ms <= oldest && !self.has_records(txn);
+        let is_old = |txn: &UnfinishedTxn| txn.aborted_wall_ms <= oldest && Rank::of(txn) != Rank::AwaitsOperator;
+        let is_over = |txn: &UnfinishedTxn| self.is_repeated(txn) || is_old(txn) && !self.has_records(txn);
         let gone = self.unfinished.all.iter().filter(|(_, txn)| is_over(txn)).map(|(number, _)| *number);
         for number in gone.take(self.portions().visits_per_turn).collect::<Vec<_>>() {
             self.forget_unfinished(number);

@@ -526,11 +526,7 @@ tests:
     input_series:
       - series: 'oncelog_lost_commits{job="oncelog",instance="a"}'
         values: '0 2 2 stale _ 2 0 0'
-      - series: 'oncelog_lost_commit_newest_timestamp_seconds{job="oncelog",instance="a"}'
-        values: '0 50 50 stale _ 50 0 0'
       - series: 'oncelog_lost_commits{job="oncelog",instance="b"}'
-        values: '0x7'
-      - series: 'oncelog_lost_commit_newest_timestamp_seconds{job="oncelog",instance="b"}'
         values: '0x7'
     promql_expr_test:
       - expr: sum by (instance) (count_over_time(ALERTS{alertstate="firing", alertname="OncelogCommitLost"}[10m]))
@@ -557,27 +553,6 @@ tests:
       - alertname: OncelogCommitLost
         eval_time: 6m
         exp_alerts: []
-
-  - name: "OncelogCommitLost: ends a day after the commit arrived in a; b loses another one meanwhile"
-    interval: 1m
-    input_series:
-      - series: 'oncelog_lost_commits{job="oncelog",instance="a"}'
-        values: '1x10'
-      - series: 'oncelog_lost_commit_newest_timestamp_seconds{job="oncelog",instance="a"}'
-        values: '-86100x10'
-      - series: 'oncelog_lost_commits{job="oncelog",instance="b"}'
-        values: '1x6 2x3'
-      - series: 'oncelog_lost_commit_newest_timestamp_seconds{job="oncelog",instance="b"}'
-        values: '-90000x6 400x3'
-    promql_expr_test:
-      - expr: count by (instance) (ALERTS{alertstate="firing", alertname="OncelogCommitLost"})
-        eval_time: 4m
-        exp_samples:
-          - {labels: '{instance="a"}', value: 1}
-      - expr: count by (instance) (ALERTS{alertstate="firing", alertname="OncelogCommitLost"})
-        eval_time: 7m
-        exp_samples:
-          - {labels: '{instance="b"}', value: 1}
 
   - name: "OncelogNotReady: a is up and not ready"
     interval: 1m
@@ -2673,10 +2648,6 @@ tests:
         values: '1x95 stale'
       - series: 'oncelog_lost_commits{job="oncelog",instance="b",pod="b",namespace="shop"}'
         values: '_x97 1x13'
-      - series: 'oncelog_lost_commit_newest_timestamp_seconds{job="oncelog",instance="a",pod="a",namespace="shop"}'
-        values: '60x95 stale'
-      - series: 'oncelog_lost_commit_newest_timestamp_seconds{job="oncelog",instance="b",pod="b",namespace="shop"}'
-        values: '_x97 60x13'
       - series: 'oncelog_producer_ids{job="oncelog",instance="a",pod="a",namespace="shop"}'
         values: '100x55 2000+100x39 stale'
       - series: 'oncelog_producer_ids{job="oncelog",instance="b",pod="b",namespace="shop"}'

@@ -99,12 +99,6 @@ groups:
           or max without (instance, pod) (
             oncelog_lost_commits and on (job, instance) oncelog_cluster_leader == 1
           )
-      - record: deployment:oncelog_lost_commit_newest_timestamp_seconds:current
-        expr: |-
-          oncelog_lost_commit_newest_timestamp_seconds unless on (job, instance) oncelog_cluster_leader
-          or max without (instance, pod) (
-            oncelog_lost_commit_newest_timestamp_seconds and on (job, instance) oncelog_cluster_leader == 1
-          )
       - record: deployment:oncelog_producer_ids:current
         expr: |-
           oncelog_producer_ids unless on (job, instance) oncelog_cluster_leader
@@ -340,11 +334,9 @@ groups:
           runbook_url: docs/runbooks/lost-commits.md#onceloglongtransactionexpiring
 
       # Lost commits are stored, so the alert lasts through restarts. The gauges leave out those with offsets, whose
-      # applications repeat the work. Many others do too, so it ends by itself after a day.
+      # applications repeat the work.
       - alert: OncelogCommitLost
-        expr: |-
-          last_over_time(deployment:oncelog_lost_commits:current[3m]) > 0
-          and time() - last_over_time(deployment:oncelog_lost_commit_newest_timestamp_seconds:current[3m]) < 86400
+        expr: last_over_time(deployment:oncelog_lost_commits:current[3m]) > 0
         labels:
           severity: critical
         annotations:

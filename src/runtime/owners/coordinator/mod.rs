@@ -44,7 +44,7 @@ use smallvec::SmallVec;
 use oncelog_config::Config;
 use oncelog_engine::catalog::Defaults;
 use oncelog_engine::coordinator::rows::{PartitionRow, RecoveryPoint};
-use oncelog_engine::coordinator::{CoordinatorState, Timer};
+use oncelog_engine::coordinator::{CoordinatorState, ReachedLimit, Timer};
 use oncelog_engine::group::AnyGroup;
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::MarkerRequest;
@@ -586,6 +586,9 @@ impl Coordinator {
             Step::Stop => effects.reply_group(self.state.stop_groups()),
         }
         if let Some((limit, name)) = self.state.take_reached_limit() {
+            if matches!(limit, ReachedLimit::Unfinished) {
+                self.events.metrics().unfinished_evicted();
+            }
             self.events.warnings().limit_reached(limit, &name, now);
         }
         (0..self.state.take_dropped_records()).for_each(|_| effects.emit(Event::EntryDropped { now }));

@@ -358,8 +358,7 @@ LOST = [
     ),
     stat(
         "Age of the newest lost commit",
-        "Time since the newest lost commit arrived, or 0 when there is no lost commit. The alert OncelogCommitLost "
-        "clears after a day.",
+        "Time since the newest lost commit arrived, or 0 when there is no lost commit.",
         f"(time() - {NEWEST_LOST}) * ({NEWEST_LOST} > bool 0)",
         unit="s",
         width=8,
