@@ -90,6 +90,7 @@ fn a_batch_that_waited_through_an_abort_fails_the_next_transaction() {
             }
             let batch = Batch::transactional(producer, 0, 1).values("committed", 1);
             let mut next = connect(&stage.server, stage.has_tls);
+            next.api_versions();
             assert_eq!(next.produce(id, 0, Some(id), &batch).code, OUT_OF_ORDER_SEQUENCE_NUMBER);
             assert_eq!(stage.control.end_txn(id, producer, true), TRANSACTION_ABORTABLE);
         }
