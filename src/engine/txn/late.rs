@@ -131,6 +131,8 @@ pub struct Carriers {
     /// The rank of the connection that has begun the open transaction, or 0 if that is not known.
     first_rank: u64,
     offsets: Carrier,
+    /// Offsets that were refused before this tick belong to a transaction that has ended.
+    offsets_ended: Tick,
     /// The last abort after a lost connection. A grant takes it to the partition.
     pub batches: Carrier,
     /// Whether a TxnOffsetCommit is known to have followed the last AddOffsetsToTxn.
@@ -169,7 +171,7 @@ impl Carriers {
             return self.control.check(origin);
         }
         // The carrier's repeat of offsets that got a retriable error may have been given up too.
-        late_unless(!origin.is_repeat || origin.alive >= self.offsets.since)?;
+        late_unless(!origin.is_repeat || origin.alive >= self.offsets_ended)?;
         self.offsets.check(origin)?;
         self.offsets = Carrier::of(origin);
         Ok(())
@@ -186,6 +188,7 @@ impl Carriers {
             self.offsets = self.control;
             self.batches = self.control;
         }
+        self.offsets_ended = self.offsets.since;
     }
 }
 

@@ -33,7 +33,8 @@ fn refused(style: ClientStyle, script: &str) -> Vec<usize> {
             Arrival { connection: name.into(), tick: ticks.start, style, is_produce: request.starts_with('b') },
             &prints,
         );
-        let mut admit = |kind| carriers.admit(kind, origin, open.as_ref());
+        // The coordinator runs a step again if its turn could not be stored.
+        let mut admit = |kind| (0..2).try_for_each(|_| carriers.admit(kind, origin, open.as_ref()));
         let admitted = match &request[..1] {
             "i" => admit(Kind::Init).map(|()| carriers = Carriers::of_new_producer(origin)),
             "p" => admit(Kind::AddPartitions).map(|()| {
