@@ -255,7 +255,7 @@ def long_expiring(stage: Stage) -> None:
     def come_back() -> None:
         sink.commit_transaction(60)
 
-    stage.follow({"Start the application again": come_back})
+    stage.follow({"start it again from its latest checkpoint": come_back})
     stage.clears()
 
 
