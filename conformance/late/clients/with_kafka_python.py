@@ -10,8 +10,8 @@ from threaded import serve
 PRODUCERS: dict[str, KafkaProducer] = {}
 # The library keeps a sequence number that was refused, so only a new producer can go on after the abort.
 OUT_OF_SEQUENCE: set[str] = set()
-# The library reconnects to its coordinator only while that host's name has an address left to try, and otherwise hangs on
-# any broker. The proxy has only one address.
+# The library reconnects to its coordinator only while that host's name has an address left to try, and otherwise
+# hangs on any broker. The proxy has only one address.
 BrokerConnection.connect_failed = lambda _: False
 
 
