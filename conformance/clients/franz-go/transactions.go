@@ -135,11 +135,7 @@ func timeout(a *app) string {
 	took := time.Since(began)
 	a.equal("not aborted early", took > 1900*time.Millisecond, true)
 	refusal := producer.EndTransaction(a, kgo.TryCommit)
-	if epochPerTransaction {
-		a.refused("commit", refusal, kerr.InvalidTxnState)
-	} else {
-		a.refused("commit", refusal, kerr.ProducerFenced, kerr.InvalidProducerEpoch)
-	}
+	a.refused("commit", refusal, kerr.ProducerFenced, kerr.InvalidProducerEpoch)
 	a.equal("committed records", a.committed(topic), []string(nil))
 	return fmt.Sprintf("aborted after %.1f s of 2; %s", took.Seconds(), strings.SplitN(refusal.Error(), ":", 2)[0])
 }
