@@ -3,6 +3,7 @@
 use oncelog_clock::Clock;
 use oncelog_config::Config;
 use oncelog_server::{Dependencies, start};
+use oncelog_store::log::PROGRESS_FILE;
 
 use crate::broker::TestBroker;
 use crate::raw::batch::Batch;
@@ -22,10 +23,10 @@ pub(crate) fn omit_retention(config: &mut Config) {
     config.given.remove("topics.retention_ms");
 }
 
-/// Returns why the stopped broker does not start without the setting.
-fn refusal(broker: &TestBroker, clock: &Clock) -> Option<String> {
+/// Returns why the stopped broker does not start with this change of its settings.
+fn refusal(broker: &TestBroker, clock: &Clock, change: fn(&mut Config)) -> Option<String> {
     let mut config = broker.config().clone();
-    omit_retention(&mut config);
+    change(&mut config);
     let dependencies = Dependencies { clock: clock.clone(), ..Dependencies::real(&config) };
     tokio::runtime::Runtime::new().unwrap().block_on(async {
         match start(config, dependencies).await {
@@ -43,17 +44,22 @@ fn node_that_keeps_all(clock: &Clock) -> TestBroker {
     TestBroker::on(keep_all, |parts| parts.clock = clock.clone())
 }
 
+fn remove_stored_values(broker: &TestBroker) {
+    let db = rusqlite::Connection::open(broker.config().data_dir.join("meta.db")).unwrap();
+    db.execute_batch("DROP TABLE lifetime; DELETE FROM checksum").unwrap();
+}
+
 #[test]
 fn only_an_explicit_value_lowers_the_stored_retention() {
     let clock = Clock::manual(START_MS);
     let mut broker = node_that_keeps_all(&clock);
     broker.crash();
-    let why = refusal(&broker, &clock).unwrap();
+    let why = refusal(&broker, &clock, omit_retention).unwrap();
     assert!(why.contains("kept with topics.retention_ms = -1") && why.contains("retention_ms = 604800000"), "{why}");
     broker.reconfigure(|config| give_retention(config, WEEK_MS.into()));
     broker.start_again(|parts| parts.clock = clock.clone());
     broker.stop();
-    assert_eq!(refusal(&broker, &clock), None);
+    assert_eq!(refusal(&broker, &clock, omit_retention), None);
 }
 
 #[test]
@@ -65,7 +71,8 @@ fn without_stored_values_records_that_expired_long_ago_stop_the_start() {
         (&[], [overdue, overdue - 1], false),
         (&[small], [overdue, 0], true),
         (&[small], [overdue - 1, overdue], false),
-        (&[("retention.ms", "1000")], [overdue, overdue], false),
+        (&[("retention.ms", "1000")], [overdue, overdue], true),
+        (&[("retention.ms", "1000"), ("cleanup.policy", "delete")], [overdue, overdue], false),
         (&[("cleanup.policy", "")], [overdue, overdue], false),
     ] {
         let clock = Clock::manual(START_MS);
@@ -77,12 +84,28 @@ fn without_stored_values_records_that_expired_long_ago_stop_the_start() {
             assert_eq!(client.produce("t", 1, None, &batch).code, 0);
         }
         broker.stop();
-        let db = rusqlite::Connection::open(broker.config().data_dir.join("meta.db")).unwrap();
-        db.execute_batch("DROP TABLE lifetime; DELETE FROM checksum").unwrap();
-        drop(db);
-        let why = refusal(&broker, &clock);
+        remove_stored_values(&broker);
+        let why = refusal(&broker, &clock, omit_retention);
         assert_eq!(why.as_ref().map(|why| why.contains("t-1 has records")), is_refused.then_some(true), "{why:?}");
         broker.start_again(|parts| parts.clock = clock.clone());
         assert_eq!(broker.connect().read_all("t", 1, ReadCommitted).len(), 2);
+    }
+}
+
+#[test]
+fn without_stored_values_an_explicit_retention_passes_unless_the_log_was_compacted() {
+    for was_compacted in [false, true] {
+        let clock = Clock::manual(START_MS);
+        let mut broker = node_that_keeps_all(&clock);
+        let mut client = broker.connect();
+        assert_eq!(client.create_topic("t", 1), 0);
+        assert_eq!(client.produce("t", 0, None, &Batch { timestamp: 1, ..Batch::plain(1) }).code, 0);
+        broker.stop();
+        remove_stored_values(&broker);
+        if was_compacted {
+            std::fs::write(broker.config().data_dir.join("t-0").join(PROGRESS_FILE), "").unwrap();
+        }
+        let why = refusal(&broker, &clock, |config| give_retention(config, WEEK_MS.into()));
+        assert_eq!(why.is_some_and(|why| why.contains("topics.cleanup_policy")), was_compacted);
     }
 }
