@@ -326,6 +326,7 @@ REFUSED = [
     ({"security": USERS | {"acl": {"superUsers": ["User:admin"]}}}, "set security.acl.enabled, to false if"),
     ({"security": USERS | TLS, "listeners": {"internal": {"protocol": "SSL"}}}, "no port asks for the passwords"),
     ({"config": {"sasl": {"mechanisms": "PLAIN"}}}, "no listener uses config.sasl"),
+    ({"security": USERS | TLS, "listeners": {"internal": {"protocol": "SASL_PLAINTEXT"}}}, "uses the certificate"),
     ({"security": CLIENT_CA}, "clientCaSecret has no effect"),
     ({"security": {"metricsToken": {"existingSecret": "own"}}}, "metricsToken has no effect"),
     ({"config": {"sasl": {"oauth": {"jwks": "/keys", "audience": "kafka"}}}}, "set config.sasl.oauth.issuer"),

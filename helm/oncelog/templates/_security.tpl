@@ -70,6 +70,9 @@ listeners:
 {{- if and $users (not $hasSasl) (not $guardsHttp) (not (has "PLAINTEXT" $protocols)) (ne $auth "off") }}
   {{- fail "no port asks for the passwords of security.users: set listeners.internal.protocol to SASL_SSL, or config.admin.auth to off if that is meant" }}
 {{- end }}
+{{- if and $secret (not $needsCertificate) (not (has "PLAINTEXT" $protocols)) }}
+  {{- fail "no port uses the certificate of security.tls: set a listener's protocol to SASL_SSL, or remove the certificate" }}
+{{- end }}
 {{- if and $tls.clientCaSecret (not $checksCertificates) (not $asksForCertificate) }}
   {{- fail "security.tls.clientCaSecret has no effect: set a listener's clientAuth, or remove it" }}
 {{- end }}

@@ -51,14 +51,14 @@ pub(crate) fn ineffective(config: &Config, values: &Values) -> Result<Vec<String
         (
             (config.dev_certs.is_some() || values.entry("tls.cert_file").is_some())
                 && tls.is_empty()
-                && chosen.is_empty(),
-            "no port uses the TLS certificate: set listeners.external.protocol to SSL or SASL_SSL, or to PLAINTEXT if \
-             that is meant",
+                && !is_plaintext_meant,
+            "no port uses the TLS certificate: set listeners.external.protocol to SSL or SASL_SSL. If that is meant, \
+             remove the certificate, or set it to PLAINTEXT",
         ),
         (
-            is_client_auth_unused(config, values)? && (any(&|open| open.tls.is_some()) || chosen.is_empty()),
+            is_client_auth_unused(config, values)? && (any(&|open| open.tls.is_some()) || !is_plaintext_meant),
             "tls.client_auth has no effect, because it applies only to SSL listeners: set listeners.NAME.protocol = SSL, \
-             or listeners.NAME.tls.client_auth for a SASL_SSL listener, to none if that is meant",
+             or listeners.NAME.tls.client_auth = required for a SASL_SSL listener, or remove it",
         ),
         (
             has_client_cas && !has_client_auth,

@@ -151,7 +151,8 @@ fn a_security_setting_without_effect_stops_the_start_unless_that_is_meant() {
         (&[USERS, "admin.token=the-admin-token-of-tests"], "users are declared", &["acl.enabled=true"]),
         (&[USERS, CERTS, "listeners.external.protocol=SSL"], "users are declared", &["tls.client_auth=required"]),
         (&["sasl.mechanisms=PLAIN"], "the SASL settings", &[SASL, PLAINTEXT]),
-        (&[CERTS], "the TLS certificate", &[PLAINTEXT, SASL, "admin.tls=true"]),
+        (&[CERTS], "the TLS certificate", &[PLAINTEXT, "admin.tls=true"]),
+        (&[CERTS, SASL], "the TLS certificate", &["listeners.external.protocol=SASL_SSL"]),
         (&["tls.client_auth=required"], "tls.client_auth", &[PLAINTEXT]),
         (
             &[CERTS, "listeners.external.protocol=SASL_SSL", "tls.client_auth=required"],
