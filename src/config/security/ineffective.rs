@@ -5,7 +5,7 @@
 use crate::listeners::parts;
 use crate::sources::Entry;
 use crate::values::Values;
-use crate::{AdminAuth, ClientAuth, Config, ConfigError, Listener, Mechanism, Protocol, Tls};
+use crate::{AdminAuth, ClientAuth, Config, ConfigError, Listener, ListenerName, Mechanism, Protocol, Tls};
 
 /// The value of `sasl.oauth.issuer` that admits every issuer.
 pub(super) const ANY_ISSUER: &str = "any";
@@ -40,6 +40,11 @@ pub(crate) fn ineffective(config: &Config, values: &Values) -> Result<Vec<String
                 && !is_auth_off,
             "users are declared, but no port asks for a password: set listeners.external.protocol to SASL_SSL or \
              SASL_PLAINTEXT. If that is meant, set it to PLAINTEXT, or admin.auth to off",
+        ),
+        (
+            is_external_forgotten(config, values) && (has_sasl || !config.users.is_empty() && !is_auth_off),
+            "clients of the external listener need no credential and may do everything, even change passwords: set \
+             listeners.external.protocol to SASL_SSL or SASL_PLAINTEXT, or to PLAINTEXT if that is meant",
         ),
         (
             (values.entry("sasl.mechanisms").is_some() || config.sasl.oauth.is_some())
@@ -86,6 +91,15 @@ pub(crate) fn ineffective(config: &Config, values: &Values) -> Result<Vec<String
 
 fn is_given(values: &Values, entry: &Entry) -> bool {
     values.given(&entry.key).is_some()
+}
+
+/// Whether other machines reach the external listener, and no setting says who may use it. Kafka's properties name a
+/// listener's protocol with its address.
+fn is_external_forgotten(config: &Config, values: &Values) -> bool {
+    config.listeners.get(&ListenerName::External).is_some_and(|open| !open.bind.is_loopback())
+        && values.entry("listeners.external.protocol").is_none()
+        && !values.entry("listeners.external.bind").is_some_and(|entry| entry.origin.is_kafka_property())
+        && values.given("acl.enabled").is_none()
 }
 
 /// Whether `tls.client_auth` asks for certificates, and neither applies to a listener nor is overridden by one.

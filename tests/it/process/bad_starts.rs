@@ -150,6 +150,15 @@ fn a_security_setting_without_effect_stops_the_start_unless_that_is_meant() {
         (&[USERS], "users are declared", &[SASL, PLAINTEXT, "admin.auth=off", "admin.auth=always"]),
         (&[USERS, "admin.token=the-admin-token-of-tests"], "users are declared", &["acl.enabled=true"]),
         (&[USERS, CERTS, "listeners.external.protocol=SSL"], "users are declared", &["tls.client_auth=required"]),
+        (
+            &[
+                "listeners.external.bind=0.0.0.0:0",
+                "listeners.internal.bind=127.0.0.1:0",
+                "listeners.internal.protocol=SASL_PLAINTEXT",
+            ],
+            "the external listener need no credential",
+            &[SASL, PLAINTEXT, "acl.enabled=true", "acl.enabled=false"],
+        ),
         (&["sasl.mechanisms=PLAIN"], "the SASL settings", &[SASL, PLAINTEXT]),
         (&[CERTS], "the TLS certificate", &[PLAINTEXT, "admin.tls=true"]),
         (&[CERTS, SASL], "the TLS certificate", &["listeners.external.protocol=SASL_SSL"]),
