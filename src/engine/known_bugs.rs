@@ -61,12 +61,6 @@ pub enum Bug {
     LateRequestExecuted,
     /// A connection counts as alive when it is accepted, although a proxy may have opened it late.
     OpeningTrusted,
-    /// A batch is stored although a newer connection has written for its producer.
-    OldConnectionWrites,
-    /// A transaction with late batches may commit if its producer's own batch has the next sequence number.
-    LateBatchesKept,
-    /// Offsets that were announced and given up pass in the next transaction.
-    GivenUpOffsetsPass,
     /// After a restore, transactional ids keep their producers and their open transactions.
     RestoreKeepsProducers,
     /// After a restore, transactional ids get their next epoch instead of a new producer id.

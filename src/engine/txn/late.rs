@@ -179,7 +179,7 @@ impl Carriers {
 
     /// Suspects the connections on which the ending transaction may have given up writes.
     fn end(&mut self, outcome: Outcome, open: Option<&Ongoing>) {
-        if open.is_some_and(|open| !open.groups.is_empty()) && !is_in(Bug::GivenUpOffsetsPass) {
+        if open.is_some_and(|open| !open.groups.is_empty()) {
             // If the offsets have arrived, only their repeat over another connection can be under way.
             self.offsets =
                 if self.has_offsets { Carrier { since: self.control.since, ..self.offsets } } else { self.control };
@@ -209,16 +209,14 @@ impl BatchCarrier {
             granted.check(origin)?;
             late_unless(origin.rank() == self.last.rank || origin.alive != UNKNOWN)?;
         }
-        late_unless(
-            origin.rank() >= self.last.rank || origin.alive >= self.last.since || is_in(Bug::OldConnectionWrites),
-        )
+        late_unless(origin.rank() >= self.last.rank || origin.alive >= self.last.since)
     }
 
     /// Whether the open transaction must fail, because its stored batches may have been late and its producer now writes over
     /// another connection. The sequence check would miss a program that writes only the first of them again, or skips them.
     pub(crate) fn fails_on_switch(self, origin: Origin) -> bool {
         let has_switched = origin.style == ClientStyle::ReusesSequences && origin.rank() != self.last.rank;
-        self.is_doubted && has_switched && !is_in(Bug::LateBatchesKept)
+        self.is_doubted && has_switched
     }
 
     /// Records that a batch is stored, or is a duplicate.

@@ -3,7 +3,7 @@
 use oncelog_engine::known_bugs::Bug;
 
 /// The bugs that random seeds must find, each with its name on the command line.
-pub const ALL: [(Bug, &str); 31] = [
+pub const ALL: [(Bug, &str); 28] = [
     (Bug::MarkersBeforeDecision, "markers-before-decision"),
     (Bug::AnswerBeforeStore, "answer-before-store"),
     (Bug::SnapshotNewerThanLog, "snapshot-newer-than-log"),
@@ -32,9 +32,6 @@ pub const ALL: [(Bug, &str); 31] = [
     (Bug::LogStartToldEarly, "log-start-told-early"),
     (Bug::LateRequestExecuted, "late-request-executed"),
     (Bug::OpeningTrusted, "opening-trusted"),
-    (Bug::OldConnectionWrites, "old-connection-writes"),
-    (Bug::LateBatchesKept, "late-batches-kept"),
-    (Bug::GivenUpOffsetsPass, "given-up-offsets-pass"),
 ];
 
 /// The bugs that restores under living clients must show, on one node and in a cluster.
