@@ -1,5 +1,7 @@
 //! A setting that is left out deletes nothing that its earlier value has kept.
 
+use std::path::Path;
+
 use oncelog_clock::Clock;
 use oncelog_config::Config;
 use oncelog_server::{Dependencies, start};
@@ -103,7 +105,7 @@ fn without_stored_values_an_explicit_retention_passes_unless_the_log_was_compact
         broker.stop();
         remove_stored_values(&broker);
         if was_compacted {
-            std::fs::write(broker.config().data_dir.join("t-0").join(PROGRESS_FILE), "").unwrap();
+            broker.disk().create(&Path::new("t-0").join(PROGRESS_FILE)).unwrap();
         }
         let why = refusal(&broker, &clock, |config| give_retention(config, WEEK_MS.into()));
         assert_eq!(why.is_some_and(|why| why.contains("topics.cleanup_policy")), was_compacted);
