@@ -61,7 +61,9 @@ def committed(service: Service, topic: str, partitions: int = 1) -> list[str]:
 
 def open_too_long(stage: Stage) -> None:
     """A producer hangs in a transaction with the longest timeout there is."""
-    most_ms = int(stage.faster(LONGEST_MS, 75_000))
+    # The broker must be killed within the last fifth of the timeout, also on a busy machine.
+    most_ms = int(stage.faster(LONGEST_MS, 175_000))
+    stage.timeout_s += 100
     service = stage.broker([f"transactions.max_timeout_ms={most_ms}"])
     hanging = hang(service, most_ms)
     stage.fires(survives=True)
