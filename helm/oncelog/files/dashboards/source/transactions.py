@@ -375,8 +375,11 @@ LOST = [
     series(
         "Late commits",
         "Commits per second that arrived after a timeout or an operator had aborted their transaction. "
-        "The log names their ids.",
-        [("sum(rate(oncelog_late_commits_total{@}[~]))", "commits")],
+        "The log names their ids. After an eviction for lack of memory, such a commit is not noticed.",
+        [
+            ("sum(rate(oncelog_late_commits_total{@}[~]))", "commits"),
+            ("sum(rate(oncelog_timed_out_transactions_evicted_total{@}[~]))", "evictions"),
+        ],
         unit="ops",
     ),
     series(
