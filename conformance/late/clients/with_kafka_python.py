@@ -21,6 +21,8 @@ def obey(name: str, order: list[str]) -> None:
             waits = {"request_timeout_ms": 8000, "delivery_timeout_ms": 9000} if patience == "impatient" else {}
             servers = sys.argv[1].split(",")
             PRODUCERS[name] = KafkaProducer(bootstrap_servers=servers, client_id=name, transactional_id=name, **waits)
+            # A batch that expires as it is sent would mute its partition for good. No send overtakes another here.
+            PRODUCERS[name]._sender.config["guarantee_message_order"] = False
             PRODUCERS[name].init_transactions()
         case ["begin"]:
             PRODUCERS[name].begin_transaction()
