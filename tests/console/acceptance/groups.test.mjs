@@ -40,6 +40,8 @@ scene('every page has the lag of `oncelog group show`', async (tab) => {
 
 scene('a group names the transaction that carries its offsets, and a commit that overtook it', async (tab) => {
   await clients.send('claims', ['one', 'two']);
+  // The abort takes the overtaking commit with it, and a group without offsets would be gone.
+  await clients.commit('refunding', 'claims', 0);
   const producer = await clients.begin('refunder', 'payouts', ['one']);
   await producer.overtake('refunding', 'claims');
   await tab.open('groups/refunding');
