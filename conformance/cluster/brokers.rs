@@ -65,7 +65,11 @@ pub(super) fn take_over(cluster: &mut Cluster<'_>) {
 
 pub(super) fn pause(cluster: &mut Cluster<'_>) {
     rounds(cluster, 2, |cluster, old, open, dice| {
-        let clients = [(); 4].map(|()| Client::connect(cluster.nodes[old].process.address()));
+        let mut clients = [(); 4].map(|()| Client::connect(cluster.nodes[old].process.address()));
+        // A client waits for this response before its first request in a transaction.
+        for client in &mut clients {
+            client.api_versions();
+        }
         let began = now();
         cluster.nodes[old].process.signal(Signal::STOP);
         cluster.run.broker.prefer(cluster.nodes[1 - old].process.address());
