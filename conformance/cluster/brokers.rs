@@ -65,11 +65,7 @@ pub(super) fn take_over(cluster: &mut Cluster<'_>) {
 
 pub(super) fn pause(cluster: &mut Cluster<'_>) {
     rounds(cluster, 2, |cluster, old, open, dice| {
-        let mut clients = [(); 4].map(|()| Client::connect(cluster.nodes[old].process.address()));
-        // A client waits for this response before its first request in a transaction.
-        for client in &mut clients {
-            client.api_versions();
-        }
+        let clients = greeted_clients(cluster.nodes[old].process.address());
         let began = now();
         cluster.nodes[old].process.signal(Signal::STOP);
         cluster.run.broker.prefer(cluster.nodes[1 - old].process.address());
@@ -83,6 +79,15 @@ pub(super) fn pause(cluster: &mut Cluster<'_>) {
         cluster.nodes[old].await_unready(FOLLOWS);
         gap
     });
+}
+
+/// A client waits for ApiVersions before its first request in a transaction, and a stopped broker would not answer.
+pub(super) fn greeted_clients(address: std::net::SocketAddr) -> [Client; 4] {
+    [(); 4].map(|()| {
+        let mut client = Client::connect(address);
+        client.api_versions();
+        client
+    })
 }
 
 /// Wakes a deposed leader with requests waiting, to which its old state would give wrong answers.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use super::brokers::wake;
+use super::brokers::{greeted_clients, wake};
 use super::fixture::Cluster;
 use super::link::FaultyRelay;
 use super::load::Load;
@@ -16,7 +16,6 @@ use super::three::{ALL, id_of, others};
 use super::wait;
 use crate::child::now;
 use crate::dice::Dice;
-use crate::raw::Client;
 
 /// It outlasts a member's row, and a broker's wait for the database. TCP can take as long again to notice its end.
 const LONG_FAULT: Duration = Duration::from_millis(5_600);
@@ -146,7 +145,7 @@ impl Rounds<'_, '_> {
 
         let is_paused_leader = fault == (Role::Leader, Harm::Paused);
         let address = self.cluster.nodes[victim].process.address();
-        let waiting = is_paused_leader.then(|| [(); 4].map(|()| Client::connect(address)));
+        let waiting = is_paused_leader.then(|| greeted_clients(address));
         let (round, committed) = (Round { fault, victim, direction, began: now(), open }, self.load.committed());
         self.inflict(&round, follower);
         self.expect(&round);
