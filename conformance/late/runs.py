@@ -212,8 +212,9 @@ class Run(Program):
         return self.point is not None and step == self.point.step and step.action.startswith("send")
 
     def faults(self, baseline: "Run") -> list[str]:
-        """The dropped connection explains the baseline's errors, but only those of the first transaction."""
-        excused = [step for step in baseline.errors if step.transaction == FIRST or self.case.leaves_gap]
+        """The dropped connection explains the errors of the first transaction, which ends before the delivery."""
+        excused = [step for step in self.errors if step.transaction == FIRST]
+        excused += baseline.errors if self.case.leaves_gap else []
         excused += filter(self._is_send_at_delivery, self.errors if self.is_undone() else [])
         found = [f"{step} has failed: {error}" for step, error in self.errors.items() if step not in excused]
         if self.point and not self.delivery:
