@@ -23,6 +23,8 @@ TITLES = {
 }
 # These reconnect without ApiVersions, so a proxy can open their connections late.
 WITHOUT_API_VERSIONS = ("kafkajs", "platformatic", "old-franz-go", "old-sarama", "kafka-python")
+# These never look their coordinator up again, so after a handover the proxy must take them to the new leader.
+KEEP_THEIR_COORDINATOR = ("platformatic",)
 
 
 @dataclass(frozen=True)

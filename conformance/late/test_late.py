@@ -13,7 +13,7 @@ import pytest
 from checks import until
 from harness.toolchains import CONFORMANCE, shell
 from late.cases import cases_of, sample_of, ways_of
-from late.drivers import CLIENTS, build
+from late.drivers import CLIENTS, KEEP_THEIR_COORDINATOR, build
 from late.proxy import HOST
 from late.targets import behind_proxy, staged
 from launch import ENVIRONMENT, Broker, Process, reserve_port
@@ -121,6 +121,9 @@ def test_handover(client, three_brokers, count_wrong):
         # The old leader closes its connections when it starts over. The suite `pauses` checks what that costs a call.
         until("the old leader follows", lambda: "serving clients as a follower" in change.old.output())
         three_brokers.await_whole()
+        if client.library in KEEP_THEIR_COORDINATOR:
+            [port] = [port for port, target in three_brokers.routes.items() if target == change.old.port]
+            three_brokers.routes[port] = three_brokers.leader().port
 
     scene = sample(client, [follower.port for follower in three_brokers.followers()], between=hand_over)
     assert not count_wrong(client, three_brokers.routes, "After a handover", scene)

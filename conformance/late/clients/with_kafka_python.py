@@ -1,10 +1,12 @@
 """The driver for kafka-python. ../README.md describes its orders."""
 
 import sys
+from typing import Any
 
 from kafka import KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.conn import BrokerConnection
-from kafka.errors import OutOfOrderSequenceNumberError
+from kafka.errors import NotCoordinatorError, OutOfOrderSequenceNumberError
+from kafka.producer.transaction_manager import TxnOffsetCommitHandler
 from threaded import serve
 
 PRODUCERS: dict[str, KafkaProducer] = {}
@@ -13,6 +15,19 @@ OUT_OF_SEQUENCE: set[str] = set()
 # The library reconnects to its coordinator only while that host's name has an address left to try, and otherwise
 # hangs on any broker. The proxy has only one address.
 BrokerConnection.connect_failed = lambda _: False
+_handle_offsets = TxnOffsetCommitHandler.handle_response
+
+
+def follow_group_coordinator(handler: TxnOffsetCommitHandler, response: Any) -> None:
+    """The library means to do this, but raises an AttributeError first, and its call never returns."""
+    if any(code == NotCoordinatorError.errno for _, partitions in response.topics for _, code in partitions):
+        handler.transaction_manager._lookup_coordinator("group", handler.consumer_group_id)
+        handler.reenqueue()
+    else:
+        _handle_offsets(handler, response)
+
+
+TxnOffsetCommitHandler.handle_response = follow_group_coordinator
 
 
 def obey(name: str, order: list[str]) -> None:
