@@ -132,7 +132,7 @@ def test_handover(client, three_brokers, count_wrong):
 @pytest.mark.parametrize("version", [1, 2])
 def test_kafka_is_the_control(version, count_wrong, tmp_path):
     """Version 2 is Kafka's default, so the libraries that do not speak it meet that too."""
-    both = {client.library for client in CLIENTS if client.version == 2}
+    both = {client.library for client in CLIENTS if client.version == 2} | {"old-franz-go"}
     clients = [client for client in CLIENTS if (client.version if client.library in both else 2) == version]
     port, advertised = reserve_port(), reserve_port()
     variables = {"ADVERTISED_PORT": advertised, "CONTROLLER_PORT": reserve_port(), "OWN_PORT": reserve_port()}
