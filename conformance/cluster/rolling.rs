@@ -117,8 +117,10 @@ pub(super) fn from_latest_release(cluster: &mut Cluster<'_>) {
     roll(cluster, &mut load, &replace, &|cluster| assert_says(&cluster.nodes[0].output(UPGRADE, 1), "format"));
     assert!(cluster.nodes.iter().any(|node| node.logged("run `oncelog cluster upgrade`") > 0));
     assert_eq!(set_declared_retention(cluster, "-1"), "-1", "the rows of the latest release need no upgrade");
+    omit_retention(cluster);
     load.burst(Duration::from_millis(300));
     assert_says(&cluster.nodes[0].output(UPGRADE, 0), UPGRADED);
+    omit_retention(cluster);
     roll(cluster, &mut load, &Node::destroy, &|_| {});
     bulk.check();
     cluster.say(&format!("upgraded again: {}", load.finish()));
@@ -127,6 +129,21 @@ pub(super) fn from_latest_release(cluster: &mut Cluster<'_>) {
     cluster.pairs.committed = cluster.pairs.shown();
     rescue_of(cluster, &latest);
     bulk.check();
+}
+
+/// A follower without the setting is refused, by the leader's value before the upgrade and by the stored one after it.
+fn omit_retention(cluster: &mut Cluster<'_>) {
+    const RETENTION: &str = "ONCELOG_TOPICS__RETENTION_MS";
+    let follower = (cluster.await_three() + 1) % ALL.len();
+    let node = &mut cluster.nodes[follower];
+    node.process.terminate().unwrap();
+    node.process.set(RETENTION, "");
+    node.process.spawn();
+    node.await_unready("kept with topics.retention_ms = -1");
+    node.process.terminate().unwrap();
+    node.process.unset(RETENTION);
+    node.process.spawn();
+    cluster.await_three();
 }
 
 /// Returns the value before.
