@@ -71,6 +71,7 @@ impl Broker {
         if wanted.is_empty() {
             return Ok(true);
         }
+        self.history_wanted.notify_one();
         for _ in 0..PAUSES {
             tokio::time::sleep(PAUSE).await;
             let left = self.history_backlog().await?;

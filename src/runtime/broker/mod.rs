@@ -79,6 +79,8 @@ pub struct Broker {
     ticks: AtomicU64,
     marker_steps: marker_steps::MarkerSteps,
     settings: SettingsCache,
+    /// Tells the history's writer that a reader waits for its records.
+    pub(crate) history_wanted: tokio::sync::Notify,
 }
 
 #[derive(Debug, Clone)]
@@ -111,6 +113,7 @@ impl Broker {
             ticks: AtomicU64::new(FIRST_TICK),
             marker_steps: marker_steps::MarkerSteps::new(config.memory.state_bytes),
             settings: SettingsCache::default(),
+            history_wanted: tokio::sync::Notify::new(),
         }
     }
 

@@ -19,7 +19,8 @@ use crate::owners::partition::readable::whole_bounds;
 use crate::reading::walk::Direction;
 use crate::waiting::futures::blocking;
 
-const GATHER: Duration = Duration::from_millis(100);
+/// Each batch costs a flush and a new compressor, so records gather for this long unless a reader waits for them.
+const GATHER: Duration = Duration::from_millis(250);
 /// The pause after a pass that has failed.
 const RETRY: Duration = Duration::from_millis(500);
 
@@ -75,7 +76,10 @@ impl HistoryCalls for OnBroker {
     }
 
     async fn gather(&self) {
-        tokio::time::sleep(GATHER).await;
+        tokio::select! {
+            () = tokio::time::sleep(GATHER) => {}
+            () = self.0.history_wanted.notified() => {}
+        }
     }
 
     async fn last_key(&self, part: PartitionId) -> Result<Option<(Vec<u8>, i64)>, Refusal> {
