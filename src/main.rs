@@ -10,10 +10,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use oncelog_admin_api::client::AdminPort;
 use oncelog_broker::telemetry;
 use oncelog_config::{BuildFacts, Config, ConfigError, Environment, Flags, HostPort, LoadedConfig, hide_url_secrets};
-use oncelog_http::admin_client::AdminPort;
-use oncelog_http::probe;
 use oncelog_server::Dependencies;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
@@ -109,7 +108,7 @@ fn run() -> Result<ExitCode, Failure> {
                 Some(admin) => credentials.named_admin(&admin),
                 None => credentials.local_port(&load(&flags)?.config),
             };
-            let output = port.and_then(|port| probe::ready(&port)).map_err(Failure::Health)?;
+            let output = port.and_then(|port| port.check_ready()).map_err(Failure::Health)?;
             Ok(io::stdout().write_all(output.as_bytes())?)
         }
         Command::Txn(args) => {

@@ -1,22 +1,25 @@
-//! The HTTP client for the servers that settings name: an identity provider, a schema registry and a collector of traces.
+//! The HTTP client for the servers that settings name: an identity provider, a schema registry, a collector of traces and an admin port.
 
 use std::error::Error;
 use std::path::Path;
 use std::sync::Arc;
 
-use reqwest::{Client, Proxy, Response, Url};
+use reqwest::{Client, ClientBuilder, Proxy, Response, Url};
 
 use super::tls::{self, Trust};
 
 /// A redirect is not followed, so that answers come only from the configured address and secrets go nowhere else.
+pub fn builder(tls: Arc<rustls::ClientConfig>) -> ClientBuilder {
+    let builder = Client::builder().tls_backend_preconfigured(Arc::unwrap_or_clone(tls)).http1_only().no_proxy();
+    builder.redirect(reqwest::redirect::Policy::none()).user_agent("oncelog").pool_max_idle_per_host(0)
+}
+
 pub fn client(url: &Url, ca_file: Option<&Path>, proxy: Option<Proxy>) -> Result<Client, String> {
     let tls = match url.scheme() {
         "http" => tls::trusting_nobody()?,
         _ => tls::client_config(&Trust::file(ca_file), None)?,
     };
-    let builder = Client::builder().tls_backend_preconfigured(Arc::unwrap_or_clone(tls)).http1_only().no_proxy();
-    let builder = builder.redirect(reqwest::redirect::Policy::none()).user_agent("oncelog").pool_max_idle_per_host(0);
-    let builder = proxy.into_iter().fold(builder, reqwest::ClientBuilder::proxy);
+    let builder = proxy.into_iter().fold(builder(tls), ClientBuilder::proxy);
     builder.build().map_err(|_| "its HTTP client cannot be set up".to_owned())
 }
 

@@ -3,10 +3,10 @@
 use clap::Args;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
+use oncelog_admin_api::Page;
+use oncelog_admin_api::client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use oncelog_admin_api::{ClientReport, DataPoint, ReportingClient};
 use oncelog_config::HostPort;
-use oncelog_http::admin::client_metrics::{ClientReport, DataPoint, ReportingClient};
-use oncelog_http::admin_client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
-use oncelog_http::v1::Page;
 
 use super::table::{escape, with_header};
 use super::{Credentials, values};

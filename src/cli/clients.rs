@@ -3,11 +3,11 @@
 use clap::Args;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
+use oncelog_admin_api::ClientPage;
+use oncelog_admin_api::MAX_LIMIT;
+use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_config::HostPort;
 use oncelog_engine::activity::ClientSummary;
-use oncelog_http::admin::clients::ClientPage;
-use oncelog_http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
-use oncelog_http::v1::MAX_LIMIT;
 
 use super::table::{cell, json, warn, with_header};
 use super::{Credentials, values};

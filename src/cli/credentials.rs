@@ -7,12 +7,12 @@ use std::sync::Arc;
 use clap::Args;
 use rustls::ClientConfig;
 
+use oncelog_admin_api::client::{AdminPort, Authorization};
 use oncelog_auth::tls::{Trust, client_config};
 use oncelog_client::{Bootstrap, Login, Security};
 use oncelog_config::{
     CERTS_DIR, ClientAuth, Config, Environment, HostPort, KeyPairFiles, Mechanism, Secret, Source, Store,
 };
-use oncelog_http::admin_client::{AdminPort, Authorization};
 use oncelog_store::names::LOCAL_TOKEN;
 
 /// How a command secures its connections.

@@ -6,11 +6,11 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
+use oncelog_admin_api::Page;
+use oncelog_admin_api::ProbeReport;
+use oncelog_admin_api::client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use oncelog_admin_api::{FaultResponse, FaultView};
 use oncelog_config::HostPort;
-use oncelog_http::admin::faults::{FaultResponse, FaultView};
-use oncelog_http::admin::verdicts::ProbeReport;
-use oncelog_http::admin_client::{AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
-use oncelog_http::v1::Page;
 
 use super::table::{escape, table, time, warn};
 use super::{Credentials, values};

@@ -5,10 +5,10 @@ use std::time::Duration;
 use clap::Args;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
+use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use oncelog_admin_api::{LOG_LEVEL_PATH, LogLevelView};
 use oncelog_cluster::timestamp;
 use oncelog_config::HostPort;
-use oncelog_http::admin::log_level::{LogLevelView, PATH};
-use oncelog_http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 
 use super::{Credentials, values};
 
@@ -27,7 +27,7 @@ pub(crate) struct LogLevel {
 }
 
 pub(crate) fn run(args: &LogLevel, port: &AdminPort, operator: &str) -> Result<String, String> {
-    let mut path = PATH.to_owned();
+    let mut path = LOG_LEVEL_PATH.to_owned();
     if let Some(level) = &args.level {
         path += &format!("?level={}", utf8_percent_encode(level, NON_ALPHANUMERIC));
     }

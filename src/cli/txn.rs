@@ -11,12 +11,14 @@ use clap::builder::NonEmptyStringValueParser;
 use clap::{Arg, ArgAction, ArgMatches, Args, Subcommand};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
+use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use oncelog_admin_api::{
+    AbortCause, Action, ActionReport, BlockedPartition, Client, Page, TopicPartition, Transaction,
+};
 use oncelog_config::{Flags, HostPort};
 use oncelog_engine::coordinator::describe::KafkaTxnState;
 use oncelog_engine::coordinator::diagnosis::LONG_HELD_MS;
 use oncelog_engine::history::Cause;
-use oncelog_http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
-use oncelog_http::v1::{AbortCause, Action, ActionReport, BlockedPartition, Client, Page, TopicPartition, Transaction};
 
 use super::table::{escape, json, table, time};
 use super::{Credentials, settings, values};

@@ -5,15 +5,15 @@ use std::sync::Weak;
 
 use hyper::header::HeaderMap;
 
+use oncelog_admin_api::OPERATOR_HEADER;
+use oncelog_admin_api::Transaction;
 use oncelog_engine::access::{CLUSTER, Operation, Permissions, Principal, ResourceType};
 use oncelog_runtime::audit::Author;
 use oncelog_runtime::broker::Broker;
 
 use super::ApiError;
 use super::sessions::Session;
-use super::v1::{Holder, Requester, Transaction};
 
-pub(super) const OPERATOR_HEADER: &str = "x-oncelog-operator";
 /// The maximum length of an operator's name. Longer names are truncated.
 const OPERATOR_CHARS: usize = 128;
 
@@ -141,28 +141,12 @@ impl Caller {
     }
 }
 
-impl Holder {
-    /// Keeps only the fields that DescribeTransactions (T-917), or else DescribeProducers (T-916), would reveal.
-    pub(crate) fn redacted(self, permissions: &Permissions, topic: &str) -> Self {
-        let reads = permissions.allows(Operation::Read, ResourceType::Topic, topic);
-        let describes = |id| permissions.allows(Operation::Describe, ResourceType::TransactionalId, id);
-        if self.transactional_id.as_deref().map_or(reads, describes) {
-            return self;
-        }
-        let (producer_id, producer_epoch) = if reads { (self.producer_id, self.producer_epoch) } else { (-1, -1) };
-        Self {
-            hidden: true,
-            transactional_id: None,
-            state: None,
-            producer_id,
-            producer_epoch,
-            client: None,
-            started_unix_ms: self.started_unix_ms,
-            age_ms: self.age_ms,
-            timeout_ms: None,
-            time_left_ms: None,
-        }
-    }
+/// The sender of a change, for the audit log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Requester {
+    /// The authenticated principal, or else the name that the request gives.
+    pub(crate) operator: String,
+    pub(crate) address: String,
 }
 
 /// Returns the name of a resource type for use in a sentence.

@@ -3,25 +3,23 @@
 //! This crate must not know how anything is stored, nor Kafka's messages.
 //!
 //! Each port checks where a request comes from and who sent it, then [`routes`] finds its
-//! handler. [`admin_client`] and [`probe`] are the other end, which the commands use. In cluster
-//! mode, `member` stands before both ports, and forwards to the leader.
+//! handler. In cluster mode, `member` stands before both ports, and forwards to the leader.
 
 pub mod admin;
-pub mod admin_client;
 mod attempts;
 mod caller;
 mod connections;
 pub mod console;
 pub mod member;
 mod origin;
-pub mod probe;
+mod parameters;
 mod query;
 mod request_body;
 mod response;
 mod rights;
 pub mod routes;
 mod sessions;
-pub mod v1;
+mod stream;
 
 use caller::Caller;
-use response::ApiError;
+use response::{ApiError, ApiReply, ApiResult};

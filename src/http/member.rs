@@ -26,7 +26,7 @@ use super::console::{Console, NEEDS_SESSION, files, guard, port as console};
 use super::{ApiError, admin};
 
 /// These describe the broker that is asked.
-const OWN_PATHS: [&str; 4] = ["/livez", "/readyz", "/metrics", admin::log_level::PATH];
+const OWN_PATHS: [&str; 4] = ["/livez", "/readyz", "/metrics", oncelog_admin_api::LOG_LEVEL_PATH];
 
 type AnyError = Box<dyn Error + Send + Sync>;
 type AnyResponse = Response<UnsyncBoxBody<Bytes, AnyError>>;

@@ -4,6 +4,9 @@ use std::str::FromStr;
 
 use percent_encoding::percent_decode_str;
 
+use oncelog_admin_api::{DEFAULT_LIMIT, MAX_LIMIT};
+use oncelog_engine::coordinator::describe::{KafkaTxnState, TxnFilter};
+
 use super::ApiError;
 
 /// Percent-decodes a part of a URL, which must be UTF-8.
@@ -67,6 +70,31 @@ impl<'a> Query<'a> {
             Some(name) => Err(ApiError::invalid(format!("{name} is not a parameter of this route."))),
         }
     }
+}
+
+pub(super) fn txn_filter(parameters: &[Parameter<'_>]) -> Result<TxnFilter, String> {
+    let mut filter = TxnFilter { limit: DEFAULT_LIMIT, ..TxnFilter::default() };
+    for parameter in parameters {
+        let name = parameter.name;
+        let value = parameter.value()?;
+        let number = || value.parse::<i64>().map_err(|_| format!("{name}={value} is not a number"));
+        match name {
+            "state" => filter.states.push(state(&value)?),
+            "prefix" => filter.prefix = value,
+            "open_longer_than_ms" => filter.open_longer_than_ms = Some(number()?),
+            "limit" => filter.limit = usize::try_from(number()?).unwrap_or(0).min(MAX_LIMIT),
+            _ => return Err(format!("{name} is not a filter: use state, prefix, open_longer_than_ms or limit")),
+        }
+    }
+    Ok(filter)
+}
+
+fn state(written: &str) -> Result<KafkaTxnState, String> {
+    KafkaTxnState::parse(written).ok_or_else(|| {
+        let [names, words] =
+            [KafkaTxnState::name, KafkaTxnState::word].map(|spell| KafkaTxnState::ALL.map(spell).join(", "));
+        format!("{written} is not a state: the states are {names}, or in other words {words}")
+    })
 }
 
 #[cfg(test)]

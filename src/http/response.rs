@@ -5,11 +5,23 @@ use hyper::body::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
 use hyper::{Response, StatusCode};
 use serde::Serialize;
+use tokio::sync::mpsc;
 
-use super::v1::{OpsError, Problem};
+use oncelog_admin_api::Problem;
+
+use crate::stream::Piece;
 
 /// A response whose body is known in full.
 pub(super) type FullResponse = Response<Full<Bytes>>;
+
+pub(crate) type ApiResult = Result<ApiReply, ApiError>;
+
+pub(crate) enum ApiReply {
+    Json(StatusCode, Vec<u8>),
+    Download { file_name: String, bytes: Vec<u8> },
+    Events(mpsc::Receiver<Piece>),
+    Export { file_name: String, kind: &'static str, pieces: mpsc::Receiver<Piece> },
+}
 
 /// A status, and one sentence that says what is wrong.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,6 +29,21 @@ pub struct ApiError {
     pub status: StatusCode,
     pub sentence: String,
 }
+
+/// The reason why an operator's request failed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum OpsError {
+    /// The transactional id does not exist.
+    Unknown,
+    /// The caller lacks the right.
+    Forbidden(String),
+    /// The current state does not allow the request.
+    Conflict(String),
+    /// The request may succeed later.
+    Unavailable(String),
+}
+
+pub(crate) const SHUTTING_DOWN: &str = "the broker is about to stop";
 
 impl ApiError {
     pub fn new(status: StatusCode, sentence: impl Into<String>) -> Self {

@@ -1,9 +1,9 @@
 //! Who may end a transaction, on either port, and which transactions belong to a user of the console.
 
+use oncelog_admin_api::{Action, Transaction};
 use oncelog_engine::TransactionalId;
 use oncelog_engine::access::{Operation, ResourceType};
 
-use super::v1::{Action, Transaction};
 use super::{ApiError, Caller};
 
 /// The `client.id` with which the console sends records.

@@ -9,8 +9,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
-use oncelog_http::admin::backup::{BackupLease, BackupStart, BackupStep};
-use oncelog_http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin};
+use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin};
+use oncelog_admin_api::{BackupLease, BackupStart, BackupStep};
 
 const RENEW_INTERVAL: Duration = Duration::from_secs(5);
 /// How long the broker may take to find a consistent point in time.

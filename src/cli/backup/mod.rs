@@ -28,12 +28,12 @@ use std::time::Duration;
 use clap::Args;
 use signal_hook::consts::{SIGINT, SIGTERM};
 
+use oncelog_admin_api::{BackupLease, BackupStart};
 use oncelog_clock::Clock;
 use oncelog_cluster::Exported;
 use oncelog_config::HostPort;
 use oncelog_engine::SortedSet;
 use oncelog_engine::log::segments::{FileKind, file_name};
-use oncelog_http::admin::backup::{BackupLease, BackupStart};
 use oncelog_store::disk::Disk;
 use oncelog_store::meta::accept_backup;
 use oncelog_store::names::{InBackup, META, META_WAL, PROVEN_END_SUFFIX, root_file};

@@ -8,10 +8,10 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use oncelog_admin_api::PartitionFiles;
 use oncelog_engine::log::epochs::{read_partition_metadata, read_topic_id};
 use oncelog_engine::log::segments::{FileKind, deleted_dir, file_name, parse_file_name};
 use oncelog_engine::{SortedSet, TopicId};
-use oncelog_http::admin::backup::PartitionFiles;
 use oncelog_store::disk::Disk;
 use oncelog_store::log::TxnIndexCopies;
 use oncelog_store::names::{COUNTS_FILE, InBackup, METADATA_FILE, PROVEN_END_SUFFIX, partition_file};

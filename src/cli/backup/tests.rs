@@ -1,6 +1,6 @@
 use std::io::IoSlice;
 
-use oncelog_http::admin::backup::CutSegment;
+use oncelog_admin_api::CutSegment;
 
 use super::*;
 

@@ -5,10 +5,10 @@ use std::time::Duration;
 use clap::Args;
 use serde::de::DeserializeOwned;
 
+use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, call_admin, parse_body};
+use oncelog_admin_api::{ClusterView, Handover, Upgrade};
 use oncelog_clock::Clock;
 use oncelog_config::HostPort;
-use oncelog_http::admin::cluster::{ClusterView, Handover, Upgrade};
-use oncelog_http::admin_client::{AdminError, AdminPort, AdminRequest, call_admin, parse_body};
 
 use crate::cli::{Credentials, values};
 

@@ -16,10 +16,10 @@ use std::path::Path;
 
 use clap::{Args, Subcommand};
 
+use oncelog_admin_api::client::AdminPort;
 use oncelog_clock::Clock;
 use oncelog_cluster::{Progress, Setup, timestamp};
 use oncelog_config::Config;
-use oncelog_http::admin_client::AdminPort;
 use oncelog_server::BackEnds;
 use oncelog_store::dir_lock::DirLock;
 use oncelog_store::names::CACHE;

@@ -1,7 +1,7 @@
 //! Ends a run with what went wrong. Clients report these things badly or not at all.
 
 use oncelog_engine::coordinator::clients::TxnClient;
-use oncelog_http::admin::faults::FaultView;
+use oncelog_http::admin::faults::fault_view;
 use oncelog_server::Running;
 
 use crate::cli::table::{time, warn};
@@ -35,7 +35,7 @@ pub(super) async fn report(running: &Running) {
         ));
     }
     for unfired in mishaps.unfired {
-        let view = FaultView::of(unfired, broker.clock().now());
+        let view = fault_view(unfired, broker.clock().now());
         let words = [Some(view.fault), view.api, view.error, view.transactional_id, view.client_id];
         let words: Vec<String> = words.into_iter().flatten().collect();
         warn(&format!("fault {} ({}) never fired, because no request matched it.", view.number, words.join(" ")));

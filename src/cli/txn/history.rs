@@ -8,14 +8,14 @@ use clap::builder::NonEmptyStringValueParser;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 
+use oncelog_admin_api::Summary;
+use oncelog_admin_api::client::{AdminPort, AdminRequest, parse_body};
+use oncelog_admin_api::{
+    ClientSummary, Doubt, HistoryPage, HistoryScan, HistoryState, HistorySummary, PastMove, PastTransaction,
+};
 use oncelog_clock::Clock;
 use oncelog_config::HostPort;
 use oncelog_engine::history::{Cause, Client, Ended, Entry, FenceCause, Fenced, Span, Spans};
-use oncelog_http::admin::history::summary::Summary;
-use oncelog_http::admin_client::{AdminPort, AdminRequest, parse_body};
-use oncelog_http::v1::{
-    ClientSummary, Doubt, HistoryPage, HistoryScan, HistoryState, HistorySummary, PastMove, PastTransaction,
-};
 use oncelog_lineage::touched::{Selection, Touched};
 
 use super::whole::RecordArg;

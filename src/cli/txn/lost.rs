@@ -5,9 +5,9 @@ use std::time::Duration;
 use clap::Args;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
+use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
+use oncelog_admin_api::{LostCommit, LostPartition, LostState, Page};
 use oncelog_clock::Clock;
-use oncelog_http::admin_client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
-use oncelog_http::v1::{LostCommit, LostPartition, LostState, Page};
 
 use super::{Id, more, partition_name, response_body};
 use crate::cli::size;

@@ -7,9 +7,9 @@ use std::time::Duration;
 use crate::cli::servers::Servers;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
+use oncelog_admin_api::{PastTransaction, SentOffset, WholeTransaction, WrittenPartition};
 use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName};
 use oncelog_config::Flags;
-use oncelog_http::v1::{PastTransaction, SentOffset, WholeTransaction, WrittenPartition};
 use oncelog_lineage::trace::Place;
 use oncelog_payload::json_line::{State, Transaction};
 

@@ -2,18 +2,18 @@
 
 use std::path::Path;
 
-use serde::{Deserialize, Serialize};
-
+use oncelog_admin_api::{BackupLease, BackupStart, BackupStep, CutSegment, PartitionFiles};
 use oncelog_engine::access::Operation;
 use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_runtime::owners::backup::{BackupFiles, BackupPoint, BackupRefusal, LEASE_MS, TailCut, identity_of};
 
 use super::Ops;
 use crate::ApiError;
-use crate::console::ApiResult;
+use crate::ApiResult;
+use crate::caller::Requester;
 use crate::query::{Parameter, Query, decoded};
+use crate::response::SHUTTING_DOWN;
 use crate::routes::{ADMIN, Audit, Route, Sent, Site, change};
-use crate::v1::{Requester, SHUTTING_DOWN};
 
 /// Kafka has no such request, so a backup needs Alter on the cluster, which can grant all other rights.
 pub(super) const ROUTES: &[Route] = &[ADMIN.post("/v1/backup/{step..}", |site, caller, [step, ..], sent| {
@@ -24,116 +24,31 @@ pub(super) const ROUTES: &[Route] = &[ADMIN.post("/v1/backup/{step..}", |site, c
     )
 })];
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BackupStep {
-    /// Takes a snapshot of the file sizes, and keeps the files from being deleted.
-    Begin,
-    /// Extends the lease.
-    Renew {
-        backup: i64,
-        /// `meta.db` has been copied and may change again.
-        meta_copied: bool,
-    },
-    /// Releases the files, because the copy is complete or was abandoned.
-    End { backup: i64 },
-}
-
-/// The snapshot that a backup copies.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct BackupStart {
-    /// The backup's id, which later requests must include.
-    pub backup: i64,
-    /// The backup expires unless it is renewed within this time.
-    pub lease_ms: i64,
-    /// The time of the snapshot.
-    pub moment_unix_ms: i64,
-    /// How long writes were paused for the snapshot.
-    pub pause_ms: f64,
-    pub cluster_id: String,
-    /// The release that wrote the files.
-    pub release: String,
-    pub data_dir: String,
-    /// A value that is unique to the data directory.
-    pub identity: String,
-    /// The length of `meta.db-wal` at the snapshot.
-    pub meta_log_bytes: u64,
-    /// Partitions that have files.
-    pub partitions: Vec<PartitionFiles>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PartitionFiles {
-    /// The directory's name.
-    pub dir: String,
-    /// The topic's id, as Kafka's tools print it.
-    pub topic_id: String,
-    /// The base offset of the oldest segment.
-    pub first: i64,
-    /// The base offset of the active segment.
-    pub active: i64,
-    /// The length of the active segment at the snapshot.
-    pub bytes: u64,
-    /// The log end offset, or `null` if the partition has not been used since startup.
-    pub end: Option<i64>,
-}
-
-/// The state of a backup whose lease is valid.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub struct BackupLease {
-    /// The segments that were truncated since the snapshot, because a crash had left a torn write.
-    pub cut: Vec<CutSegment>,
-}
-
-/// A segment that must be truncated in the copy too.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CutSegment {
-    /// The partition's directory.
-    pub dir: String,
-    pub topic_id: String,
-    /// The base offset of the segment.
-    pub base: i64,
-    /// The length after truncation.
-    pub bytes: u64,
-}
-
-impl BackupStep {
-    /// Parses the last path segment and the query string.
-    fn of(name: &str, query: Query<'_>) -> Result<Self, String> {
-        let mut backup = None;
-        let mut meta_copied = false;
-        for Parameter { name: parameter, written } in query.0 {
-            let value = written.unwrap_or_default();
-            match parameter {
-                "backup" => backup = decoded(value)?.parse().ok(),
-                "meta_copied" => meta_copied = value == "true",
-                _ => return Err(format!("{parameter} is not a parameter: use backup or meta_copied")),
-            }
-        }
-        let which = || backup.ok_or_else(|| format!("{name} needs backup=… with the number that begin returned"));
-        match name {
-            "begin" => Ok(Self::Begin),
-            "renew" => Ok(Self::Renew { backup: which()?, meta_copied }),
-            "end" => Ok(Self::End { backup: which()? }),
-            _ => Err(format!("{name} is not known: use begin, renew or end")),
+/// Parses the last path segment and the query string.
+fn parse_step(name: &str, query: Query<'_>) -> Result<BackupStep, String> {
+    let mut backup = None;
+    let mut meta_copied = false;
+    for Parameter { name: parameter, written } in query.0 {
+        let value = written.unwrap_or_default();
+        match parameter {
+            "backup" => backup = decoded(value)?.parse().ok(),
+            "meta_copied" => meta_copied = value == "true",
+            _ => return Err(format!("{parameter} is not a parameter: use backup or meta_copied")),
         }
     }
-
-    /// Returns the path and query string of this request.
-    pub fn path(&self) -> String {
-        match self {
-            Self::Begin => "/v1/backup/begin".to_owned(),
-            Self::Renew { backup, meta_copied } => {
-                format!("/v1/backup/renew?backup={backup}&meta_copied={meta_copied}")
-            }
-            Self::End { backup } => format!("/v1/backup/end?backup={backup}"),
-        }
+    let which = || backup.ok_or_else(|| format!("{name} needs backup=… with the number that begin returned"));
+    match name {
+        "begin" => Ok(BackupStep::Begin),
+        "renew" => Ok(BackupStep::Renew { backup: which()?, meta_copied }),
+        "end" => Ok(BackupStep::End { backup: which()? }),
+        _ => Err(format!("{name} is not known: use begin, renew or end")),
     }
 }
 
 /// Executes one step. The beginning and the end are logged with the operator's name.
 async fn execute(site: &Site, name: &str, sent: Sent<'_>) -> ApiResult {
     let Requester { operator, address } = sent.requester;
-    let step = BackupStep::of(name, sent.query()?).map_err(ApiError::invalid)?;
+    let step = parse_step(name, sent.query()?).map_err(ApiError::invalid)?;
     let ops = site.ops()?;
     match step {
         BackupStep::Begin => {
@@ -235,10 +150,10 @@ mod tests {
             let path = step.path();
             let (path, query) = path.split_once('?').unwrap_or((&path, ""));
             let name = path.strip_prefix("/v1/backup/").unwrap();
-            assert_eq!(BackupStep::of(name, Query::of(query)), Ok(step));
+            assert_eq!(parse_step(name, Query::of(query)), Ok(step));
         }
         for (name, query) in [("end", ""), ("renew", "backup=x"), ("stop", "backup=1"), ("end", "backup=1&force=1")] {
-            assert!(BackupStep::of(name, Query::of(query)).is_err(), "{name}?{query}");
+            assert!(parse_step(name, Query::of(query)).is_err(), "{name}?{query}");
         }
     }
 }

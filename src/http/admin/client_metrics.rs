@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use hyper::StatusCode;
-use serde::{Deserialize, Serialize};
 
+use oncelog_admin_api::Page;
+use oncelog_admin_api::{ClientReport, DataPoint, ReportingClient};
+use oncelog_engine::Refusal;
 use oncelog_engine::access::Operation;
 use oncelog_engine::client_metrics::Report;
-use oncelog_engine::{Refusal, SortedMap};
 use oncelog_wire::otlp::{self, SampleKind};
 
 use crate::ApiError;
-use crate::console::ApiResult;
+use crate::ApiResult;
 use crate::routes::{ADMIN, Route, Site, read};
-use crate::v1::Page;
 
 pub(super) const ROUTES: &[Route] = &[
     ADMIN
@@ -24,7 +24,7 @@ pub(super) const ROUTES: &[Route] = &[
 ];
 
 async fn list(site: &Site) -> ApiResult {
-    let mut items: Vec<_> = reports(site).iter().map(|report| ReportingClient::of(report)).collect();
+    let mut items: Vec<_> = reports(site).iter().map(|report| reporting_client(report)).collect();
     items.sort_by(|a, b| a.client_id.cmp(&b.client_id));
     site.reply(Page::whole(items))
 }
@@ -32,7 +32,7 @@ async fn list(site: &Site) -> ApiResult {
 async fn describe(site: &Site, id: &str) -> ApiResult {
     // librdkafka logs its instance id in the other alphabet of base64.
     let id = id.replace('+', "-").replace('/', "_");
-    match reports(site).iter().find(|report| report.client.id == id).map(|report| ClientReport::of(report)) {
+    match reports(site).iter().find(|report| report.client.id == id).map(|report| client_report(report)) {
         Some(Ok(report)) => site.reply(report),
         Some(Err(why)) => {
             Err(ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, format!("the metrics cannot be read: {why}")))
@@ -45,75 +45,35 @@ fn reports(site: &Site) -> Vec<Arc<Report>> {
     site.ops().map_or_else(|_| Vec::new(), |ops| ops.broker.client_reports().current(ops.broker.clock().now()))
 }
 
-/// A client that has pushed its metrics recently.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct ReportingClient {
-    pub client_instance_id: String,
-    pub client_id: String,
-    pub principal: String,
-    pub address: String,
-    /// Empty if the client did not name its software.
-    pub software_name: String,
-    pub software_version: String,
-    pub pushed_unix_ms: i64,
-    pub interval_ms: i32,
-    /// Whether the client said that it is closing.
-    pub terminating: bool,
-    pub data_points: usize,
-}
-
-/// A client and its last push.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct ClientReport {
-    #[serde(flatten)]
-    pub client: ReportingClient,
-    /// Sorted by name and labels.
-    pub metrics: Vec<DataPoint>,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub struct DataPoint {
-    pub name: String,
-    /// `gauge`, `sum` or `delta`.
-    pub kind: String,
-    pub labels: SortedMap<String, String>,
-    /// `null` if the value is not a finite number.
-    pub value: Option<f64>,
-}
-
-impl ReportingClient {
-    fn of(report: &Report) -> Self {
-        let client = &report.client;
-        let host = &client.source_address;
-        let port = &client.source_port;
-        Self {
-            client_instance_id: client.id.clone(),
-            client_id: client.client_id.clone(),
-            principal: report.principal.to_string(),
-            address: if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") },
-            software_name: client.software_name.clone(),
-            software_version: client.software_version.clone(),
-            pushed_unix_ms: report.received.wall_ms,
-            interval_ms: report.interval_ms,
-            terminating: report.is_terminating,
-            data_points: report.data_points,
-        }
+fn reporting_client(report: &Report) -> ReportingClient {
+    let client = &report.client;
+    let host = &client.source_address;
+    let port = &client.source_port;
+    ReportingClient {
+        client_instance_id: client.id.clone(),
+        client_id: client.client_id.clone(),
+        principal: report.principal.to_string(),
+        address: if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") },
+        software_name: client.software_name.clone(),
+        software_version: client.software_version.clone(),
+        pushed_unix_ms: report.received.wall_ms,
+        interval_ms: report.interval_ms,
+        terminating: report.is_terminating,
+        data_points: report.data_points,
     }
 }
 
-impl ClientReport {
-    fn of(report: &Report) -> Result<Self, Refusal> {
-        let mut metrics = Vec::with_capacity(report.data_points);
-        otlp::read(&report.payload, |sample| {
-            let kind = match sample.kind {
-                SampleKind::Gauge => "gauge",
-                SampleKind::Sum => "sum",
-                SampleKind::Delta => "delta",
-            };
-            let value = Some(sample.value).filter(|value| value.is_finite());
-            metrics.push(DataPoint { name: sample.name, kind: kind.to_owned(), labels: sample.labels, value });
-        })?;
-        metrics.sort_by(|a, b| (&a.name, &a.labels).cmp(&(&b.name, &b.labels)));
-        Ok(Self { client: ReportingClient::of(report), metrics })
-    }
+fn client_report(report: &Report) -> Result<ClientReport, Refusal> {
+    let mut metrics = Vec::with_capacity(report.data_points);
+    otlp::read(&report.payload, |sample| {
+        let kind = match sample.kind {
+            SampleKind::Gauge => "gauge",
+            SampleKind::Sum => "sum",
+            SampleKind::Delta => "delta",
+        };
+        let value = Some(sample.value).filter(|value| value.is_finite());
+        metrics.push(DataPoint { name: sample.name, kind: kind.to_owned(), labels: sample.labels, value });
+    })?;
+    metrics.sort_by(|a, b| (&a.name, &a.labels).cmp(&(&b.name, &b.labels)));
+    Ok(ClientReport { client: reporting_client(report), metrics })
 }

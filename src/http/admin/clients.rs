@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
+use oncelog_admin_api::ClientPage;
+use oncelog_admin_api::{DEFAULT_LIMIT, MAX_LIMIT, Page};
 use oncelog_engine::access::Operation;
 use oncelog_engine::activity::ClientSummary;
 use oncelog_runtime::waiting::futures::blocking;
 
-use crate::console::ApiResult;
+use crate::ApiResult;
 use crate::routes::{BOTH, Route, Site, read};
-use crate::v1::{DEFAULT_LIMIT, MAX_LIMIT, Page};
 use crate::{ApiError, Caller};
 
 pub(super) const ROUTES: &[Route] = &[BOTH.get("/v1/clients", |site, caller, _, given| {
@@ -20,14 +19,6 @@ pub(super) const ROUTES: &[Route] = &[BOTH.get("/v1/clients", |site, caller, _, 
     let of_topic = topic.as_ref().map_or(Ok(()), |topic| caller.needs_on_topic(Operation::Describe, topic));
     read(caller.needs_on_cluster(Operation::Describe).and(of_topic), list(site, caller, topic, limit))
 })];
-
-#[derive(Debug, Serialize, Deserialize)]
-pub struct ClientPage {
-    #[serde(flatten)]
-    pub page: Page<ClientSummary>,
-    /// It is false if the brokers have more clients than they have room to list or count.
-    pub is_complete: bool,
-}
 
 async fn list(site: &Site, caller: &Caller, topic: Option<String>, limit: usize) -> ApiResult {
     let broker = Arc::clone(&site.ops()?.broker);

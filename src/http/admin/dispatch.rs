@@ -9,12 +9,12 @@ use oncelog_broker::net::tunnel::HttpPort;
 use oncelog_engine::access::Operation;
 
 use super::{Gate, Purpose, State, health};
+use crate::ApiReply;
 use crate::connections::Remote;
-use crate::console::ApiReply;
-use crate::console::parameters::Parameters;
+use crate::parameters::Parameters;
+use crate::response::SHUTTING_DOWN;
 use crate::response::{FullResponse, build_response, text};
 use crate::routes::{self, Memory, Names, NoRoute, Reader, Sent, Site, Target, run_detached};
-use crate::v1::SHUTTING_DOWN;
 use crate::{ApiError, Caller, request_body};
 
 const NOT_FOUND: &str = "not found: /metrics, /livez, /readyz, /v1/transactions, /v1/partitions/blocked, /v1/listeners, \
@@ -128,8 +128,7 @@ mod tests {
     use oncelog_engine::coordinator::describe::KafkaTxnState;
 
     use super::*;
-    use crate::query::Query;
-    use crate::v1::Filter;
+    use crate::query::{Query, txn_filter};
 
     #[test]
     fn addresses() {
@@ -141,6 +140,7 @@ mod tests {
             ("POST", "/v1/backup", Err(NoRoute::UnknownPath)),
             ("GET", "/v1/transactions/a%2Fb", Ok("a/b")),
             ("POST", "/v1/transactions/a/abort", Ok("a")),
+            ("POST", "/v1/transactions/%2E%2E;/abort", Ok("..")),
             ("POST", "/v1/transactions/a/fence", Ok("a")),
             ("GET", "/v1/transactions/a/fence", Err(NoRoute::OtherMethod("POST"))),
             ("POST", "/v1/transactions/a/commit", Err(NoRoute::UnknownPath)),
@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn filters() {
-        let filter = |query| Filter::of(&Query::of(query).0);
+        let filter = |query| txn_filter(&Query::of(query).0);
         let all = filter("").unwrap();
         assert!(all.states.is_empty() && all.limit == 1_000);
         let some =

@@ -1,7 +1,7 @@
 //! `/v1/faults` injects and lifts faults for testing applications.
 
-use serde::{Deserialize, Serialize};
-
+use oncelog_admin_api::Page;
+use oncelog_admin_api::{FaultResponse, FaultView, ResetReport};
 use oncelog_engine::access::Operation;
 use oncelog_engine::coordinator::describe::SeenTxn;
 use oncelog_engine::{Now, TransactionalId};
@@ -13,10 +13,11 @@ use oncelog_wire::{Api, codes};
 use super::Ops;
 use super::fault_request::FaultRequest;
 use super::transactions::unavailable;
-use super::verdicts::ProbeReport;
-use crate::console::ApiResult;
+use super::verdicts::probe_report;
+use crate::ApiResult;
+use crate::caller::Requester;
+use crate::response::OpsError;
 use crate::routes::{ADMIN, Audit, Route, Sent, Site, bounded, change, read};
-use crate::v1::{ActionReport, OpsError, Page, Requester};
 use crate::{ApiError, Caller};
 
 /// Kafka has no such requests, so faults need Alter on the cluster, which can grant all other rights.
@@ -35,83 +36,35 @@ pub(super) const ROUTES: &[Route] = &[
 const DISABLED: &str = "fault injection is disabled: start a broker for tests with faults.enabled = true \
     (ONCELOG_FAULTS__ENABLED=true)";
 
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(untagged)]
-pub enum FaultResponse {
-    /// A transaction was timed out, or its producer was fenced.
-    Acted(Box<ActionReport>),
-    Added(FaultView),
-    Lifted(Page<FaultView>),
-    /// The broker was reset.
-    Emptied(ResetReport),
-    Armed(ProbeReport),
-}
-
-/// The counts of what a reset deleted.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct ResetReport {
-    pub topics: usize,
-    pub partitions: usize,
-    pub groups: usize,
-    pub open_transactions: usize,
-    pub took_ms: f64,
-}
-
-/// An active fault.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct FaultView {
-    /// The number with which the fault can be lifted.
-    pub number: u64,
-    /// The name of the fault, as in the request path.
-    pub fault: String,
-    /// The API whose requests are affected.
-    pub api: Option<String>,
-    /// The error that those requests receive.
-    pub error: Option<String>,
-    /// The affected transactional id, or `null` for all.
-    pub transactional_id: Option<String>,
-    /// The affected client, or `null` for all.
-    pub client_id: Option<String>,
-    /// How many more times the fault triggers.
-    pub left: u32,
-    /// The time until the fault expires, even if it has not triggered.
-    pub ends_in_ms: i64,
-    pub operator: String,
-}
-
-impl FaultView {
-    pub fn of(active: ActiveFault, now: Now) -> Self {
-        let ActiveFault { number, fault, left, until_mono_ms, operator, .. } = active;
-        let name = fault.name();
-        let (requests, code) = match fault {
-            Fault::HoldMarkers { id, .. } => (Err(id), None),
-            Fault::LoseAnswer(requests) => (Ok(requests), None),
-            Fault::Error(requests, code) => (Ok(requests), Some(code)),
-            Fault::DiskFull | Fault::FailMarkers => (Err(None), None),
-        };
-        let (api, transactional_id, client_id) = match requests {
-            Ok(RequestPattern { api, transactional_id, client_id }) => {
-                (Api::from_key(api), transactional_id, client_id)
-            }
-            Err(id) => (None, id.map(|id| id.to_string()), None),
-        };
-        Self {
-            number,
-            fault: name.to_owned(),
-            api: api.map(|api| api.name().to_owned()),
-            error: code.map(|code| codes::name_of(code).unwrap_or_else(|| code.to_string())),
-            transactional_id,
-            client_id,
-            left,
-            ends_in_ms: until_mono_ms.saturating_sub(now.mono_ms).max(0),
-            operator,
-        }
+pub fn fault_view(active: ActiveFault, now: Now) -> FaultView {
+    let ActiveFault { number, fault, left, until_mono_ms, operator, .. } = active;
+    let name = fault.name();
+    let (requests, code) = match fault {
+        Fault::HoldMarkers { id, .. } => (Err(id), None),
+        Fault::LoseAnswer(requests) => (Ok(requests), None),
+        Fault::Error(requests, code) => (Ok(requests), Some(code)),
+        Fault::DiskFull | Fault::FailMarkers => (Err(None), None),
+    };
+    let (api, transactional_id, client_id) = match requests {
+        Ok(RequestPattern { api, transactional_id, client_id }) => (Api::from_key(api), transactional_id, client_id),
+        Err(id) => (None, id.map(|id| id.to_string()), None),
+    };
+    FaultView {
+        number,
+        fault: name.to_owned(),
+        api: api.map(|api| api.name().to_owned()),
+        error: code.map(|code| codes::name_of(code).unwrap_or_else(|| code.to_string())),
+        transactional_id,
+        client_id,
+        left,
+        ends_in_ms: until_mono_ms.saturating_sub(now.mono_ms).max(0),
+        operator,
     }
 }
 
 async fn verdicts(site: &Site) -> ApiResult {
     active(site)?;
-    site.reply(ProbeReport::of(&site.ops()?.broker).await.map_err(|why| site.refused(why))?)
+    site.reply(probe_report(&site.ops()?.broker).await.map_err(|why| site.refused(why))?)
 }
 
 async fn inject(site: &Site, name: &str, sent: Sent<'_>, caller: &Caller) -> ApiResult {
@@ -129,7 +82,7 @@ fn active(site: &Site) -> Result<Vec<FaultView>, ApiError> {
     let Ok(ops) = site.ops() else { return Ok(Vec::new()) };
     let faults = ops.broker.faults().ok_or_else(|| ApiError::forbidden(DISABLED))?;
     let now = ops.broker.clock().now();
-    Ok(faults.active(now).into_iter().map(|active| FaultView::of(active, now)).collect())
+    Ok(faults.active(now).into_iter().map(|active| fault_view(active, now)).collect())
 }
 
 impl Ops {
@@ -181,7 +134,7 @@ impl Ops {
             }
             FaultRequest::Probe(exempt) => {
                 self.broker.faults().ok_or_else(|| OpsError::Forbidden(DISABLED.to_owned()))?.arm_probe(exempt);
-                ProbeReport::of(&self.broker).await.map(FaultResponse::Armed)
+                probe_report(&self.broker).await.map(FaultResponse::Armed)
             }
             FaultRequest::Reset => self.reset_broker().await.map(FaultResponse::Emptied),
             FaultRequest::Inject { fault, count, lasts_ms } => {
@@ -189,7 +142,7 @@ impl Ops {
                 let spec = FaultSpec { fault, count, duration_ms: lasts_ms, operator };
                 let added = self.broker.faults().and_then(|faults| faults.add(spec, now));
                 let full = || OpsError::Conflict(format!("{MAX_FAULTS} faults are active already: lift some"));
-                added.map(|added| FaultResponse::Added(FaultView::of(added, now))).ok_or_else(full)
+                added.map(|added| FaultResponse::Added(fault_view(added, now))).ok_or_else(full)
             }
             FaultRequest::Lift(number) => {
                 let lifted = self.broker.remove_faults(number).await.map_err(unavailable)?;
@@ -197,7 +150,7 @@ impl Ops {
                     return Err(OpsError::Conflict(format!("no fault {number} is active: it may have ended")));
                 }
                 let now = self.broker.clock().now();
-                let items = lifted.into_iter().map(|lifted| FaultView::of(lifted, now));
+                let items = lifted.into_iter().map(|lifted| fault_view(lifted, now));
                 Ok(FaultResponse::Lifted(Page::whole(items.collect())))
             }
         }

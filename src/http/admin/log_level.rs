@@ -1,38 +1,27 @@
 //! `/v1/log-level` shows and changes the log level of the broker that is asked, even while it follows or waits.
 
-use serde::{Deserialize, Serialize};
-
+use oncelog_admin_api::{LOG_LEVEL_PATH, LogLevelView};
 use oncelog_broker::telemetry::{LevelError, LogLevel};
 use oncelog_engine::access::Operation;
 
 use crate::ApiError;
-use crate::console::ApiResult;
+use crate::ApiResult;
+use crate::caller::Requester;
 use crate::query::Query;
 use crate::routes::{ADMIN, Audit, Route, Sent, Site, bounded, change};
-use crate::v1::Requester;
 
-pub const PATH: &str = "/v1/log-level";
 const DEFAULT_DURATION_MS: i64 = 900_000;
 
 /// Kafka asks for the same rights for its loggers.
 pub(super) const ROUTES: &[Route] = &[
-    ADMIN.get(PATH, |site, caller, _, _| {
+    ADMIN.get(LOG_LEVEL_PATH, |site, caller, _, _| {
         bounded(caller.needs_on_cluster(Operation::DescribeConfigs), async { show(site) })
     }),
-    ADMIN.post(PATH, |site, caller, _, sent| {
+    ADMIN.post(LOG_LEVEL_PATH, |site, caller, _, sent| {
         let audit = Audit::new("change log level", "").only_if_denied();
         change(audit, caller.needs_on_cluster(Operation::AlterConfigs), set(site, sent))
     }),
 ];
-
-#[derive(Debug, Serialize, Deserialize)]
-pub struct LogLevelView {
-    pub level: String,
-    /// The setting `log.level`.
-    pub configured: String,
-    /// When the setting applies again, unless it applies now.
-    pub until_unix_ms: Option<i64>,
-}
 
 fn log_level() -> Result<&'static LogLevel, ApiError> {
     LogLevel::of_process().ok_or_else(|| ApiError::conflict("this broker writes no log"))

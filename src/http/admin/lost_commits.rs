@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use serde::Deserialize;
 
+use oncelog_admin_api::{DEFAULT_LIMIT, LostCommit, LostPartition, LostState, Page};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::unfinished::Numbered;
@@ -15,9 +16,9 @@ use oncelog_runtime::replay::{Found, Replay, ReplayError};
 
 use super::Ops;
 use super::transactions::{named, unavailable};
+use crate::caller::Requester;
 use crate::query::Query;
 use crate::routes::{Audit, BOTH, Change, FILTERED, Route, Sent, Site, change, read};
-use crate::v1::{DEFAULT_LIMIT, LostCommit, LostPartition, LostState, Page, Requester};
 use crate::{ApiError, Caller};
 
 pub(super) const ROUTES: &[Route] = &[

@@ -6,19 +6,19 @@
 //! Gauges and `/v1` are computed on request, from the partitions' published values and a query to the coordinator. Ages
 //! come from stored times, so a restart does not reset them. A value that is not known yet is absent, not 0.
 
-pub mod backup;
-pub mod client_metrics;
-pub mod clients;
-pub mod cluster;
+mod backup;
+mod client_metrics;
+mod clients;
+pub(super) mod cluster;
 mod dispatch;
 mod fault_request;
 pub mod faults;
 mod gate;
 pub(super) mod gauges;
 mod health;
-pub mod history;
+pub(super) mod history;
 pub(super) mod lags;
-pub mod log_level;
+mod log_level;
 mod lost_commits;
 mod named_ids;
 mod ops;

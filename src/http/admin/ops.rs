@@ -6,6 +6,7 @@ use hyper::StatusCode;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
+use oncelog_admin_api::ListenerView;
 use oncelog_auth::KeyStatus;
 use oncelog_broker::telemetry::Traces;
 use oncelog_config::{Config, ListenerName};
@@ -20,9 +21,8 @@ use super::lost_commits::RunningReplays;
 use super::scrapes::Scrapes;
 use super::services::Watch;
 use crate::ApiError;
-use crate::console::ApiReply;
+use crate::ApiReply;
 use crate::routes::{BOTH, Budget, Route, Site, bounded};
-use crate::v1::ListenerView;
 
 pub(super) const ROUTES: &[Route] = &[BOTH.get("/v1/listeners", |site, caller, _, _| {
     bounded(caller.needs_on_cluster(Operation::DescribeConfigs), async move {

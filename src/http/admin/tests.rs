@@ -3,16 +3,16 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 
+use oncelog_admin_api::ActionReport;
+use oncelog_admin_api::client::AdminPort;
 use oncelog_config::{Config, ConsoleBind, HostPort, ListenerName};
 use oncelog_engine::txn::Addition;
 use oncelog_engine::{GroupId, TransactionalId};
 use oncelog_server::Dependencies;
 
 use super::*;
-use crate::admin_client::AdminPort;
 use crate::connections::MAX_HEAD_BYTES;
-use crate::v1::ActionReport;
-use crate::{console, probe};
+use crate::console;
 
 const OPERATOR: &str = "Host: x\r\nConnection: close\r\nX-Oncelog-Operator:  ada \r\nContent-Length: 0\r\n\r\n";
 
@@ -91,7 +91,7 @@ impl Running {
 
     async fn probe(&self) -> Result<String, String> {
         let address = HostPort::new("0.0.0.0", self.port);
-        tokio::task::spawn_blocking(move || probe::ready(&AdminPort::open(&address))).await.unwrap()
+        tokio::task::spawn_blocking(move || AdminPort::open(&address).check_ready()).await.unwrap()
     }
 }
 
@@ -153,7 +153,7 @@ async fn actions_carry_the_operators_name() {
     assert_eq!(acted, [("a/b", Some("ada")), ("b", Some("ada"))]);
     let transaction = broker.ops.describe_transaction("b".to_owned()).await.unwrap();
     let pending = ActionReport { action: "abort".to_owned(), fenced: true, done: false, transaction };
-    assert_eq!(pending.status(), 202, "markers are still to be written");
+    assert_eq!(transactions::status_of(&pending), 202, "markers are still to be written");
     broker.running.crash().await;
 }
 
@@ -241,7 +241,7 @@ async fn shutdown_does_not_wait_for_an_idle_connection() {
     running.serving.await.unwrap();
     assert!(TcpStream::connect(("127.0.0.1", port)).await.is_err());
     let admin = AdminPort::open(&HostPort::new("127.0.0.1", port));
-    let probed = tokio::task::spawn_blocking(move || probe::ready(&admin)).await.unwrap();
+    let probed = tokio::task::spawn_blocking(move || admin.check_ready()).await.unwrap();
     let why = probed.unwrap_err();
     assert!(why.starts_with(&format!("cannot connect to 127.0.0.1:{port} (admin.bind): ")), "{why}");
 }

@@ -2,6 +2,12 @@
 
 use std::sync::Arc;
 
+use hyper::StatusCode;
+
+use oncelog_admin_api::{
+    AbortCause, Action, ActionReport, BlockedPartition, Client, Holder, Page, PastAbort, TakenOver, TopicPartition,
+    Transaction,
+};
 use oncelog_engine::access::{Operation, Permissions, ResourceType};
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::clients::{LastAbort, LastClient, TxnClient};
@@ -15,12 +21,10 @@ use oncelog_runtime::owners::partition::published::{OldestOpen, Published};
 
 use super::Ops;
 use super::gauges::{held_ms, holds_back};
-use crate::console::ApiResult;
+use crate::ApiResult;
+use crate::caller::Requester;
+use crate::response::{OpsError, SHUTTING_DOWN};
 use crate::routes::{Audit, BOTH, Change, FILTERED, Route, Sent, Site, change, read};
-use crate::v1::{
-    AbortCause, Action, ActionReport, BlockedPartition, Client, Filter, Holder, OpsError, Page, PastAbort, Requester,
-    SHUTTING_DOWN, TakenOver, TopicPartition, Transaction,
-};
 use crate::{ApiError, Caller, rights};
 
 /// The maximum number of blocked partitions that are listed. The others are only counted.
@@ -61,7 +65,7 @@ fn act<'a>(
     let work = async move {
         let acted = site.ops()?.execute_action(action, id.to_owned(), seen, sent.requester.clone(), caller).await;
         let acted = acted.map_err(|why| site.refused(why))?;
-        site.reply_with(acted.status(), acted)
+        site.reply_with(status_of(&acted), acted)
     };
     // An action that is allowed writes its own audit lines.
     change(Audit::new(action.name(), id).only_if_denied(), rights::to_act(caller, action, id), work)
@@ -69,10 +73,8 @@ fn act<'a>(
 
 impl Ops {
     /// Lists transactional ids, with the oldest open transaction first.
-    pub async fn list_transactions(&self, filter: Filter, caller: &Caller) -> Result<Page<Transaction>, ApiError> {
-        let Filter { states, prefix, open_longer_than_ms, limit } = filter;
-        let find =
-            TxnFilter { states, prefix, open_longer_than_ms, limit, visible_to: Some(caller.permissions.clone()) };
+    async fn list_transactions(&self, filter: TxnFilter, caller: &Caller) -> Result<Page<Transaction>, ApiError> {
+        let find = TxnFilter { visible_to: Some(caller.permissions.clone()), ..filter };
         let (total, found) = self.broker.find_txns(find).await.map_err(|_| self.no_reply_error(caller))?;
         let catalog = self.broker.catalog();
         let now = self.broker.serving_time();
@@ -289,6 +291,10 @@ impl Ops {
         }
         Ok(ActionReport { action: action.to_owned(), fenced, done: result.is_ok(), transaction: after })
     }
+}
+
+pub(super) fn status_of(acted: &ActionReport) -> StatusCode {
+    if acted.done { StatusCode::OK } else { StatusCode::ACCEPTED }
 }
 
 fn client_of(last: &LastClient) -> Client {

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
+use oncelog_admin_api::{Finding, FindingKind, FoundOffset, ProbeReport};
 use oncelog_engine::GroupId;
 use oncelog_engine::group::GroupType;
 use oncelog_engine::probe::{Probe, SentOffset, Trial, Verdict};
@@ -11,147 +10,80 @@ use oncelog_runtime::broker::Broker;
 use oncelog_runtime::waiting::futures::blocking;
 
 use super::transactions::unavailable;
-use crate::v1::{OpsError, SHUTTING_DOWN};
+use crate::response::{OpsError, SHUTTING_DOWN};
 
 const NOT_ARMED: &str = "the probe is not armed: run `oncelog fault probe` before the tests";
 /// A sentence names at most this many partitions.
 const MAX_NAMED: usize = 4;
 
-#[derive(Debug, Serialize, Deserialize)]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent fields of the JSON response")]
-pub struct ProbeReport {
-    /// Whether any finding fails the run.
-    pub failed: bool,
-    /// False if the probe has reached its memory limit.
-    pub is_complete: bool,
-    pub findings: Vec<Finding>,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Finding {
-    pub kind: FindingKind,
-    /// Whether it shows that the application can lose input or write a result twice.
-    #[serde(default)]
-    pub fails: bool,
-    pub group_id: String,
-    pub client_id: Option<String>,
-    pub offsets: Vec<FoundOffset>,
-    /// The finding and its remedy, for people.
-    pub message: String,
-}
-
-/// The four verdicts, the warning and the two hints.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum FindingKind {
-    Retried,
-    Skipped,
-    Stopped,
-    Untested,
-    Overtaken,
-    AutomaticCommits,
-    MissingPlusOne,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub struct FoundOffset {
-    pub topic: String,
-    pub partition: i32,
-    /// The offset that the client has sent.
-    pub offset: i64,
-    /// The group's offset at that time.
-    pub committed_offset: i64,
-}
-
-impl ProbeReport {
-    pub async fn of(broker: &Arc<Broker>) -> Result<Self, OpsError> {
-        let groups = broker.list_groups().await.map_err(unavailable)?;
-        let probe = broker.faults().and_then(|faults| faults.probe().as_deref().cloned());
-        let mut probe = probe.ok_or_else(|| OpsError::Conflict(NOT_ARMED.to_owned()))?;
-        let broker = Arc::clone(broker);
-        let judge = move || {
-            for (id, listing) in groups {
-                if listing.group_type != GroupType::Share
-                    && !probe.exempt.contains(&id)
-                    && probe.closed.iter().all(|(closed, _)| *closed != id)
-                {
-                    probe.open.entry(id).or_default();
-                }
-            }
-            Self::judge(&broker, probe)
-        };
-        blocking(judge).await.map_err(|_| OpsError::Unavailable(SHUTTING_DOWN.to_owned()))
-    }
-
-    /// This function blocks on disk reads.
-    fn judge(broker: &Broker, probe: Probe) -> Self {
-        let is_complete = !probe.is_full();
-        let mut findings = Vec::new();
-        for (group, trial) in probe.closed.into_iter().chain(probe.open) {
-            let mut add =
-                |kind, fails, offsets: &[SentOffset]| findings.push(Finding::new(kind, fails, &group, &trial, offsets));
-            let (verdict, fails) = match trial.verdict() {
-                Verdict::Retried => (FindingKind::Retried, false),
-                Verdict::Skipped => (FindingKind::Skipped, true),
-                Verdict::Stopped => (FindingKind::Stopped, false),
-                Verdict::RestartSkips => (FindingKind::Stopped, true),
-                Verdict::Untested => (FindingKind::Untested, false),
-            };
-            add(verdict, fails, &trial.aborted_work());
-            if trial.overtaken.is_some() {
-                add(FindingKind::Overtaken, true, trial.overtaken.as_slice());
-            } else if trial.echoed.is_some() {
-                add(FindingKind::AutomaticCommits, false, trial.echoed.as_slice());
-            }
-            let staged: Vec<SentOffset> = trial.staged.values().cloned().collect();
-            if !staged.is_empty() && staged.iter().all(|sent| broker.is_last_record(sent.part, sent.offset)) {
-                add(FindingKind::MissingPlusOne, trial.wrote_again, &staged);
+pub async fn probe_report(broker: &Arc<Broker>) -> Result<ProbeReport, OpsError> {
+    let groups = broker.list_groups().await.map_err(unavailable)?;
+    let probe = broker.faults().and_then(|faults| faults.probe().as_deref().cloned());
+    let mut probe = probe.ok_or_else(|| OpsError::Conflict(NOT_ARMED.to_owned()))?;
+    let broker = Arc::clone(broker);
+    let judge = move || {
+        for (id, listing) in groups {
+            if listing.group_type != GroupType::Share
+                && !probe.exempt.contains(&id)
+                && probe.closed.iter().all(|(closed, _)| *closed != id)
+            {
+                probe.open.entry(id).or_default();
             }
         }
-        let failed = findings.iter().any(|found| found.fails);
-        Self { failed, is_complete, findings }
-    }
-
-    /// Whether the probe has made any group abort.
-    pub fn has_probed(&self) -> bool {
-        use FindingKind::{Retried, Skipped, Stopped};
-        self.findings.iter().any(|found| matches!(found.kind, Retried | Skipped | Stopped))
-    }
-
-    pub fn lines(&self) -> Vec<&str> {
-        let mut lines: Vec<&str> = self.findings.iter().map(|found| found.message.as_str()).collect();
-        if lines.is_empty() {
-            lines.push("untested: no group sent offsets in a transaction.");
-        }
-        if !self.is_complete {
-            lines.push("untested: the probe reached its memory limit, and left later groups and partitions alone.");
-        }
-        lines
-    }
+        judge(&broker, probe)
+    };
+    blocking(judge).await.map_err(|_| OpsError::Unavailable(SHUTTING_DOWN.to_owned()))
 }
 
-impl Finding {
-    fn new(kind: FindingKind, fails: bool, group: &GroupId, trial: &Trial, offsets: &[SentOffset]) -> Self {
-        let client_id = trial.client.as_ref().and_then(|client| client.client_id.clone());
-        let who = match &client_id {
-            Some(client_id) => format!("group {group:?} (client {client_id:?})"),
-            None => format!("group {group:?}"),
+/// This function blocks on disk reads.
+fn judge(broker: &Broker, probe: Probe) -> ProbeReport {
+    let is_complete = !probe.is_full();
+    let mut findings = Vec::new();
+    for (group, trial) in probe.closed.into_iter().chain(probe.open) {
+        let mut add =
+            |kind, fails, offsets: &[SentOffset]| findings.push(finding(kind, fails, &group, &trial, offsets));
+        let (verdict, fails) = match trial.verdict() {
+            Verdict::Retried => (FindingKind::Retried, false),
+            Verdict::Skipped => (FindingKind::Skipped, true),
+            Verdict::Stopped => (FindingKind::Stopped, false),
+            Verdict::RestartSkips => (FindingKind::Stopped, true),
+            Verdict::Untested => (FindingKind::Untested, false),
         };
-        let found = |sent: &SentOffset| FoundOffset {
-            topic: sent.topic.to_string(),
-            partition: sent.index,
-            offset: sent.offset,
-            committed_offset: sent.committed,
-        };
-        let message = message(kind, fails, trial, &who, offsets);
-        Self {
-            kind,
-            fails,
-            group_id: group.to_string(),
-            client_id,
-            offsets: offsets.iter().map(found).collect(),
-            message,
+        add(verdict, fails, &trial.aborted_work());
+        if trial.overtaken.is_some() {
+            add(FindingKind::Overtaken, true, trial.overtaken.as_slice());
+        } else if trial.echoed.is_some() {
+            add(FindingKind::AutomaticCommits, false, trial.echoed.as_slice());
         }
+        let staged: Vec<SentOffset> = trial.staged.values().cloned().collect();
+        if !staged.is_empty() && staged.iter().all(|sent| broker.is_last_record(sent.part, sent.offset)) {
+            add(FindingKind::MissingPlusOne, trial.wrote_again, &staged);
+        }
+    }
+    let failed = findings.iter().any(|found| found.fails);
+    ProbeReport { failed, is_complete, findings }
+}
+
+fn finding(kind: FindingKind, fails: bool, group: &GroupId, trial: &Trial, offsets: &[SentOffset]) -> Finding {
+    let client_id = trial.client.as_ref().and_then(|client| client.client_id.clone());
+    let who = match &client_id {
+        Some(client_id) => format!("group {group:?} (client {client_id:?})"),
+        None => format!("group {group:?}"),
+    };
+    let found = |sent: &SentOffset| FoundOffset {
+        topic: sent.topic.to_string(),
+        partition: sent.index,
+        offset: sent.offset,
+        committed_offset: sent.committed,
+    };
+    let message = message(kind, fails, trial, &who, offsets);
+    Finding {
+        kind,
+        fails,
+        group_id: group.to_string(),
+        client_id,
+        offsets: offsets.iter().map(found).collect(),
+        message,
     }
 }
 

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
+use oncelog_admin_api::BlockedPartition;
 use oncelog_engine::access::Permissions;
 use oncelog_engine::{Offset, PartitionId, SortedSet};
 
 use super::Ops;
 use super::gauges::{held_ms, holds_back};
-use crate::v1::BlockedPartition;
 
 /// How long consumers may be blocked before a warning is logged.
 const BLOCKED_WARNING_MS: i64 = 30_000;

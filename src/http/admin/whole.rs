@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use oncelog_admin_api::{PastTransaction, SentOffset, TopicPartition, WholeTransaction, WrittenPartition};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::batch::Header;
 use oncelog_engine::coordinator::describe::KafkaTxnState;
@@ -23,7 +24,6 @@ use super::history::query::{HistoryQuery, Place};
 use super::transactions::{is_visible, named};
 use crate::query::{Query, parse};
 use crate::routes::{BOTH, FILTERED, Route, read};
-use crate::v1::{PastTransaction, SentOffset, TopicPartition, WholeTransaction, WrittenPartition};
 use crate::{ApiError, Caller};
 
 const MARKER_SEARCH_TIME: Duration = Duration::from_secs(5);

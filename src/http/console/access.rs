@@ -14,9 +14,9 @@ use oncelog_engine::access::{
 use oncelog_engine::{Refusal, SortedMap};
 use oncelog_runtime::audit::Author;
 
-use super::parameters::Listing;
 use super::{ApiError, ApiResult, Console};
 use crate::caller::resource_words;
+use crate::parameters::Listing;
 use crate::routes::{Audit, CONSOLE, Route, change, read};
 
 const MAX_PASSWORD_BYTES: usize = 1_024;

@@ -1,5 +1,6 @@
 //! Describes the broker: listeners, storage, durability and versions.
 
+use oncelog_admin_api::ClusterView;
 use oncelog_metrics::Metrics;
 use serde_json::{Value, json};
 
@@ -10,7 +11,7 @@ use oncelog_wire::Api;
 
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
-use crate::admin::cluster::ClusterView;
+use crate::admin::cluster::cluster_view;
 use crate::admin::gauges::holds_back;
 use crate::admin::transactions::is_visible;
 use crate::routes::{CONSOLE, FILTERED, Route, read};
@@ -22,7 +23,7 @@ fn back_ends(leadership: &Leadership, metrics: &Metrics) -> Value {
     let writer = &leadership.writer;
     let counts = writer.replicated_state().counts();
     let limits = writer.replicated_state().limits();
-    let ClusterView { format, members, differences, .. } = ClusterView::of(leadership);
+    let ClusterView { format, members, differences, .. } = cluster_view(leadership);
     json!({
         "format": format,
         "members": members,

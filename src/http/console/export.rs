@@ -24,12 +24,12 @@ use oncelog_runtime::owners::partition::readable::whole_bounds;
 use oncelog_runtime::reading::transactions::OpenTxns;
 
 use super::outcomes::open_in;
-use super::parameters::{NUMBER, Rows, Start};
-use super::stream::Piece;
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
+use crate::parameters::{NUMBER, Rows, Start};
 use crate::query::parse;
 use crate::routes::{CONSOLE, Route, bounded};
+use crate::stream::Piece;
 
 pub(super) const MAX_EXPORTS: usize = 2;
 const PIECE_BYTES: usize = 128 << 10;

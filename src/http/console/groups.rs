@@ -6,6 +6,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use oncelog_admin_api::{Holder, Page};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::catalog::{Catalog, ConfigSource, ConfigValue};
 use oncelog_engine::coordinator::diagnosis::{Cause, Diagnosis, Lag, Lags, PendingTxn};
@@ -17,13 +18,12 @@ use oncelog_runtime::broker::group_lags::READ_BUDGET;
 use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::messages::ShareDetails;
 
-use super::parameters::Listing;
 use super::share_groups::{Queue, QueueJson};
 use super::streams_groups::{self, StreamsJson};
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
+use crate::parameters::Listing;
 use crate::routes::{CONSOLE, FILTERED, Route, read};
-use crate::v1::{Holder, Page};
 
 /// Groups that the coordinator describes in one turn.
 const GROUPS_AT_ONCE: usize = 64;

@@ -18,11 +18,11 @@ use oncelog_engine::history::READER_CLIENT_ID;
 use oncelog_lineage::trace::{self, Place};
 use oncelog_lineage::{Asker, Failure, Question, Reader};
 
-use super::parameters::NUMBER;
-use super::stream::{Piece, event};
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
+use crate::parameters::NUMBER;
 use crate::routes::{CONSOLE, Route, bounded};
+use crate::stream::{Piece, event};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const PROGRESS_EVERY: Duration = Duration::from_millis(250);

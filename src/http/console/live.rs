@@ -14,13 +14,13 @@ use oncelog_engine::catalog::Topic;
 use oncelog_runtime::owners::partition::readable::Readable;
 use oncelog_runtime::waiting::futures::first;
 
-use super::parameters::{MAX_ROWS, Positions, Rows};
 use super::records::Bounds;
 use super::scan::{Cursor, Direction};
-use super::stream::{Piece, event};
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
+use crate::parameters::{MAX_ROWS, Positions, Rows};
 use crate::routes::{CONSOLE, Route, bounded};
+use crate::stream::{Piece, event};
 
 pub(super) const MAX_STREAMS: usize = 16;
 /// The rate limit allows one row in this time (200 a second), with bursts of up to one page.

@@ -19,7 +19,6 @@ mod items;
 mod lineage;
 mod live;
 mod outcomes;
-pub(crate) mod parameters;
 pub(super) mod port;
 mod quotas;
 mod records;
@@ -27,7 +26,6 @@ mod scan;
 mod send;
 mod share_groups;
 mod sign_in;
-pub(super) mod stream;
 mod streams_groups;
 mod topic_changes;
 mod topics;
@@ -38,7 +36,7 @@ use std::sync::Arc;
 use hyper::StatusCode;
 use serde::Serialize;
 use serde_json::json;
-use tokio::sync::{Mutex, Semaphore, mpsc};
+use tokio::sync::{Mutex, Semaphore};
 
 use oncelog_broker::net::Network;
 use oncelog_clock::Clock;
@@ -50,9 +48,9 @@ use oncelog_runtime::broker::Broker;
 use oncelog_runtime::events::timelines::Timelines;
 use oncelog_runtime::owners::partition::published::Published;
 
-use super::ApiError;
 use super::admin::Ops;
 use super::routes::Route;
+use super::{ApiError, ApiReply, ApiResult};
 pub use port::serve;
 pub(crate) use sign_in::NEEDS_SESSION;
 
@@ -74,15 +72,6 @@ pub(crate) const ROUTES: &[&[Route]] = &[
     topics::ROUTES,
     transactions::ROUTES,
 ];
-
-pub(crate) type ApiResult = Result<ApiReply, ApiError>;
-
-pub(crate) enum ApiReply {
-    Json(StatusCode, Vec<u8>),
-    Download { file_name: String, bytes: Vec<u8> },
-    Events(mpsc::Receiver<stream::Piece>),
-    Export { file_name: String, kind: &'static str, pieces: mpsc::Receiver<stream::Piece> },
-}
 
 /// The state of the console's API.
 ///

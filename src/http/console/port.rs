@@ -16,14 +16,15 @@ use tokio::sync::{Semaphore, watch};
 use oncelog_auth::tls::Acceptor;
 use oncelog_broker::net::tunnel::HttpPort;
 
-use super::parameters::{Parameters, Waiting};
 use super::sign_in::SignIn;
-use super::{ApiError, ApiReply, Console, files, guard, stream};
+use super::{ApiError, ApiReply, Console, files, guard};
 use crate::connections::{self, Listening, Remote};
+use crate::parameters::{Parameters, Waiting};
 use crate::request_body::read;
+use crate::response::SHUTTING_DOWN;
 use crate::response::build_response;
 use crate::routes::{self, Memory, NoRoute, Sent, Site, Target, acquire, run_detached};
-use crate::v1::SHUTTING_DOWN;
+use crate::stream;
 
 /// A browser keeps up to six connections open.
 pub(crate) const MAX_CONNECTIONS: usize = 128;

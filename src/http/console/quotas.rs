@@ -1,5 +1,6 @@
 //! Lists and changes the quotas of users and client ids.
 
+use oncelog_admin_api::{DEFAULT_LIMIT, MAX_LIMIT, Page};
 use oncelog_config::units::size_bytes;
 use serde::Deserialize;
 use serde_json::json;
@@ -12,7 +13,6 @@ use oncelog_runtime::audit::Author;
 use super::topic_changes::{Settings, written};
 use super::{ApiError, ApiResult, Console};
 use crate::routes::{Audit, CONSOLE, Route, change, read};
-use crate::v1::{DEFAULT_LIMIT, MAX_LIMIT, Page};
 
 pub(super) const ROUTES: &[Route] = &[
     CONSOLE.get("/v1/quotas", |console, caller, _, given| {

@@ -21,10 +21,10 @@ use oncelog_runtime::waiting::futures::join_all;
 
 use super::items::Item;
 use super::outcomes::{self, Txn};
-use super::parameters::{MAX_PARTITIONS, NUMBER, Positions, Rows, Start, Window};
 use super::scan::{Cursor, Direction, EndedBy, Scan, Scanned};
 use super::{ApiError, ApiReply, ApiResult, Console};
 use crate::Caller;
+use crate::parameters::{MAX_PARTITIONS, NUMBER, Positions, Rows, Start, Window};
 use crate::query::parse;
 use crate::routes::{CONSOLE, Memory, Names, NoRoute, Route, bounded};
 

@@ -20,7 +20,7 @@ use oncelog_runtime::broker::Broker;
 use oncelog_runtime::owners::partition::readable::Readable;
 
 use super::items::{Item, is_default};
-use super::parameters::Rows;
+use crate::parameters::Rows;
 
 const MAX_OFFSETS: i64 = 5_000;
 const MAX_BATCH_BYTES: usize = 8 << 20;

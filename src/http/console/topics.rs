@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
+use oncelog_admin_api::{MAX_LIMIT, Page};
 use oncelog_engine::coordinator::OffsetKey;
 use serde::Serialize;
 use serde_json::json;
@@ -21,12 +22,11 @@ use oncelog_runtime::owners::partition::published::Availability;
 use oncelog_runtime::reading::aborted_reads::AbortedReader;
 
 use super::counts::SLICE;
-use super::parameters::Listing;
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
 use crate::admin::gauges::{held_ms, holds_back};
+use crate::parameters::Listing;
 use crate::routes::{CONSOLE, FILTERED, Route, read};
-use crate::v1::{MAX_LIMIT, Page};
 
 pub(super) const ROUTES: &[Route] = &[
     CONSOLE

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use oncelog_admin_api::{Action, BlockedPartition, DEFAULT_LIMIT, MAX_LIMIT, TopicPartition, Transaction};
 use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::Catalog;
 use oncelog_engine::coordinator::clients::TxnClient;
@@ -15,12 +16,11 @@ use oncelog_runtime::events::timelines::{PastFencing, Timeline};
 use oncelog_runtime::messages::MarkerStatus;
 
 use super::items::outcome_name;
-use super::parameters::NUMBER;
 use super::{ApiError, ApiResult, Console};
 use crate::admin::transactions::{is_visible, named};
+use crate::parameters::NUMBER;
 use crate::query::parse;
 use crate::routes::{Audit, CONSOLE, FILTERED, Route, change, read};
-use crate::v1::{Action, BlockedPartition, DEFAULT_LIMIT, MAX_LIMIT, TopicPartition, Transaction};
 use crate::{Caller, rights};
 
 /// The maximum number of earlier transactions, and of fencings, on the page of one id.

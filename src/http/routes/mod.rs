@@ -17,7 +17,7 @@ use hyper::http::request::Parts;
 use oncelog_broker::net::tunnel::HttpPort;
 
 use crate::console::Console;
-use crate::console::parameters::Parameters;
+use crate::parameters::Parameters;
 use crate::query::decoded;
 use crate::{ApiError, Caller, admin, console};
 pub(crate) use budget::{Budget, acquire};
@@ -122,7 +122,9 @@ pub(crate) fn find(port: HttpPort, method: &str, path: &str) -> Result<(Target, 
         match names(route.path, &segments) {
             Some(mut names) if route.method == method => {
                 for name in &mut names {
-                    *name = decoded(name).map_err(NoRoute::Invalid)?;
+                    // HTTP clients keep a segment of dots only with another character after it.
+                    let dots = name.strip_suffix(';').filter(|dots| ["%2E", "%2E%2E"].contains(dots));
+                    *name = decoded(dots.unwrap_or(name)).map_err(NoRoute::Invalid)?;
                 }
                 return Ok((route.target, names));
             }

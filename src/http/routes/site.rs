@@ -7,8 +7,9 @@ use serde::Serialize;
 
 use crate::ApiError;
 use crate::admin::{Ops, State};
-use crate::console::{ApiReply, ApiResult, Console};
-use crate::v1::OpsError;
+use crate::console::Console;
+use crate::response::OpsError;
+use crate::{ApiReply, ApiResult};
 
 pub(crate) enum Site {
     Admin(State),

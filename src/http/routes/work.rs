@@ -8,10 +8,10 @@ use serde::de::DeserializeOwned;
 use oncelog_runtime::audit::Author;
 
 use crate::ApiError;
-use crate::console::ApiResult;
+use crate::ApiResult;
+use crate::caller::Requester;
 use crate::query::Query;
 use crate::request_body::parse_json;
-use crate::v1::Requester;
 
 /// The maximum length of each field of an audit line.
 const AUDITED_CHARS: usize = 1_024;

@@ -4,11 +4,12 @@
 
 pub(crate) mod query;
 mod scan;
-pub mod summary;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use oncelog_admin_api::Summary;
+use oncelog_admin_api::{Doubt, GoneRecords, HistoryPage, HistorySummary, PastTransaction};
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::history::{Entry, Spans, TOPIC};
 use oncelog_engine::log::epochs::topic_id_text;
@@ -17,12 +18,10 @@ use oncelog_runtime::broker::Broker;
 
 use super::Ops;
 use crate::routes::{BOTH, FILTERED, Route, read, search};
-use crate::v1::{Doubt, GoneRecords, HistoryPage, HistorySummary, PastTransaction};
 use crate::{ApiError, Caller};
 use query::{HistoryQuery, Kinds, Subject};
 use scan::Found;
 pub(super) use scan::MAX_SCANS;
-use summary::Summary;
 
 /// A page ends with the record that takes its response to about this size.
 const PAGE_BYTES: usize = 2 << 20;

@@ -4,6 +4,7 @@ use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
 
+use oncelog_admin_api::{Doubt, PastMove};
 use oncelog_engine::history::{Ended, Entry, Fenced, Span, Spans};
 use oncelog_engine::{Offset, Producer, SortedMap};
 use oncelog_lineage::touched::Selection;
@@ -11,7 +12,6 @@ use oncelog_runtime::reading::walk::Direction;
 
 use crate::ApiError;
 use crate::query::Query;
-use crate::v1::{Doubt, PastMove};
 
 const DEFAULT_LIMIT: usize = 100;
 const MAX_LIMIT: usize = 1_000;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use oncelog_admin_api::{HistoryGap, HistoryScan, HistoryState, NumberedFencing, PastMove};
 use oncelog_engine::access::Operation;
 use oncelog_engine::batch::contents::StoredRecord;
 use oncelog_engine::history::{Client, Entry, Gap, MoveCause, Moved, Record};
@@ -18,7 +19,6 @@ use oncelog_runtime::waiting::futures::blocking;
 
 use super::query::{Cursor, HistoryQuery, Place, Subject};
 use crate::admin::Ops;
-use crate::v1::{HistoryGap, HistoryScan, HistoryState, NumberedFencing, PastMove};
 use crate::{ApiError, Caller};
 
 /// Further requests wait for their turn.

@@ -1,40 +1,25 @@
 //! The blocking client with which the `oncelog` commands call a broker's admin port.
 
-use std::error::Error;
 use std::io;
-use std::net::ToSocketAddrs;
 use std::path::PathBuf;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
-use base64::prelude::{BASE64_STANDARD, Engine};
-use bytes::Bytes;
-use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
-use hyper::header::{AUTHORIZATION, CONNECTION, CONTENT_LENGTH, HOST};
-use hyper::{Request, Response, Version};
-use hyper_util::rt::TokioIo;
+use reqwest::header::CONTENT_LENGTH;
+use reqwest::{Client, Method, RequestBuilder, Version};
 use rustls::ClientConfig;
 use serde::de::DeserializeOwned;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
-use tokio::net::tcp::OwnedReadHalf;
-use tokio::time::{Sleep, sleep};
 
-use oncelog_auth::{advice, tls};
+use oncelog_auth::{advice, causes, tls, web};
 use oncelog_config::{HostPort, Secret};
 
-use super::caller::OPERATOR_HEADER;
-use super::v1::Problem;
+use crate::{OPERATOR_HEADER, Problem};
 
 /// The connect timeout and the minimum read timeout. A container's health check allows about this much in total.
 const STEP_TIMEOUT: Duration = Duration::from_secs(2);
 /// The read timeout for requests that the broker can serve without waiting.
 pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
-/// The first bytes that a TLS server sends in response to plain HTTP.
-const TLS_ALERT: [u8; 2] = [0x15, 3];
 
 /// The address and credentials of an admin port.
 #[derive(Clone)]
@@ -113,15 +98,9 @@ pub fn call_admin(
         // A quick request detects an unresponsive broker without waiting for the long timeout.
         call_admin(port, &AdminRequest { method: "GET", path: "/livez", operator: None }, RESPONSE_TIMEOUT)?;
     }
-    let request = port.build(request).map_err(|error| AdminError::Refused(format!("invalid request: {error}")))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| port.unreachable(&error))?;
-    let response = runtime.block_on(port.send(request, timeout.max(STEP_TIMEOUT)))?;
-    if response.version() != Version::HTTP_11 {
-        return Err(port.wrong_service());
-    }
-    let status = response.status().as_u16();
-    let body = String::from_utf8_lossy(response.body()).into_owned();
+    let AdminResponse { status, body } = runtime.block_on(Box::pin(port.send(request, timeout.max(STEP_TIMEOUT))))?;
     if status == 401 {
         let why = serde_json::from_str::<Problem>(&body).map_or(body, |problem| problem.error);
         let address = &port.address;
@@ -140,25 +119,6 @@ pub fn call_admin(
     Ok(AdminResponse { status, body })
 }
 
-/// The socket is the caller's, which needs its first bytes to tell a port that wants TLS from another service.
-async fn exchange(
-    stream: impl AsyncRead + AsyncWrite + Unpin,
-    request: Request<Bytes>,
-) -> Result<Response<Bytes>, Box<dyn Error + Send + Sync>> {
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-    let mut response = std::pin::pin!(async move {
-        let (head, body) = sender.send_request(request.map(Full::new)).await?.into_parts();
-        let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await?.to_bytes();
-        Ok(Response::from_parts(head, body))
-    });
-    tokio::select! {
-        biased;
-        result = &mut response => result,
-        // If the connection failed, hyper passes the error on to the response.
-        _closed = connection => response.await,
-    }
-}
-
 impl AdminPort {
     /// Describes a port without TLS or authentication, given the address that it is bound to.
     pub fn open(bind: &HostPort) -> Self {
@@ -171,101 +131,81 @@ impl AdminPort {
         Secret::from_file(path).err().filter(|_| !matches!(path.try_exists(), Ok(false)))
     }
 
-    fn build(&self, request: &AdminRequest<'_>) -> hyper::http::Result<Request<Bytes>> {
-        let mut builder = Request::builder().method(request.method).uri(request.path);
-        builder = builder.header(HOST, self.address.to_string()).header(CONTENT_LENGTH, 0).header(CONNECTION, "close");
+    /// Requests `/readyz`. Returns the body, including warnings, if the broker is ready, and otherwise the reason.
+    pub fn check_ready(&self) -> Result<String, String> {
+        if self.address.port == 0 {
+            return Err("admin.bind has port 0, so the actual port is unknown: set a fixed port".to_owned());
+        }
+        let request = AdminRequest { method: "GET", path: "/readyz", operator: None };
+        let response = call_admin(self, &request, Duration::ZERO).map_err(|why| why.to_string())?;
+        match response.status {
+            200 => Ok(response.body),
+            403 | 503 => Err(response.body.trim_end().replace("\n- ", "; ")),
+            _ => Err(self.wrong_service("").to_string()),
+        }
+    }
+
+    fn build(&self, client: &Client, request: &AdminRequest<'_>) -> RequestBuilder {
+        let scheme = if self.tls.is_some() { "https" } else { "http" };
+        // A URL drops the segments `.` and `..` even if they are encoded, and a transactional id may be one of them.
+        let keep =
+            |segment| if ["%2E", "%2E%2E"].contains(&segment) { [segment, ";"].concat() } else { segment.into() };
+        let path = request.path.split('/').map(keep).collect::<Vec<String>>().join("/");
+        let method = if request.method == "POST" { Method::POST } else { Method::GET };
+        let mut builder =
+            client.request(method, format!("{scheme}://{}{path}", self.address)).header(CONTENT_LENGTH, 0);
         if let Some(operator) = request.operator {
             builder = builder.header(OPERATOR_HEADER, operator);
         }
         // An unsecured broker needs no token, so a file that cannot be read matters only after a 401.
         let local = || Secret::from_file(self.local_token.as_ref()?).ok().map(Authorization::Bearer);
-        let credential = match self.authorization.clone().or_else(local) {
-            None => return builder.body(Bytes::new()),
-            Some(Authorization::Bearer(token)) => format!("Bearer {}", token.expose()),
-            Some(Authorization::Basic(user, password)) => {
-                format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{}", password.expose())))
-            }
-        };
-        builder.header(AUTHORIZATION, credential).body(Bytes::new())
-    }
-
-    async fn send(&self, request: Request<Bytes>, timeout: Duration) -> Result<Response<Bytes>, AdminError> {
-        let (socket, writer) = self.connect().await.map_err(|error| self.unreachable(&error))?.into_split();
-        let mut reader = TimedReader { socket, timeout, timer: Box::pin(sleep(timeout)), first_bytes: Vec::new() };
-        let stream = tokio::io::join(&mut reader, writer);
-        let result = match &self.tls {
-            None => exchange(stream, request).await,
-            Some(config) => {
-                let stream = tls::connect(Arc::clone(config), &self.address.host, stream).await;
-                let stream = stream.map_err(|error| self.tls_error(&advice::on_handshake(&error)))?;
-                exchange(stream, request).await
-            }
-        };
-        if self.tls.is_none() && reader.first_bytes == TLS_ALERT {
-            return Err(self.tls_error("the port wants TLS: give --tls or --ca-file"));
+        match self.authorization.clone().or_else(local) {
+            None => builder,
+            Some(Authorization::Bearer(token)) => builder.bearer_auth(token.expose()),
+            Some(Authorization::Basic(user, password)) => builder.basic_auth(user, Some(password.expose())),
         }
-        result.map_err(|error| self.explain(&*error, timeout))
     }
 
-    /// Tries each address of the host with its own timeout, so that a silent one does not hide the next.
-    async fn connect(&self) -> io::Result<TcpStream> {
-        let mut last = io::Error::from(io::ErrorKind::AddrNotAvailable);
-        for candidate in (self.address.host.as_str(), self.address.port).to_socket_addrs()? {
-            last = match tokio::time::timeout(STEP_TIMEOUT, TcpStream::connect(candidate)).await {
-                Ok(Ok(socket)) => return Ok(socket),
-                Ok(Err(error)) => error,
-                Err(_) => io::Error::new(io::ErrorKind::TimedOut, "connection timed out"),
-            };
+    async fn send(&self, request: &AdminRequest<'_>, timeout: Duration) -> Result<AdminResponse, AdminError> {
+        let config = self.tls.clone().map_or_else(tls::trusting_nobody, Ok).map_err(AdminError::Refused)?;
+        let client = web::builder(config).connect_timeout(STEP_TIMEOUT).read_timeout(timeout).build();
+        let client = client.map_err(|error| self.explain(&error, timeout))?;
+        let response = self.build(&client, request).send().await.map_err(|error| self.explain(&error, timeout))?;
+        if response.version() != Version::HTTP_11 {
+            return Err(self.wrong_service(""));
         }
-        Err(last)
+        let status = response.status().as_u16();
+        let body = web::body(response, MAX_RESPONSE_BYTES).await.map_err(|why| self.unreachable(&why))?;
+        let body = body.ok_or_else(|| AdminError::Refused(format!("{}: response too large", self.address)))?;
+        Ok(AdminResponse { status, body: String::from_utf8_lossy(&body).into_owned() })
     }
 
-    fn explain(&self, error: &(dyn Error + 'static), timeout: Duration) -> AdminError {
+    fn explain(&self, error: &reqwest::Error, timeout: Duration) -> AdminError {
         let address = &self.address;
-        let seconds = timeout.as_secs();
-        let mut causes = std::iter::successors(Some(error), |&error| error.source());
-        match causes.find_map(|cause| cause.downcast_ref::<io::Error>()) {
-            Some(cause) if cause.kind() == io::ErrorKind::TimedOut => AdminError::Unreachable(format!(
+        let mut of_socket = causes(error).filter_map(|cause| cause.downcast_ref::<io::Error>()).peekable();
+        let has_socket_error = of_socket.peek().is_some();
+        if let Some(why) = of_socket.find_map(advice::on_error) {
+            AdminError::Refused(format!("TLS with {address}: {why}"))
+        } else if error.is_builder() {
+            AdminError::Refused(format!("invalid request: {}", web::explain(error)))
+        } else if error.is_timeout() && !error.is_connect() {
+            let seconds = timeout.as_secs();
+            AdminError::Unreachable(format!(
                 "{address} (admin.bind) accepted the connection and did not respond in {seconds} s"
-            )),
-            Some(cause) => advice::on_error(cause).map_or_else(|| self.unreachable(cause), |why| self.tls_error(&why)),
-            None if error.is::<LengthLimitError>() => AdminError::Refused(format!("{address}: response too large")),
-            None => self.wrong_service(),
+            ))
+        } else if has_socket_error || error.is_connect() {
+            self.unreachable(&web::explain(error))
+        } else {
+            self.wrong_service(if self.tls.is_none() { ", or the port wants TLS: give --tls or --ca-file" } else { "" })
         }
     }
 
-    fn unreachable(&self, error: &io::Error) -> AdminError {
+    fn unreachable(&self, error: &dyn std::fmt::Display) -> AdminError {
         AdminError::Unreachable(format!("cannot connect to {} (admin.bind): {error}", self.address))
     }
 
-    fn tls_error(&self, why: &str) -> AdminError {
-        AdminError::Refused(format!("TLS with {}: {why}", self.address))
-    }
-
-    pub(super) fn wrong_service(&self) -> AdminError {
-        AdminError::Unreachable(format!("the service at {} is not oncelog's admin port", self.address))
-    }
-}
-
-/// Fails a read after `timeout` without data. It also keeps the first bytes, because hyper's parse error does not show
-/// whether they were a TLS alert.
-struct TimedReader {
-    socket: OwnedReadHalf,
-    timeout: Duration,
-    timer: Pin<Box<Sleep>>,
-    first_bytes: Vec<u8>,
-}
-
-impl AsyncRead for TimedReader {
-    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let Self { socket, timeout, timer, first_bytes } = self.get_mut();
-        let before = buffer.filled().len();
-        if Pin::new(socket).poll_read(context, buffer)?.is_pending() {
-            return timer.as_mut().poll(context).map(|()| Err(io::ErrorKind::TimedOut.into()));
-        }
-        timer.set(sleep(*timeout));
-        first_bytes.extend(buffer.filled().iter().skip(before).take(TLS_ALERT.len() - first_bytes.len()));
-        Poll::Ready(Ok(()))
+    fn wrong_service(&self, doubt: &str) -> AdminError {
+        AdminError::Unreachable(format!("the service at {} is not oncelog's admin port{doubt}", self.address))
     }
 }
 
@@ -287,10 +227,13 @@ mod tests {
             socket.write_all(response).unwrap();
             head.join("\n")
         });
-        let request = AdminRequest { method: "POST", path: "/a%2Fb?c=1", operator: Some("zoë") };
+        let request = AdminRequest { method: "POST", path: "/%2E%2E/a%2Fb?c=1", operator: Some("zoë") };
         let result = call_admin(&port, &request, RESPONSE_TIMEOUT);
         let head = server.join().unwrap();
-        assert!(head.starts_with("POST /a%2Fb?c=1 HTTP/1.1\n") && head.contains("x-oncelog-operator: zoë"), "{head}");
+        assert!(
+            head.starts_with("POST /%2E%2E;/a%2Fb?c=1 HTTP/1.1\n") && head.contains("x-oncelog-operator: zoë"),
+            "{head}"
+        );
         result.map_or_else(|error| error.to_string(), |response| format!("{} {}", response.status, response.body))
     }
 
@@ -301,8 +244,10 @@ mod tests {
         let port = AdminPort { local_token: Some(file.path().into()), ..AdminPort::open(&HostPort::new("::1", 1)) };
         for token in ["first", "second"] {
             std::fs::write(file.path(), token).unwrap();
-            let request = port.build(&AdminRequest { method: "GET", path: "/", operator: None }).unwrap();
-            assert_eq!(request.headers()[AUTHORIZATION], format!("Bearer {token}"));
+            let client = web::builder(tls::trusting_nobody().unwrap()).build().unwrap();
+            let request =
+                port.build(&client, &AdminRequest { method: "GET", path: "/", operator: None }).build().unwrap();
+            assert_eq!(request.headers()["authorization"], format!("Bearer {token}"));
         }
     }
 

@@ -1,23 +1,10 @@
-//! The JSON types of `/v1`, the API for operators and their tools.
+//! Transactions that are open, lost or asked for as a whole, and an operator's actions on them.
 
-use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 
-use oncelog_engine::SortedMap;
-use oncelog_engine::coordinator::describe::KafkaTxnState;
-use oncelog_engine::history::{self, Cause, Entry, Fenced, Gap, Spans};
+use oncelog_engine::access::{Operation, Permissions, ResourceType};
 
-use super::query::Parameter;
-
-pub(super) const DEFAULT_LIMIT: usize = 1_000;
-pub const MAX_LIMIT: usize = 10_000;
-
-/// The first items of a list, and the length of the whole list.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Page<T> {
-    pub total: usize,
-    pub items: Vec<T>,
-}
+use crate::PastTransaction;
 
 /// A transactional id, and its transaction.
 #[derive(Debug, Serialize, Deserialize)]
@@ -79,130 +66,6 @@ pub struct WholeTransaction {
     /// A sentence for each part of the answer that is missing because a read has failed.
     #[serde(default)]
     pub problems: Vec<String>,
-}
-
-/// An entry of the topic `__transactions`, as far as the caller may see it.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct PastTransaction {
-    /// Its offset in that topic.
-    pub number: i64,
-    #[serde(flatten)]
-    pub entry: Entry,
-    /// Where records that it read or wrote are deleted.
-    pub gone: Vec<GoneRecords>,
-    /// False if the entry is cut, or has groups or topics that the caller may not see.
-    pub is_complete: bool,
-    /// Only in a search by input: why it may not have read the record.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub doubt: Option<Doubt>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Doubt {
-    /// The record is aborted or a marker, so a `read_committed` consumer has passed it.
-    Hidden,
-    /// The record was deleted before the decision.
-    Expired,
-    UnknownStart,
-    Cut,
-}
-
-/// The record of a fenced producer in the topic `__transactions`.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct NumberedFencing {
-    pub number: i64,
-    #[serde(flatten)]
-    pub fencing: Fenced,
-}
-
-/// Offsets of a group that have moved without being read, as far as the caller may see them.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct PastMove {
-    pub number: i64,
-    /// That of its record in the topic, or `transaction`.
-    pub cause: String,
-    pub group: String,
-    pub at_unix_ms: i64,
-    pub by: Option<history::Client>,
-    /// From the previous offset to the new one. `null` means that the group has no offset.
-    pub offsets: Spans,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct GoneRecords {
-    pub topic: String,
-    pub partition: i32,
-    /// The log start, or `null` if the topic was deleted.
-    pub below_offset: Option<i64>,
-}
-
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub struct HistoryPage {
-    pub items: Vec<PastTransaction>,
-    /// These two have lists of their own, because programs expect only transactions in `items`.
-    #[serde(default)]
-    pub fencings: Vec<NumberedFencing>,
-    #[serde(default)]
-    pub moves: Vec<PastMove>,
-    pub scanned: HistoryScan,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub struct HistorySummary {
-    pub clients: Vec<ClientSummary>,
-    pub scanned: HistoryScan,
-}
-
-/// How far one request has looked.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub struct HistoryScan {
-    pub state: HistoryState,
-    pub entries: u64,
-    /// How many entries are left to look at.
-    pub left: i64,
-    /// The parameter `from` that continues the search, or `null` if it is finished.
-    pub next: Option<String>,
-    /// The time of the last entry that it has looked at.
-    pub reached_unix_ms: Option<i64>,
-    /// The time of the history's first entry.
-    pub oldest_unix_ms: Option<i64>,
-    /// Its number. Above 0, earlier entries have left the history.
-    #[serde(default)]
-    pub oldest_number: i64,
-    /// The number of the next entry.
-    #[serde(default)]
-    pub end_number: i64,
-    pub gaps: Vec<HistoryGap>,
-}
-
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum HistoryState {
-    #[default]
-    Current,
-    /// The latest entries cannot be written to the topic now.
-    Behind,
-    Off,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub struct HistoryGap {
-    pub number: i64,
-    pub at_unix_ms: Option<i64>,
-    pub gap: Gap,
-}
-
-/// The past transactions of one client id.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub struct ClientSummary {
-    pub client: Option<String>,
-    pub commits: u64,
-    pub aborts: SortedMap<Cause, u64>,
-    pub median_ms: u64,
-    pub p99_ms: u64,
-    /// How many had each duration, which is rounded down to two digits.
-    pub durations_ms: SortedMap<u64, u64>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -341,24 +204,6 @@ pub struct Holder {
     pub time_left_ms: Option<i64>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
-pub struct ListenerView {
-    pub name: String,
-    pub bind: String,
-    pub advertised: String,
-}
-
-/// A filter for the list of transactions.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Filter {
-    /// An empty list matches all states.
-    pub states: Vec<KafkaTxnState>,
-    /// The prefix of the transactional id.
-    pub prefix: String,
-    pub open_longer_than_ms: Option<i64>,
-    pub limit: usize,
-}
-
 /// An operator's action on a transactional id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
@@ -366,14 +211,6 @@ pub enum Action {
     Abort,
     /// Fences the producer, whether or not a transaction is open.
     Fence,
-}
-
-/// The sender of a change, for the audit log.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Requester {
-    /// The authenticated principal, or else the name that the request gives.
-    pub operator: String,
-    pub address: String,
 }
 
 /// The result of an action on a transactional id.
@@ -389,30 +226,27 @@ pub struct ActionReport {
     pub transaction: Transaction,
 }
 
-/// The reason why an operator's request failed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum OpsError {
-    /// The transactional id does not exist.
-    Unknown,
-    /// The caller lacks the right.
-    Forbidden(String),
-    /// The current state does not allow the request.
-    Conflict(String),
-    /// The request may succeed later.
-    Unavailable(String),
-}
-
-pub(crate) const SHUTTING_DOWN: &str = "the broker is about to stop";
-
-/// The body of an error response.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct Problem {
-    pub error: String,
-}
-
-impl<T> Page<T> {
-    pub(super) fn whole(items: Vec<T>) -> Self {
-        Self { total: items.len(), items }
+impl Holder {
+    /// Keeps only the fields that DescribeTransactions (T-917), or else DescribeProducers (T-916), would reveal.
+    pub fn redacted(self, permissions: &Permissions, topic: &str) -> Self {
+        let reads = permissions.allows(Operation::Read, ResourceType::Topic, topic);
+        let describes = |id| permissions.allows(Operation::Describe, ResourceType::TransactionalId, id);
+        if self.transactional_id.as_deref().map_or(reads, describes) {
+            return self;
+        }
+        let (producer_id, producer_epoch) = if reads { (self.producer_id, self.producer_epoch) } else { (-1, -1) };
+        Self {
+            hidden: true,
+            transactional_id: None,
+            state: None,
+            producer_id,
+            producer_epoch,
+            client: None,
+            started_unix_ms: self.started_unix_ms,
+            age_ms: self.age_ms,
+            timeout_ms: None,
+            time_left_ms: None,
+        }
     }
 }
 
@@ -424,38 +258,4 @@ impl Action {
             Self::Fence => "fence",
         }
     }
-}
-
-impl ActionReport {
-    pub(super) fn status(&self) -> StatusCode {
-        if self.done { StatusCode::OK } else { StatusCode::ACCEPTED }
-    }
-}
-
-impl Filter {
-    pub(super) fn of(parameters: &[Parameter<'_>]) -> Result<Self, String> {
-        let mut filter =
-            Self { states: Vec::new(), prefix: String::new(), open_longer_than_ms: None, limit: DEFAULT_LIMIT };
-        for parameter in parameters {
-            let name = parameter.name;
-            let value = parameter.value()?;
-            let number = || value.parse::<i64>().map_err(|_| format!("{name}={value} is not a number"));
-            match name {
-                "state" => filter.states.push(state(&value)?),
-                "prefix" => filter.prefix = value,
-                "open_longer_than_ms" => filter.open_longer_than_ms = Some(number()?),
-                "limit" => filter.limit = usize::try_from(number()?).unwrap_or(0).min(MAX_LIMIT),
-                _ => return Err(format!("{name} is not a filter: use state, prefix, open_longer_than_ms or limit")),
-            }
-        }
-        Ok(filter)
-    }
-}
-
-fn state(written: &str) -> Result<KafkaTxnState, String> {
-    KafkaTxnState::parse(written).ok_or_else(|| {
-        let [names, words] =
-            [KafkaTxnState::name, KafkaTxnState::word].map(|spell| KafkaTxnState::ALL.map(spell).join(", "));
-        format!("{written} is not a state: the states are {names}, or in other words {words}")
-    })
 }

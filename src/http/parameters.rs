@@ -6,14 +6,15 @@ use std::sync::Weak;
 
 use hyper::http::request::Parts;
 
+use oncelog_admin_api::{DEFAULT_LIMIT, MAX_LIMIT};
+use oncelog_engine::coordinator::describe::TxnFilter;
 use oncelog_engine::{Offset, SortedMap};
 use oncelog_payload::Filter as RecordFilter;
 
 use super::ApiError;
 use crate::admin::history::query::{HistoryQuery, Place};
 use crate::origin::header;
-use crate::query::{Query, parse};
-use crate::v1::{DEFAULT_LIMIT, Filter, MAX_LIMIT};
+use crate::query::{Query, parse, txn_filter};
 
 /// The maximum number of partitions that one request reads.
 pub(super) const MAX_PARTITIONS: usize = 64;
@@ -218,9 +219,9 @@ impl<'a> Parameters<'a> {
     }
 
     /// Takes all parameters. A form sends its empty fields too, and they filter nothing.
-    pub(crate) fn filter(&mut self) -> Result<Filter, ApiError> {
+    pub(crate) fn filter(&mut self) -> Result<TxnFilter, ApiError> {
         let filled: Vec<_> = self.query.0.drain(..).filter(|parameter| parameter.written != Some("")).collect();
-        Filter::of(&filled).map_err(ApiError::invalid)
+        txn_filter(&filled).map_err(ApiError::invalid)
     }
 
     /// Returns the positions at which a browser resumes a stream of events.

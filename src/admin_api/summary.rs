@@ -3,7 +3,7 @@
 use oncelog_engine::SortedMap;
 use oncelog_engine::history::{Cause, Ended, Entry};
 
-use crate::v1::ClientSummary;
+use crate::ClientSummary;
 
 /// Further client ids share one row.
 const MAX_CLIENTS: usize = 500;
@@ -13,7 +13,7 @@ const OTHER_CLIENTS: &str = "(other)";
 pub struct Summary(SortedMap<Option<String>, ClientSummary>);
 
 impl Summary {
-    pub(super) fn add(&mut self, entry: &Entry) {
+    pub fn add(&mut self, entry: &Entry) {
         let row = self.row(&entry.client);
         match entry.outcome {
             Ended::Committed => row.commits += 1,
