@@ -32,7 +32,7 @@ pub struct ApiError {
 
 /// The reason why an operator's request failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum OpsError {
+pub(crate) enum OpsError {
     /// The transactional id does not exist.
     Unknown,
     /// The caller lacks the right.

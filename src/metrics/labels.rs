@@ -40,6 +40,14 @@ labels! {
         Delete = "delete",
     }
 
+    /// A part of the gauges that is sampled by itself.
+    SampledPart {
+        Partitions = "partitions",
+        Coordinator = "coordinator",
+        Services = "services",
+        History = "history",
+    }
+
     CallResult {
         Ok = "ok",
         Failed = "failed",

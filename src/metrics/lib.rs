@@ -14,7 +14,7 @@
 //!    `labels.rs`, re-export it below, and use `counters`, `gauges` or `histograms`.
 //! 3. Add a method to `impl Metrics` in the same file: `journal_stalled` for an event, or `set_…` for a gauge.
 //! 4. Call it. Count an event where it happens, but not in `engine`, which has no side effects. Set a gauge of the
-//!    broker's state in `src/http/admin/gauges.rs`, which runs for each scrape. Gauges are hidden during startup unless
+//!    broker's state in `src/monitoring/gauges.rs`, which runs for each sample. Gauges are hidden during startup unless
 //!    `is_always_valid` lists them.
 //! 5. Add a row to `each_event_updates_its_series` in `tests.rs`, and run `cargo test -p oncelog-metrics`.
 //! 6. Add a panel in `dashboards/source/` and run `dashboards/generate`.
@@ -61,8 +61,8 @@ pub use ids::{MAX_NAMED_IDS, OldTransaction};
 pub use labels::{
     AuthenticationResult, BucketBytes, BucketOperation, CallResult, ConnectionRefusal, Credential, Delivery,
     DeniedResource, EndReason, FaultKind, FencingReason, FollowerResult, GivenUpFate, GroupKind, GroupState, Invariant,
-    KeptState, LagTo, MarkerError, MarkerResult, OperatorAction, Phase, PreviousClient, Quota, SequenceError,
-    ServiceProblem, SyncedFile, TransactionState, Verified,
+    KeptState, LagTo, MarkerError, MarkerResult, OperatorAction, Phase, PreviousClient, Quota, SampledPart,
+    SequenceError, ServiceProblem, SyncedFile, TransactionState, Verified,
 };
 pub use security::CertificateExpiry;
 pub use services::ServiceGauges;
@@ -131,6 +131,7 @@ pub struct Metrics {
     /// Whether state gauges are omitted. Before they are first set, their 0 would falsely look healthy.
     hides_state: AtomicBool,
     ready: IntGauge,
+    sample_ages: series::Gauges<SampledPart>,
     started: Gauge,
     start: Gauge,
     lag: ByTopic,
@@ -181,6 +182,11 @@ impl Metrics {
         let dropped = registrar.counter("metrics_series_dropped_total", folded)?;
         Ok(Self {
             ready: registrar.int_gauge("ready", "1 while the broker can serve all clients")?,
+            sample_ages: registrar.gauges(
+                "sample_age_seconds",
+                "Age of the sample from which a part of the gauges is",
+                "part",
+            )?,
             started: registrar.gauge("start_time_seconds", STARTED)?,
             start: registrar.gauge("start_duration_seconds", "Duration of the last startup, including recovery")?,
             lag: ByTopic::new(&registrar, dropped.clone())?,
@@ -234,6 +240,10 @@ impl Metrics {
 
     pub fn set_ready(&self, is_ready: bool) {
         self.ready.set(i64::from(is_ready));
+    }
+
+    pub fn set_sample_age(&self, part: SampledPart, age: Duration) {
+        self.sample_ages.set(part, count(age.as_secs()));
     }
 
     /// Records the duration of startup and the time at which it finished.
@@ -362,8 +372,9 @@ fn register_info(registrar: &Registrar, config: &Config) -> Result<(), Error> {
 
 /// Whether a gauge is correct before the broker's state is first read: a constant, or one that events keep current.
 fn is_always_valid(name: &str) -> bool {
-    const ALWAYS: [&str; 4] = [
+    const ALWAYS: [&str; 5] = [
         "oncelog_ready",
+        "oncelog_sample_age_seconds",
         "oncelog_connections",
         "oncelog_client_connections",
         "oncelog_transaction_max_timeout_seconds",

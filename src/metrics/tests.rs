@@ -55,6 +55,7 @@ fn every_series_of_a_closed_set_is_there_from_the_start() {
         "oncelog_groups{state=\"stable\"}",
         "oncelog_fetch_sessions",
         "oncelog_ready",
+        "oncelog_sample_age_seconds{part=\"coordinator\"}",
         "oncelog_requests_total{api=\"Produce\"}",
         "oncelog_requests_total{api=\"EndTxn\"}",
         "oncelog_requests_total{api=\"unknown\"}",

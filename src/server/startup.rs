@@ -36,7 +36,7 @@ use oncelog_broker::api::{self, Ctx, Handlers};
 use oncelog_broker::telemetry::{self, Traces};
 use oncelog_clock::Clock;
 use oncelog_config::{Config, ListenerName};
-use oncelog_http::admin::{self, Ops};
+use oncelog_http::admin::Ops;
 use oncelog_http::console;
 use oncelog_metrics::Metrics;
 use oncelog_runtime::broker::{Broker, Identity};
@@ -201,12 +201,11 @@ fn accept(
             Serving::single_node(ports.open()?, listening, keys, http_tls, &ops, handlers, shared)?
         }
     };
-    serving.spawn(|stopping| admin::watch_open_transactions(Arc::clone(&ops), stopping));
+    serving.spawn(|stopping| Arc::clone(&ops.monitor).run(stopping));
     serving.spawn(|stopping| dead_letters::task::run(Arc::clone(&ops.broker), Arc::clone(&ops.config), stopping));
     if ops.config.transactions.history {
         serving.spawn(|stopping| history::task::run(Arc::clone(&ops.broker), stopping));
     }
-    serving.spawn(|stopping| admin::open_queued_partitions(ops, stopping));
     Ok(serving)
 }
 

@@ -4,6 +4,7 @@ mod capacity;
 mod defaults;
 mod doubt;
 mod failures;
+mod monitoring;
 mod outages;
 mod replicas;
 mod settings;

@@ -26,13 +26,14 @@ const FORBIDDEN: &[(&[&str], &[&str])] = &[
             "payload",
             "lineage",
             "broker",
+            "monitoring",
             "http/admin",
             "cli/import",
             "cli/repair",
         ],
         &FILES,
     ),
-    (&["store", "cluster", "runtime", "broker", "http", "server", "cli", "main"], &["put_in"]),
+    (&["store", "cluster", "runtime", "broker", "monitoring", "http", "server", "cli", "main"], &["put_in"]),
 ];
 
 /// A longer file usually has more than one job.

@@ -1,7 +1,7 @@
 //! Ends a run with what went wrong. Clients report these things badly or not at all.
 
 use oncelog_engine::coordinator::clients::TxnClient;
-use oncelog_http::admin::faults::fault_view;
+use oncelog_monitoring::fault_view;
 use oncelog_server::Running;
 
 use crate::cli::table::{time, warn};

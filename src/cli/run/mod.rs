@@ -16,7 +16,7 @@ use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithRawSiginfo;
 
 use oncelog_config::{Config, Flags, UNDER_RUN};
-use oncelog_http::admin::verdicts::probe_report;
+use oncelog_monitoring::probe_report;
 use oncelog_server::Running;
 
 use super::warn;
@@ -155,7 +155,7 @@ impl Run {
             has_failed = self.require_clients;
         }
         if self.chaos {
-            if let Ok(report) = probe_report(&running.broker).await {
+            if let Ok(Some(report)) = probe_report(&running.broker).await {
                 report.lines().into_iter().for_each(warn);
                 has_failed |= report.failed;
                 if !self.allow_untested && !report.has_probed() {

@@ -1,19 +1,18 @@
 //! `/v1/faults` injects and lifts faults for testing applications.
 
 use oncelog_admin_api::Page;
-use oncelog_admin_api::{FaultResponse, FaultView, ResetReport};
+use oncelog_admin_api::{FaultResponse, FaultView, ProbeReport, ResetReport};
+use oncelog_engine::TransactionalId;
 use oncelog_engine::access::Operation;
 use oncelog_engine::coordinator::describe::SeenTxn;
-use oncelog_engine::{Now, TransactionalId};
 use oncelog_metrics::FaultKind;
+use oncelog_monitoring::{fault_view, probe_report};
 use oncelog_runtime::broker::declared::planned;
-use oncelog_runtime::owners::faults::{ActiveFault, Fault, FaultSpec, MAX_FAULTS, RequestPattern};
-use oncelog_wire::{Api, codes};
+use oncelog_runtime::owners::faults::{FaultSpec, MAX_FAULTS};
 
 use super::Ops;
 use super::fault_request::FaultRequest;
 use super::transactions::unavailable;
-use super::verdicts::probe_report;
 use crate::ApiResult;
 use crate::caller::Requester;
 use crate::response::OpsError;
@@ -35,36 +34,11 @@ pub(super) const ROUTES: &[Route] = &[
 /// The error message when fault injection is disabled.
 const DISABLED: &str = "fault injection is disabled: start a broker for tests with faults.enabled = true \
     (ONCELOG_FAULTS__ENABLED=true)";
-
-pub fn fault_view(active: ActiveFault, now: Now) -> FaultView {
-    let ActiveFault { number, fault, left, until_mono_ms, operator, .. } = active;
-    let name = fault.name();
-    let (requests, code) = match fault {
-        Fault::HoldMarkers { id, .. } => (Err(id), None),
-        Fault::LoseAnswer(requests) => (Ok(requests), None),
-        Fault::Error(requests, code) => (Ok(requests), Some(code)),
-        Fault::DiskFull | Fault::FailMarkers => (Err(None), None),
-    };
-    let (api, transactional_id, client_id) = match requests {
-        Ok(RequestPattern { api, transactional_id, client_id }) => (Api::from_key(api), transactional_id, client_id),
-        Err(id) => (None, id.map(|id| id.to_string()), None),
-    };
-    FaultView {
-        number,
-        fault: name.to_owned(),
-        api: api.map(|api| api.name().to_owned()),
-        error: code.map(|code| codes::name_of(code).unwrap_or_else(|| code.to_string())),
-        transactional_id,
-        client_id,
-        left,
-        ends_in_ms: until_mono_ms.saturating_sub(now.mono_ms).max(0),
-        operator,
-    }
-}
+const NOT_ARMED: &str = "the probe is not armed: run `oncelog fault probe` before the tests";
 
 async fn verdicts(site: &Site) -> ApiResult {
     active(site)?;
-    site.reply(probe_report(&site.ops()?.broker).await.map_err(|why| site.refused(why))?)
+    site.reply(site.ops()?.verdicts().await.map_err(|why| site.refused(why))?)
 }
 
 async fn inject(site: &Site, name: &str, sent: Sent<'_>, caller: &Caller) -> ApiResult {
@@ -86,6 +60,10 @@ fn active(site: &Site) -> Result<Vec<FaultView>, ApiError> {
 }
 
 impl Ops {
+    async fn verdicts(&self) -> Result<ProbeReport, OpsError> {
+        probe_report(&self.broker).await.map_err(unavailable)?.ok_or_else(|| OpsError::Conflict(NOT_ARMED.to_owned()))
+    }
+
     /// Executes the request, and writes it and its result to the audit log.
     async fn execute_fault(&self, request: FaultRequest, requester: Requester) -> Result<FaultResponse, OpsError> {
         let Requester { operator, address } = requester;
@@ -134,7 +112,7 @@ impl Ops {
             }
             FaultRequest::Probe(exempt) => {
                 self.broker.faults().ok_or_else(|| OpsError::Forbidden(DISABLED.to_owned()))?.arm_probe(exempt);
-                probe_report(&self.broker).await.map(FaultResponse::Armed)
+                self.verdicts().await.map(FaultResponse::Armed)
             }
             FaultRequest::Reset => self.reset_broker().await.map(FaultResponse::Emptied),
             FaultRequest::Inject { fault, count, lasts_ms } => {

@@ -3,10 +3,10 @@
 use hyper::StatusCode;
 
 use oncelog_engine::access::Operation;
+use oncelog_monitoring::render;
 use oncelog_runtime::events::readiness::Readiness;
 
 use super::State;
-use super::scrapes::render;
 use crate::Caller;
 use crate::response::{FullResponse, build_response, text};
 use crate::routes::{ADMIN, Route, Target};
@@ -50,7 +50,7 @@ pub(super) fn ready(state: &State, caller: Option<&Caller>) -> FullResponse {
 
 pub(super) async fn scrape(state: &State) -> FullResponse {
     let rendered = match state {
-        State::Running(ops) => ops.scrapes.share(ops.render_metrics()).await,
+        State::Running(ops) => ops.monitor.scrape().await,
         State::Waiting { metrics, member, .. } => {
             if let Some((membership, _, connected)) = &member {
                 connected.clients.set_gauges(metrics);

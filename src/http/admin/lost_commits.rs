@@ -1,8 +1,5 @@
 //! Lists, replays and dismisses lost commits for operators.
 
-use std::sync::{Arc, Weak};
-
-use parking_lot::Mutex;
 use serde::Deserialize;
 
 use oncelog_admin_api::{DEFAULT_LIMIT, LostCommit, LostPartition, LostState, Page};
@@ -12,10 +9,11 @@ use oncelog_engine::coordinator::unfinished::Numbered;
 use oncelog_engine::txn::lost::{AbortedBy, NoReplay, Stage, TxnRecords, replay_id};
 use oncelog_engine::{PartitionId, Refusal, SortedMap};
 use oncelog_metrics::OperatorAction;
+use oncelog_monitoring::named;
 use oncelog_runtime::replay::{Found, Replay, ReplayError};
 
 use super::Ops;
-use super::transactions::{named, unavailable};
+use super::transactions::unavailable;
 use crate::caller::Requester;
 use crate::query::Query;
 use crate::routes::{Audit, BOTH, Change, FILTERED, Route, Sent, Site, change, read};
@@ -64,29 +62,6 @@ impl Remedy {
             Self::Replay { .. } => "replay",
             Self::Dismiss => "dismiss",
         }
-    }
-}
-
-/// The lost commits that requests are replaying now.
-#[derive(Default)]
-pub(super) struct RunningReplays(Mutex<Vec<Weak<Numbered>>>);
-
-impl RunningReplays {
-    /// The replay counts as running until the result is dropped.
-    pub(super) fn begin(&self, lost: &Numbered) -> Arc<Numbered> {
-        let running = Arc::new(lost.clone());
-        let mut all = self.0.lock();
-        all.retain(|earlier| earlier.strong_count() > 0);
-        all.push(Arc::downgrade(&running));
-        running
-    }
-
-    fn any(&self, matches: impl Fn(&Numbered) -> bool) -> bool {
-        self.0.lock().iter().filter_map(Weak::upgrade).any(|running| matches(&running))
-    }
-
-    pub(super) fn write_to(&self, part: PartitionId) -> bool {
-        self.any(|running| running.txn.parts.iter().any(|(written, _)| *written == part))
     }
 }
 
@@ -186,10 +161,10 @@ impl Ops {
     }
 
     async fn run_replay(&self, lost: &Numbered, forced: bool) -> Result<Vec<Found>, ApiError> {
-        let running = self.replays.begin(lost);
+        let running = self.monitor.replays.begin(lost);
         let result = Replay::new(&*self.broker, lost).run(forced).await;
         drop(running);
-        if result == Err(ReplayError::Overtaken) && !self.replays.any(|other| other.number == lost.number) {
+        if result == Err(ReplayError::Overtaken) && !self.monitor.replays.any(|other| other.number == lost.number) {
             let all = self.broker.unfinished_txns().await.map_err(unavailable)?;
             if all.iter().any(|kept| kept.number == lost.number && kept.txn.is_lost()) {
                 return Err(ApiError::conflict(format!(

@@ -2,9 +2,6 @@
 //!
 //! HTTP clients cannot stall the broker: heads and bodies are limited in size and time, and the
 //! number of connections is bounded.
-//!
-//! Gauges and `/v1` are computed on request, from the partitions' published values and a query to the coordinator. Ages
-//! come from stored times, so a restart does not reset them. A value that is not known yet is absent, not 0.
 
 mod backup;
 mod client_metrics;
@@ -12,21 +9,14 @@ mod clients;
 pub(super) mod cluster;
 mod dispatch;
 mod fault_request;
-pub mod faults;
+mod faults;
 mod gate;
-pub(super) mod gauges;
 mod health;
 pub(super) mod history;
-pub(super) mod lags;
 mod log_level;
 mod lost_commits;
-mod named_ids;
 mod ops;
-mod scrapes;
-mod services;
-pub(super) mod transactions;
-pub mod verdicts;
-mod watchdog;
+mod transactions;
 mod whole;
 
 use std::sync::Arc;
@@ -50,9 +40,7 @@ use super::routes::Route;
 pub use gate::Gate;
 use gate::Purpose;
 pub(crate) use health::redacted;
-pub use lags::open_queued_partitions;
 pub use ops::Ops;
-pub use watchdog::watch_open_transactions;
 
 pub(crate) const ROUTES: &[&[Route]] = &[
     health::ROUTES,

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use hyper::StatusCode;
-use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use oncelog_admin_api::ListenerView;
@@ -11,15 +10,11 @@ use oncelog_auth::KeyStatus;
 use oncelog_broker::telemetry::Traces;
 use oncelog_config::{Config, ListenerName};
 use oncelog_engine::access::Operation;
-use oncelog_engine::{Offset, PartitionId, SortedMap};
+use oncelog_monitoring::Monitor;
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::events::readiness::Readiness;
 use oncelog_runtime::events::timelines::Timelines;
 
-use super::lags::EndsCache;
-use super::lost_commits::RunningReplays;
-use super::scrapes::Scrapes;
-use super::services::Watch;
 use crate::ApiError;
 use crate::ApiReply;
 use crate::routes::{BOTH, Budget, Route, Site, bounded};
@@ -37,21 +32,13 @@ pub(super) const ROUTES: &[Route] = &[BOTH.get("/v1/listeners", |site, caller, _
     })
 })];
 
-/// The methods are grouped by job. A scrape calls `gauges`, `lags` and then `services`. `transactions`, `faults` and `backup` serve
-/// their routes, and `watchdog` runs on a timer.
+/// What the handlers of both ports work with. `transactions`, `lost_commits`, `whole`, `history`, `faults` and `backup` add their methods.
 pub struct Ops {
     pub broker: Arc<Broker>,
     pub config: Arc<Config>,
     /// The port that each listener is bound to.
     pub bound: Vec<(ListenerName, u16)>,
-    pub(super) traces: Option<Arc<Traces>>,
-    pub started_wall_ms: i64,
-    /// The high watermarks at the last scrape.
-    pub(super) last_high_watermarks: Mutex<SortedMap<PartitionId, Offset>>,
-    pub(super) ends_cache: EndsCache,
-    pub(super) scrapes: Scrapes,
-    pub(super) watch: Arc<tokio::sync::Mutex<Watch>>,
-    pub(super) replays: RunningReplays,
+    pub monitor: Arc<Monitor>,
     /// The transactions that the console displays, or `None` if it is off.
     pub timelines: Option<Arc<Timelines>>,
     pub(super) history_scans: Arc<Semaphore>,
@@ -67,23 +54,15 @@ impl Ops {
         traces: Option<Arc<Traces>>,
         timelines: Option<Arc<Timelines>>,
     ) -> Self {
-        let started_wall_ms = broker.clock().now().wall_ms;
-        let (last_high_watermarks, ends_cache, replays, token_keys) = Default::default();
         Self {
             budget: Budget::of(config.memory.answer_bytes),
+            monitor: Arc::new(Monitor::new(Arc::clone(&broker), Arc::clone(&config), traces)),
             broker,
             config,
             bound,
-            traces,
-            started_wall_ms,
-            last_high_watermarks,
-            ends_cache,
-            scrapes: Scrapes::default(),
-            watch: Arc::default(),
-            replays,
             timelines,
             history_scans: Arc::new(Semaphore::new(super::history::MAX_SCANS)),
-            token_keys,
+            token_keys: KeyStatus::default(),
         }
     }
 

@@ -46,7 +46,10 @@ impl TestBroker {
     }
 
     async fn port(&self) -> Running {
-        start(State::Running(Arc::clone(&self.ops))).await
+        let running = start(State::Running(Arc::clone(&self.ops))).await;
+        #[expect(clippy::disallowed_methods, reason = "it samples for the server under test")]
+        drop(tokio::spawn(Arc::clone(&self.ops.monitor).run(running.stop.subscribe())));
+        running
     }
 }
 

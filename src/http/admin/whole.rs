@@ -14,6 +14,7 @@ use oncelog_engine::batch::Header;
 use oncelog_engine::coordinator::describe::KafkaTxnState;
 use oncelog_engine::history::{Ended, Span};
 use oncelog_engine::{Offset, PartitionId, Producer, Refusal};
+use oncelog_monitoring::{is_visible, named};
 use oncelog_runtime::events::timelines::{InPartition, Timeline};
 use oncelog_runtime::reading::transactions::MAX_HEADS;
 use oncelog_runtime::reading::walk::Direction;
@@ -21,7 +22,6 @@ use oncelog_runtime::waiting::futures::blocking;
 
 use super::Ops;
 use super::history::query::{HistoryQuery, Place};
-use super::transactions::{is_visible, named};
 use crate::query::{Query, parse};
 use crate::routes::{BOTH, FILTERED, Route, read};
 use crate::{ApiError, Caller};

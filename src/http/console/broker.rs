@@ -2,6 +2,8 @@
 
 use oncelog_admin_api::ClusterView;
 use oncelog_metrics::Metrics;
+use oncelog_monitoring::is_visible;
+use oncelog_runtime::owners::partition::published::holds_back;
 use serde_json::{Value, json};
 
 use oncelog_engine::access::{CLUSTER, Operation, ResourceType};
@@ -12,8 +14,6 @@ use oncelog_wire::Api;
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
 use crate::admin::cluster::cluster_view;
-use crate::admin::gauges::holds_back;
-use crate::admin::transactions::is_visible;
 use crate::routes::{CONSOLE, FILTERED, Route, read};
 
 pub(super) const ROUTES: &[Route] =
@@ -76,7 +76,7 @@ impl Console {
             "rustc": config.build.rustc,
             "cluster_id": identity.cluster_id,
             "node_id": identity.node_id,
-            "started_unix_ms": self.ops.started_wall_ms,
+            "started_unix_ms": self.ops.monitor.started_wall_ms,
             "start_took_ms": (self.broker.metrics().start_seconds() * 1_000.0).round(),
             "ready": readiness.ready,
             "reasons": readiness.reasons,

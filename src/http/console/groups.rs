@@ -197,7 +197,7 @@ impl Console {
 
     async fn ends_for(&self, groups: &[GroupProgress], catalog: &Catalog) -> SortedMap<PartitionId, LogEnds> {
         let parts: SortedSet<PartitionId> = groups.iter().flat_map(|group| group.parts_read(catalog)).collect();
-        self.ops.ends_of(parts.into_iter().collect()).await
+        self.ops.monitor.ends_of(parts.into_iter().collect()).await
     }
 
     /// This function blocks on disk reads.
@@ -208,7 +208,7 @@ impl Console {
         deadline: Instant,
         caller: &Caller,
     ) -> Lags {
-        self.broker.group_lags(group, ends, deadline, &caller.permissions, &|part| self.ops.open_soon([part]))
+        self.broker.group_lags(group, ends, deadline, &caller.permissions, &|part| self.ops.monitor.open_soon([part]))
     }
 }
 

@@ -245,7 +245,7 @@ impl Console {
     }
 
     async fn ends_only(&self, parts: &[(i32, PartitionId)]) -> RecordPage {
-        let ends = self.ops.ends_of(parts.iter().map(|(_, part)| *part).collect()).await;
+        let ends = self.ops.monitor.ends_of(parts.iter().map(|(_, part)| *part).collect()).await;
         let mut page = RecordPage::default();
         for (index, part) in parts {
             match ends.get(part) {

@@ -178,7 +178,7 @@ impl Console {
                 return Ok(true);
             }
         }
-        let ends = self.ops.ends_of(topic.parts.clone()).await;
+        let ends = self.ops.monitor.ends_of(topic.parts.clone()).await;
         for part in topic.parts.iter().filter(|part| ends.get(*part).is_none_or(|ends| ends.offsets() > 0)) {
             let Ok(log) = self.broker.reader().readable_with_acknowledged(*part).await else { return Ok(true) };
             if let Some(age_ms) = stricter.older_than_ms {

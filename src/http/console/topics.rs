@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use oncelog_admin_api::{MAX_LIMIT, Page};
 use oncelog_engine::coordinator::OffsetKey;
+use oncelog_runtime::owners::partition::published::{held_ms, holds_back};
 use serde::Serialize;
 use serde_json::json;
 use tokio::time::Instant;
@@ -24,7 +25,6 @@ use oncelog_runtime::reading::aborted_reads::AbortedReader;
 use super::counts::SLICE;
 use super::{ApiError, ApiResult, Console};
 use crate::Caller;
-use crate::admin::gauges::{held_ms, holds_back};
 use crate::parameters::Listing;
 use crate::routes::{CONSOLE, FILTERED, Route, read};
 
@@ -227,13 +227,13 @@ impl Console {
         caller: &Caller,
     ) -> Result<Vec<TopicJson>, ApiError> {
         let parts = topics.iter().flat_map(|topic| &topic.parts).copied().collect();
-        let ends = self.ops.ends_of(parts).await;
+        let ends = self.ops.monitor.ends_of(parts).await;
         if ends.len() <= MAX_OPENED {
             let filled = ends.iter().filter(|(_, ends)| ends.log_start < ends.high_watermark).map(|(part, _)| *part);
             let closed: Vec<PartitionId> =
                 filled.filter(|part| self.broker.reader().readable_now(*part).is_none()).collect();
             if !closed.is_empty() {
-                self.ops.open(&closed).await;
+                self.ops.monitor.open(&closed).await;
             }
         }
         let sizes = self.sizes().await?;

@@ -12,12 +12,12 @@ use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_engine::partition::{AdminMarker, TxnProtocol};
 use oncelog_engine::txn::end::EndCause;
 use oncelog_engine::{Offset, Outcome, Producer, Refusal};
+use oncelog_monitoring::{is_visible, named};
 use oncelog_runtime::events::timelines::{PastFencing, Timeline};
 use oncelog_runtime::messages::MarkerStatus;
 
 use super::items::outcome_name;
 use super::{ApiError, ApiResult, Console};
-use crate::admin::transactions::{is_visible, named};
 use crate::parameters::NUMBER;
 use crate::query::parse;
 use crate::routes::{Audit, CONSOLE, FILTERED, Route, change, read};
@@ -101,7 +101,7 @@ impl Console {
         let mut all = self.fencings(None);
         all.retain(|past| caller.sees_transaction(past.id.as_str()));
         let items: Value = all.iter().take(limit).map(fencing).collect();
-        self.reply(json!({ "total": all.len(), "items": items, "since_unix_ms": self.ops.started_wall_ms }))
+        self.reply(json!({ "total": all.len(), "items": items, "since_unix_ms": self.ops.monitor.started_wall_ms }))
     }
 
     pub(crate) async fn get_transaction(&self, id: String, caller: &Caller) -> ApiResult {
@@ -134,7 +134,7 @@ impl Console {
             began_before_startup,
             holds,
             history: timelines.iter().filter_map(|timeline| earlier(timeline, &catalog)).take(EARLIER).collect(),
-            history_since_unix_ms: forgotten.unwrap_or(self.ops.started_wall_ms),
+            history_since_unix_ms: forgotten.unwrap_or(self.ops.monitor.started_wall_ms),
             fencings: self.fencings(Some(&id)).iter().take(EARLIER).map(fencing).collect(),
         })
     }

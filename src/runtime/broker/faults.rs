@@ -6,7 +6,6 @@ use crate::messages::{Command, Reply};
 use crate::owners::faults::ActiveFault;
 use crate::owners::faults::Faults;
 use oncelog_engine::catalog::TopicPlan;
-use oncelog_engine::coordinator::diagnosis::Lag;
 use oncelog_engine::coordinator::reset::ResetSummary;
 use oncelog_engine::{Offset, PartitionId, Refusal, TopicId, TransactionalId};
 use std::sync::Arc;
@@ -39,7 +38,7 @@ impl Broker {
     pub fn is_last_record(&self, part: PartitionId, offset: Offset) -> bool {
         let Some(Ok(log)) = self.reader().readable_now(part) else { return false };
         let Some(ends) = self.served_ends(part).filter(|ends| offset < ends.last_stable) else { return false };
-        let records_until = |end| self.with_records(Lag::default(), &log, offset..end)?.left_records;
+        let records_until = |end| self.count_records(&log, offset..end);
         records_until(offset + 1) == Some(1) && records_until(ends.last_stable) == Some(1)
     }
 

@@ -114,25 +114,23 @@ impl Broker {
                     None => {}
                 }
             }
-            let lag = lag_in(&ends, seen, slot.is_some_and(|slot| slot.shared.published().is_held_long(wall_ms)));
-            if lag.lag_stable == Some(0) {
-                return lag;
-            }
-            if Instant::now() >= deadline || !reads(part) {
-                return lag;
-            }
-            match self.reader().readable_now(part) {
-                // Records above a start offset may be done, so only the age of the first one is of use.
-                Some(Ok(log)) if group.group_type == GroupType::Share => {
-                    Lag { left_records: None, ..self.with_records(lag, &log, from..ends.high_watermark).unwrap_or(lag) }
+            let is_held_long = slot.is_some_and(|slot| slot.shared.published().is_held_long(wall_ms));
+            let mut left_records = None;
+            let lag = lag_with_age(group.group_type, &ends, seen, is_held_long, wall_ms, &mut |unread| {
+                let mut next = NextRecord::at(unread.start);
+                match (Instant::now() < deadline && reads(part)).then(|| self.reader().readable_now(part)) {
+                    Some(Some(Ok(log))) => {
+                        self.search_next(&log, &mut next, unread.end, Instant::now() + SEARCH_BUDGET);
+                        // Records above a share group's start offset may be done, so they cannot be counted.
+                        let is_countable = group.group_type != GroupType::Share;
+                        left_records = is_countable.then(|| self.count_records(&log, unread)).flatten();
+                    }
+                    Some(None) => on_unopened(part),
+                    Some(Some(Err(_))) | None => {}
                 }
-                Some(Ok(log)) => self.with_records(lag, &log, from..ends.last_stable).unwrap_or(lag),
-                Some(Err(_)) => lag,
-                None => {
-                    on_unopened(part);
-                    lag
-                }
-            }
+                next
+            });
+            Lag { left_records: left_records.or(lag.left_records), ..lag }
         };
         group.parts_read(&catalog).into_iter().map(|part| (part, lag(part))).collect()
     }
@@ -148,28 +146,50 @@ impl Broker {
         Some(log.tail().offsets)
     }
 
-    /// Adds the record count and age from the unread batches' headers. Returns `None` while the partition is
-    /// unreadable.
-    pub(super) fn with_records(&self, lag: Lag, log: &Readable, unread: Range<Offset>) -> Option<Lag> {
-        let mut left_records = None;
-        if log.unused().used_in(unread.clone()) <= COUNTED_LAG.into() {
-            let heads = self.reader().batch_heads(log, &unread, COUNTED_LAG.into()).ok()?;
-            let aborted = self.reader().aborted_in(log, &unread).ok()?;
-            let committed = heads.iter().filter(|head| !head.is_among(&aborted));
-            left_records = Some(committed.map(|head| head.records_in(&unread).unsigned_abs()).sum());
+    /// Goes on with the search for the first committed record. This function blocks on disk reads.
+    pub fn search_next(&self, log: &Readable, next: &mut NextRecord, end: Offset, deadline: Instant) {
+        if let Err(refusal) = self.reader().search_next(log, next, end, deadline) {
+            // The read has reported any damage, and the age stays unknown.
+            tracing::debug!(%refusal, part = log.part().0, "cannot find the next record of a group");
         }
-        let mut next = NextRecord::at(unread.start);
-        self.reader().search_next(log, &mut next, unread.end, Instant::now() + SEARCH_BUDGET).ok()?;
-        Some(Lag { left_records, next_age_ms: next.age_ms(self.clock().wall_ms()), ..lag })
+    }
+
+    /// Counts the committed records from the headers of their batches. Returns `None` if they are too many or unreadable.
+    pub(super) fn count_records(&self, log: &Readable, offsets: Range<Offset>) -> Option<u64> {
+        if log.unused().used_in(offsets.clone()) > COUNTED_LAG.into() {
+            return None;
+        }
+        let heads = self.reader().batch_heads(log, &offsets, COUNTED_LAG.into()).ok()?;
+        let aborted = self.reader().aborted_in(log, &offsets).ok()?;
+        let committed = heads.iter().filter(|head| !head.is_among(&aborted));
+        Some(committed.map(|head| head.records_in(&offsets).unsigned_abs()).sum())
     }
 }
 
-pub fn first_unread(ends: &LogEnds, seen: Option<&VisibleOffset>) -> Offset {
+/// Returns a group's lag in one partition. If there is any, `search` is asked for the first committed record among the unread offsets.
+pub fn lag_with_age(
+    group_type: GroupType,
+    ends: &LogEnds,
+    seen: Option<&VisibleOffset>,
+    is_held_long: bool,
+    wall_ms: i64,
+    search: &mut dyn FnMut(Range<Offset>) -> NextRecord,
+) -> Lag {
+    let lag = lag_in(ends, seen, is_held_long);
+    if lag.lag_stable == Some(0) {
+        return lag;
+    }
+    let end = if group_type == GroupType::Share { ends.high_watermark } else { ends.last_stable };
+    let next = search(first_unread(ends, seen)..end);
+    Lag { left_records: next.is_absent(end).then_some(0), next_age_ms: next.age_ms(wall_ms), ..lag }
+}
+
+fn first_unread(ends: &LogEnds, seen: Option<&VisibleOffset>) -> Offset {
     seen.map_or(ends.log_start, |commit| commit.offset.max(ends.log_start))
 }
 
 /// Returns what the offsets alone say about a group's lag in one partition.
-pub fn lag_in(ends: &LogEnds, seen: Option<&VisibleOffset>, is_held_long: bool) -> Lag {
+fn lag_in(ends: &LogEnds, seen: Option<&VisibleOffset>, is_held_long: bool) -> Lag {
     let offsets = seen.map_or_else(|| behind(ends, ends.log_start), |seen| lag_of(ends, seen));
     let deleted = seen.map_or(ends.log_start, |commit| commit.offset)..ends.log_start;
     // A group that has committed beyond the last stable offset reads uncommitted, and waits for no transaction.

@@ -579,6 +579,28 @@ tests:
               dashboard: /d/oncelog-broker
               runbook_url: docs/runbooks/broker.md#oncelognotready
 
+  - name: "OncelogNotReady: the coordinator of a does not respond; only the bucket of b is slow"
+    interval: 1m
+    input_series:
+      - series: 'oncelog_sample_age_seconds{job="oncelog",instance="a",part="coordinator"}'
+        values: '0+60x5'
+      - series: 'oncelog_sample_age_seconds{job="oncelog",instance="b",part="history"}'
+        values: '0+60x5'
+    alert_rule_test:
+      - alertname: OncelogNotReady
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: oncelog
+              instance: a
+            exp_annotations:
+              summary: Broker is running but not ready
+              description: >-
+                a responds to Prometheus, but cannot serve all clients. /readyz on the same port says why.
+              dashboard: /d/oncelog-broker
+              runbook_url: docs/runbooks/broker.md#oncelognotready
+
   - name: "OncelogStartSlow: a took 45 s, b 2 s; c took 45 s, hours ago"
     interval: 1m
     input_series:

@@ -351,7 +351,9 @@ groups:
 
       # Followers, and a cluster without a leader, have alerts of their own.
       - alert: OncelogNotReady
-        expr: oncelog_ready == 0 unless oncelog_cluster_leader == 0
+        expr: |-
+          (oncelog_ready == 0 or max without (part) (oncelog_sample_age_seconds{part="coordinator"} > 30))
+          unless oncelog_cluster_leader == 0
         for: 1m
         labels:
           severity: critical

@@ -504,6 +504,13 @@ MACHINE = [
         [("sum by (instance) (process_threads{@})", "{{instance}}")],
         width=6,
     ),
+    series(
+        "Age of the gauges",
+        "While the coordinator, the disk or the bucket is slow, the gauges that need it keep their last values.",
+        [("max by (instance, part) (oncelog_sample_age_seconds{@})", "{{instance}} {{part}}")],
+        unit="s",
+        width=24,
+    ),
     table(
         "Version",
         "Version and revision of each broker.",

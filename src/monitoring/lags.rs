@@ -1,11 +1,7 @@
-//! Computes consumer group lag, also for partitions that have not been loaded since startup.
+//! Sums up the lag of each group over its partitions.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use parking_lot::Mutex;
-use tokio::sync::watch;
-use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 use oncelog_engine::catalog::Catalog;
@@ -18,16 +14,12 @@ use oncelog_runtime::broker::group_lags::{READ_BUDGET, behind, lag_of};
 use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::waiting::futures::blocking;
 
-use super::Ops;
-use super::services::Services;
+use super::Monitor;
+use super::services::LabeledGroups;
 
 /// A group without members counts as active for this long after its last commit.
 const ACTIVE_MS: i64 = 600_000;
-/// How many partitions are opened concurrently to find their end offsets.
-const OPENED_AT_ONCE: usize = 4;
-/// How long a scrape waits for partitions to be opened.
-const OPEN_TIMEOUT: Duration = Duration::from_millis(500);
-/// A whole snapshot takes more memory than its group. So a scrape keeps only this many, and asks again for the few other
+/// A whole snapshot takes more memory than its group. So a sample keeps only this many, and asks again for the few other
 /// groups that get their own series.
 const KEPT_SNAPSHOTS: usize = 1_000;
 
@@ -61,46 +53,10 @@ impl GroupOffsets {
     }
 }
 
-/// The cached offsets of unloaded partitions, and the queue of partitions that must be opened to find theirs.
-pub(super) struct EndsCache {
-    /// These offsets cannot change until the partition is loaded.
-    unloaded: Mutex<SortedMap<PartitionId, LogEnds>>,
-    queued: watch::Sender<SortedSet<PartitionId>>,
-}
-
-impl Default for EndsCache {
-    fn default() -> Self {
-        Self { unloaded: Mutex::default(), queued: watch::Sender::new(SortedSet::new()) }
-    }
-}
-
-/// Opens the queued partitions, a few at a time, until `stop` becomes true.
-pub async fn open_queued_partitions(ops: Arc<Ops>, mut stop: watch::Receiver<bool>) {
-    let mut queued = ops.ends_cache.queued.subscribe();
-    loop {
-        let batch: Vec<PartitionId> = tokio::select! {
-            batch = queued.wait_for(|queued| !queued.is_empty()) => match batch {
-                Ok(queued) => queued.iter().take(OPENED_AT_ONCE).copied().collect(),
-                Err(_) => return,
-            },
-            // A dropped sender also stops the task.
-            _ = stop.wait_for(|over| *over) => return,
-        };
-        let mut opening = JoinSet::new();
-        for part in batch.iter().copied() {
-            let broker = Arc::clone(&ops.broker);
-            // A partition that is damaged or lacks disk space reports that itself. The next scrape queues it again.
-            opening.spawn(async move { drop(broker.reader().readable(part).await) });
-        }
-        opening.join_all().await;
-        ops.ends_cache.queued.send_modify(|queued| queued.retain(|part| !batch.contains(part)));
-    }
-}
-
-impl Ops {
+impl Monitor {
     /// Sets the group lag gauges, and returns the groups that have their own series. Returns `None` if the coordinator
     /// does not reply, as during shutdown.
-    pub(super) async fn set_lag_gauges(&self) -> Option<Services> {
+    pub(super) async fn set_lag_gauges(&self) -> Option<LabeledGroups> {
         let catalog = self.broker.catalog();
         let wall_ms = self.broker.clock().wall_ms();
         let mut ids = Vec::new();
@@ -135,32 +91,10 @@ impl Ops {
             // Their offsets may have passed the ends that were read before.
             ends.extend(self.known_ends(&ends.keys().copied().collect::<Vec<_>>()));
         }
-        Some(Services { groups: snapshots, ends, catalog })
+        Some(LabeledGroups { groups: snapshots, ends, catalog })
     }
 
-    /// Returns the start and end offsets of partitions. Those that are not known in time are omitted, and are opened in
-    /// the background.
-    pub(crate) async fn ends_of(&self, parts: Vec<PartitionId>) -> SortedMap<PartitionId, LogEnds> {
-        let mut ends = self.known_ends(&parts);
-        let unknown = |ends: &SortedMap<PartitionId, LogEnds>| -> Vec<PartitionId> {
-            parts.iter().filter(|part| !ends.contains_key(part)).copied().collect()
-        };
-        let unloaded = unknown(&ends);
-        if unloaded.is_empty() {
-            return ends;
-        }
-        let found = self.broker.closed_ends(unloaded).await;
-        self.ends_cache.unloaded.lock().extend(found.iter().map(|(part, ends)| (*part, ends.clone())));
-        ends.extend(found);
-        let unknown = unknown(&ends);
-        if !unknown.is_empty() {
-            self.open(&unknown).await;
-            ends.extend(self.known_ends(&unknown));
-        }
-        ends
-    }
-
-    /// Finds the markers and aborted records at the end of these partitions, as far as a scrape has time for that.
+    /// Finds the markers and aborted records at the end of these partitions, as far as a sample has time for that.
     async fn add_tails(&self, parts: Vec<PartitionId>, ends: &mut SortedMap<PartitionId, LogEnds>) {
         if parts.is_empty() {
             return;
@@ -178,39 +112,13 @@ impl Ops {
                 broker.search_tail(part, deadline);
             }
         });
-        // A read that waits for the bucket must not hold up the scrape.
+        // A read that waits for the bucket must not hold up the sample.
         drop(timeout(READ_BUDGET, search).await);
         for (part, now) in self.known_ends(&parts) {
             if let Some(ends) = ends.get_mut(&part) {
                 ends.tail = now.tail;
             }
         }
-    }
-
-    /// Has partitions opened, and waits a moment for that.
-    pub(crate) async fn open(&self, parts: &[PartitionId]) {
-        self.open_soon(parts.iter().copied());
-        let mut queued = self.ends_cache.queued.subscribe();
-        drop(timeout(OPEN_TIMEOUT, queued.wait_for(SortedSet::is_empty)).await);
-    }
-
-    /// Queues partitions to be opened in the background.
-    pub(crate) fn open_soon(&self, parts: impl IntoIterator<Item = PartitionId>) {
-        self.ends_cache.queued.send_modify(|queued| queued.extend(parts));
-    }
-
-    /// Returns the published offsets of loaded partitions, and the cached offsets of the others.
-    fn known_ends(&self, parts: &[PartitionId]) -> SortedMap<PartitionId, LogEnds> {
-        let partitions = &self.broker.router().partitions;
-        let mut unloaded = self.ends_cache.unloaded.lock();
-        let known = |part: &PartitionId| {
-            let served = partitions.slot(*part).and_then(|slot| LogEnds::served(&slot.shared));
-            if served.is_some() {
-                unloaded.remove(part);
-            }
-            Some((*part, served.or_else(|| unloaded.get(part).cloned())?))
-        };
-        parts.iter().filter_map(known).collect()
     }
 }
 

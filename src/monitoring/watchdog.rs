@@ -3,17 +3,14 @@
 //! A partition is logged when its `read_committed` consumers have been blocked for a while, usually by a dead client,
 //! and again when the transaction is late, that is, open for longer than any timeout allows (KIP-664).
 
-use std::sync::Arc;
 use std::time::Duration;
-
-use tokio::sync::watch;
 
 use oncelog_admin_api::BlockedPartition;
 use oncelog_engine::access::Permissions;
 use oncelog_engine::{Offset, PartitionId, SortedSet};
+use oncelog_runtime::owners::partition::published::{held_ms, holds_back};
 
-use super::Ops;
-use super::gauges::{held_ms, holds_back};
+use super::Monitor;
 
 /// How long consumers may be blocked before a warning is logged.
 const BLOCKED_WARNING_MS: i64 = 30_000;
@@ -25,22 +22,17 @@ type Hold = (PartitionId, Offset);
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Checks periodically until `stop` becomes true.
-pub async fn watch_open_transactions(ops: Arc<Ops>, mut stop: watch::Receiver<bool>) {
-    let mut late = SortedSet::new();
-    let mut held = SortedSet::new();
-    loop {
-        tokio::select! {
-            () = tokio::time::sleep(CHECK_INTERVAL) => {}
-            // A dropped sender also stops the task.
-            _ = stop.wait_for(|over| *over) => return,
+impl Monitor {
+    pub(super) async fn watch_open_transactions(&self) {
+        let mut late = SortedSet::new();
+        let mut held = SortedSet::new();
+        loop {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+            self.log_late(&mut late);
+            self.log_blocked(&mut held).await;
         }
-        ops.log_late(&mut late);
-        ops.log_blocked(&mut held).await;
     }
-}
 
-impl Ops {
     /// Logs the partitions that have become late since the last check, and returns their number.
     fn log_late(&self, logged: &mut SortedSet<PartitionId>) -> usize {
         let catalog = self.broker.catalog();
@@ -121,6 +113,8 @@ fn log_partition(blocked: &BlockedPartition) {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use oncelog_clock::Clock;
     use oncelog_config::{Config, HostPort, ListenerName};
     use oncelog_engine::batch::Header;
@@ -190,14 +184,14 @@ mod tests {
         open(&running.broker).await;
         // A lower maximum timeout makes the transaction late before the broker aborts it.
         config.transactions.max_timeout_ms = 1_000;
-        let ops = Ops::new(Arc::clone(&running.broker), Arc::new(config), Vec::new(), None, None);
+        let monitor = Monitor::new(Arc::clone(&running.broker), Arc::new(config), None);
         let mut logged = SortedSet::new();
         let mut held = SortedSet::new();
         clock.advance(29_000);
-        assert_eq!((ops.log_late(&mut logged), ops.log_blocked(&mut held).await), (0, 0));
+        assert_eq!((monitor.log_late(&mut logged), monitor.log_blocked(&mut held).await), (0, 0));
         clock.advance(1_000);
-        assert_eq!(ops.log_blocked(&mut held).await, 1, "readers have waited for 30 seconds");
-        assert_eq!(ops.log_blocked(&mut held).await, 0, "once");
+        assert_eq!(monitor.log_blocked(&mut held).await, 1, "readers have waited for 30 seconds");
+        assert_eq!(monitor.log_blocked(&mut held).await, 0, "once");
         clock.advance(271_500);
         let txn = UnfinishedTxn {
             id: "sink".into(),
@@ -209,11 +203,11 @@ mod tests {
             parts: vec![(running.broker.catalog().part_id("t", 0).unwrap(), TxnRecords::Unknown)],
             stage: Stage::Lost { commit_wall_ms: 0 },
         };
-        let replay = ops.replays.begin(&Numbered { number: 1, txn: txn.into() });
-        assert_eq!(ops.log_late(&mut logged), 0, "a replay may take any time");
+        let replay = monitor.replays.begin(&Numbered { number: 1, txn: txn.into() });
+        assert_eq!(monitor.log_late(&mut logged), 0, "a replay may take any time");
         drop(replay);
-        assert_eq!(ops.log_late(&mut logged), 1);
-        assert_eq!(ops.log_late(&mut logged), 0, "once");
+        assert_eq!(monitor.log_late(&mut logged), 1);
+        assert_eq!(monitor.log_late(&mut logged), 0, "once");
         running.crash().await;
     }
 }

@@ -1,16 +1,16 @@
-//! Finds the open transactions that a scrape names.
+//! Finds the open transactions that a sample names.
 
 use oncelog_engine::coordinator::describe::{TxnDescription, TxnFilter};
 use oncelog_engine::{Now, SortedSet};
 use oncelog_metrics::{MAX_NAMED_IDS, OldTransaction};
+use oncelog_runtime::owners::partition::published::holds_back;
 
-use super::Ops;
-use super::gauges::holds_back;
+use super::Monitor;
 
 /// Healthy transactions end sooner, so their ids never become series.
 const MIN_AGE_MS: i64 = 10_000;
 
-impl Ops {
+impl Monitor {
     pub(super) async fn set_named_ids(&self, oldest_age_ms: i64) {
         if !self.config.has_ids_in_metrics() {
             return;

@@ -1,4 +1,4 @@
-//! Lets concurrent scrapes share one computation, whose memory grows with the broker's state.
+//! Lets concurrent scrapes share one sample and its text, whose memory grows with the broker's state.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -8,9 +8,9 @@ use tokio::sync::Mutex;
 use oncelog_metrics::Metrics;
 
 /// The text of `/metrics`, or why there is none.
-pub(super) type Rendered = Result<Bytes, String>;
+pub type RenderedMetrics = Result<Bytes, String>;
 
-pub(super) fn render(metrics: &Metrics) -> Rendered {
+pub fn render(metrics: &Metrics) -> RenderedMetrics {
     metrics.render().map(Bytes::from).map_err(|error| error.to_string())
 }
 
@@ -19,12 +19,12 @@ pub(super) struct Scrapes {
     /// How many computations have begun.
     begun: AtomicU64,
     /// The last result, with the number of computations that had begun before it.
-    last: Mutex<Option<(u64, Rendered)>>,
+    last: Mutex<Option<(u64, RenderedMetrics)>>,
 }
 
 impl Scrapes {
     /// All scrapes that arrive during one computation share the next, so none gets values from before its request.
-    pub(super) async fn share(&self, compute: impl Future<Output = Rendered>) -> Rendered {
+    pub(super) async fn share(&self, compute: impl Future<Output = RenderedMetrics>) -> RenderedMetrics {
         let begun_before = self.begun.load(Ordering::SeqCst);
         let mut last = self.last.lock().await;
         if let Some((_, rendered)) = last.as_ref().filter(|(number, _)| *number >= begun_before) {

@@ -1,6 +1,5 @@
-//! The gauges that are computed from the broker's state at each scrape.
+//! The gauges that each sample computes from the broker's state.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use oncelog_engine::{Offset, PartitionId, SortedMap, TopicName};
@@ -8,17 +7,13 @@ use oncelog_metrics::{
     GroupState, HeldBack, Invariant, LogSizes, LostCommits, OpenTransactions, StableLag, TransactionState,
 };
 use oncelog_runtime::messages::CoordinatorGauges;
-use oncelog_runtime::owners::partition::published::{Availability, Published};
-pub(crate) use oncelog_runtime::owners::partition::published::{held_ms, holds_back};
+use oncelog_runtime::owners::partition::published::{Availability, Published, held_ms, holds_back};
 
-use super::Ops;
-use super::scrapes::{Rendered, render};
-use super::services::Services;
+use super::Monitor;
+use super::services::LabeledGroups;
 
 /// Kafka counts a transaction as late once it exceeds the maximum timeout by this much (KIP-664).
 const LATE_GRACE_MS: i64 = 300_000;
-
-const STATE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The totals from one pass over all partitions.
 #[derive(Default)]
@@ -28,52 +23,33 @@ struct PartitionTotals {
     sizes: LogSizes,
 }
 
-impl Ops {
-    pub(super) async fn render_metrics(self: &Arc<Self>) -> Rendered {
-        self.set_gauges().await;
-        render(self.broker.metrics())
-    }
-
-    async fn set_gauges(self: &Arc<Self>) {
+impl Monitor {
+    /// Sets the gauges that need nothing but memory. `high_watermarks` are those of the last sample.
+    pub(super) fn set_local_gauges(&self, high_watermarks: &mut SortedMap<PartitionId, Offset>) {
         self.broker.metrics().set_ready(self.broker.readiness().ready);
         if let Some(traces) = &self.traces {
             self.broker.metrics().trace_spans_dropped(traces.take_dropped());
         }
         self.broker.connected().clients.set_gauges(self.broker.metrics());
-        self.set_partition_gauges();
-        // The coordinator answers only after a group is confirmed, and a scrape must work while the database is away.
-        let timed = match self.broker.leadership() {
-            Some(leadership) if leadership.is_cut_off() => None,
-            Some(_) => tokio::time::timeout(STATE_TIMEOUT, self.set_state_gauges()).await.ok(),
-            None => Some(self.set_state_gauges().await),
-        };
-        match timed {
-            Some(Some(services)) => {
-                self.set_service_gauges(services).await;
-                self.broker.metrics().show_state();
-            }
-            Some(None) => {}
-            None => self.broker.metrics().hide_state(),
-        }
+        self.set_partition_gauges(self.scan_partitions(high_watermarks));
     }
 
     /// Returns `None` if the coordinator does not reply.
-    async fn set_state_gauges(&self) -> Option<Services> {
+    pub(super) async fn set_state_gauges(&self) -> Option<LabeledGroups> {
         let gauges = self.broker.gauges().await.ok()?;
         self.set_coordinator_gauges(&gauges);
-        self.set_history_reach().await;
         self.set_named_ids(gauges.oldest_open_age_ms).await;
         self.set_lag_gauges().await
     }
 
-    async fn set_history_reach(&self) {
+    pub(super) async fn set_history_reach(&self) {
         let age_ms = |oldest_ms: i64| self.broker.clock().now().wall_ms.saturating_sub(oldest_ms).max(0);
         let oldest = self.broker.oldest_history_ms().await;
         self.broker.metrics().set_oldest_entry_age(oldest.ok().map(|oldest| oldest.map_or(0, age_ms)));
     }
 
     /// Sets the gauges that come from the partitions and the catalog.
-    fn set_partition_gauges(&self) {
+    fn set_partition_gauges(&self, totals: PartitionTotals) {
         let broker = &self.broker;
         let metrics = self.broker.metrics();
         let catalog = broker.catalog();
@@ -84,7 +60,6 @@ impl Ops {
             // This creates the series at 0, so that a rate includes the topic's first batch.
             drop(metrics.topic(&topic.name));
         }
-        let totals = self.scan_partitions();
         metrics.set_held_back(&totals.held);
         metrics.set_log_sizes(&totals.sizes);
         if let Err(error) = metrics.set_stable_lag(totals.lags.into_iter().collect()) {
@@ -100,8 +75,7 @@ impl Ops {
         metrics.set_fetch_sessions(to_u64(sessions), evicted);
     }
 
-    fn scan_partitions(&self) -> PartitionTotals {
-        let mut before = self.last_high_watermarks.lock();
+    fn scan_partitions(&self, before: &mut SortedMap<PartitionId, Offset>) -> PartitionTotals {
         let catalog = self.broker.catalog();
         let now = self.broker.clock().now();
         let mut totals = PartitionTotals::default();
@@ -130,7 +104,7 @@ impl Ops {
             }
             views.insert(part, view);
         }
-        self.check_invariants(&mut before, &views);
+        self.check_invariants(before, &views);
         totals
     }
 
@@ -144,7 +118,7 @@ impl Ops {
     }
 
     /// Checks that no last stable offset exceeds its high watermark, and that no high watermark fell since the last
-    /// scrape.
+    /// sample.
     fn check_invariants(&self, before: &mut SortedMap<PartitionId, Offset>, ends: &SortedMap<PartitionId, Published>) {
         for (part, view) in ends {
             if view.last_stable > view.high_watermark {

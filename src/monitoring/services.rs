@@ -1,6 +1,6 @@
 //! The gauges of each group that has its own series: the age of its lag, its diagnosis, and how long it has stood still.
 //!
-//! A scrape keeps what it has read for the next one, so only a partition whose committed offset has moved is read again.
+//! A sample keeps what it has read for the next one, so only a partition whose committed offset has moved is read again.
 
 use std::mem::take;
 use std::sync::Arc;
@@ -14,38 +14,38 @@ use oncelog_engine::coordinator::diagnosis::{Diagnosis, Lag, Lags};
 use oncelog_engine::coordinator::offsets::GroupProgress;
 use oncelog_engine::group::GroupType;
 use oncelog_engine::{GroupId, Now, Offset, PartitionId, SortedMap, SortedSet, TopicName};
-use oncelog_metrics::ServiceGauges;
-use oncelog_runtime::broker::group_lags::{READ_BUDGET, first_unread, lag_in};
+use oncelog_metrics::{SampledPart, ServiceGauges};
+use oncelog_runtime::broker::group_lags::{READ_BUDGET, lag_with_age};
 use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::owners::partition::readable::Readable;
 use oncelog_runtime::reading::next_record::NextRecord;
 use oncelog_runtime::waiting::futures::{blocking, join_all};
 
-use super::Ops;
+use super::Monitor;
 
-/// How long one scrape searches for records. The next one goes on, and begins with the groups that were left out.
+/// How long one sample searches for records. The next one goes on, and begins with the groups that were left out.
 const SEARCH_BUDGET: Duration = Duration::from_millis(200);
 
-/// What a scrape has found out about the groups that have their own series.
-pub(super) struct Services {
+/// What a sample has found out about the groups that have their own series.
+pub(super) struct LabeledGroups {
     pub(super) groups: Vec<GroupProgress>,
     pub(super) ends: SortedMap<PartitionId, LogEnds>,
     pub(super) catalog: Arc<Catalog>,
 }
 
-/// What one scrape leaves for the next. It takes less than 128 bytes for each partition in which a group lags.
+/// What one sample leaves for the next. It takes less than 128 bytes for each partition in which a group lags.
 #[derive(Default)]
-pub(super) struct Watch {
+pub(super) struct ServiceWatch {
     /// The searches of each partition by their start, and the layout of the log, because compaction makes them void.
     searches: SortedMap<PartitionId, (u64, Searches)>,
-    groups: SortedMap<GroupId, Watched>,
+    groups: SortedMap<GroupId, WatchedGroup>,
     mono_ms: i64,
 }
 
 type Searches = SortedMap<Offset, NextRecord>;
 
 #[derive(Default)]
-struct Watched {
+struct WatchedGroup {
     stalls: SortedMap<PartitionId, Stall>,
     /// The last time at which there was time left after the group's searches.
     searched_mono_ms: i64,
@@ -54,47 +54,52 @@ struct Watched {
 /// Records have waited at a committed offset.
 struct Stall {
     committed: Option<Offset>,
-    /// It counts only the time between scrapes at which progress was due.
+    /// It counts only the time between samples at which progress was due.
     stalled_ms: i64,
     is_due: bool,
 }
 
-/// A partition during one scrape.
-struct Place {
+/// A partition during one sample.
+struct SampledPartition {
     topic: TopicName,
     ends: LogEnds,
     is_held_long: bool,
     /// It is `None` if the partition is not open.
     log: Option<Readable>,
-    /// The searches of the last scrape, and those that this one has needed.
+    /// The searches of the last sample, and those that this one has needed.
     earlier: Searches,
     searches: Searches,
 }
 
-impl Ops {
-    /// A read that waits for the bucket must not hold up the scrape, which then shows the values of the one before.
-    pub(super) async fn set_service_gauges(self: &Arc<Self>, services: Services) {
-        let Ok(mut watch) = Arc::clone(&self.watch).try_lock_owned() else { return };
-        let ops = Arc::clone(self);
+impl Monitor {
+    /// A read that waits for the bucket must not hold up the sample, which then shows the values of the one before.
+    pub(super) async fn set_service_gauges(self: &Arc<Self>, services: LabeledGroups, began: Instant) {
+        let Ok(mut watch) = Arc::clone(&self.services).try_lock_owned() else { return };
+        let monitor = Arc::clone(self);
         let work = async move {
             let mut dropping = SortedSet::new();
             let all = Permissions::unrestricted();
             let shared = || services.groups.iter().filter(|group| group.group_type == GroupType::Share);
-            let asked: Vec<_> = shared().map(|group| ops.broker.is_dropping(group, &all, &ops.config)).collect();
+            let asked: Vec<_> =
+                shared().map(|group| monitor.broker.is_dropping(group, &all, &monitor.config)).collect();
             let answers = join_all(asked).await;
             for (group, is_dropping) in shared().zip(answers) {
                 if is_dropping.ok()? {
                     dropping.insert(group.id.clone());
                 }
             }
-            blocking(move || ops.watch_services(&mut watch, services, &dropping)).await.ok()
+            let set = move || {
+                monitor.watch_services(&mut watch, services, &dropping);
+                monitor.sampling.completed(SampledPart::Services, began);
+            };
+            blocking(set).await.ok()
         };
         drop(timeout(READ_BUDGET, work).await);
     }
 
     /// This function blocks on disk reads.
-    fn watch_services(&self, watch: &mut Watch, services: Services, dropping: &SortedSet<GroupId>) {
-        let Services { mut groups, ends, catalog } = services;
+    fn watch_services(&self, watch: &mut ServiceWatch, services: LabeledGroups, dropping: &SortedSet<GroupId>) {
+        let LabeledGroups { mut groups, ends, catalog } = services;
         let now = self.broker.serving_time();
         let passed_ms = now.mono_ms.saturating_sub(watch.mono_ms);
         let deadline = Instant::now() + SEARCH_BUDGET;
@@ -135,7 +140,7 @@ impl Ops {
         searches: &mut SortedMap<PartitionId, (u64, Searches)>,
         catalog: &Catalog,
         now: Now,
-    ) -> SortedMap<PartitionId, Place> {
+    ) -> SortedMap<PartitionId, SampledPartition> {
         let place = |(part, ends): (PartitionId, LogEnds)| {
             let topic = catalog.part(part)?.0.name.clone();
             let is_held_long = self.broker.router().partitions.slot(part)?.shared.published().is_held_long(now.wall_ms);
@@ -143,7 +148,7 @@ impl Ops {
             let earlier =
                 searches.remove(&part).filter(|(layout, _)| log.as_ref().is_some_and(|log| log.layout() == *layout));
             let earlier = earlier.map(|(_, searches)| searches).unwrap_or_default();
-            Some((part, Place { topic, ends, is_held_long, log, earlier, searches: Searches::new() }))
+            Some((part, SampledPartition { topic, ends, is_held_long, log, earlier, searches: Searches::new() }))
         };
         ends.into_iter().filter_map(place).collect()
     }
@@ -152,7 +157,7 @@ impl Ops {
     fn lags_with_ages(
         &self,
         group: &GroupProgress,
-        places: &mut SortedMap<PartitionId, Place>,
+        places: &mut SortedMap<PartitionId, SampledPartition>,
         catalog: &Catalog,
         now: Now,
         deadline: Instant,
@@ -168,14 +173,13 @@ impl Ops {
                 lags.insert(part, Lag::default());
                 continue;
             };
-            let mut lag = lag_in(&place.ends, seen, place.is_held_long);
-            if lag.lag_stable > Some(0) {
-                let is_share = group.group_type == GroupType::Share;
-                let end = if is_share { place.ends.high_watermark } else { place.ends.last_stable };
-                let next = self.next_record(place, first_unread(&place.ends, seen), end, deadline);
-                lag.left_records = next.is_absent(end).then_some(0);
-                lag.next_age_ms = next.age_ms(now.wall_ms);
-            }
+            let SampledPartition { ends, is_held_long, log, earlier, searches, .. } = place;
+            let lag = lag_with_age(group.group_type, ends, seen, *is_held_long, now.wall_ms, &mut |unread| {
+                let known = || earlier.get(&unread.start).copied().unwrap_or(NextRecord::at(unread.start));
+                let next = searches.entry(unread.start).or_insert_with(known);
+                log.iter().for_each(|log| self.broker.search_next(log, next, unread.end, deadline));
+                *next
+            });
             match ages.get_mut(&place.topic) {
                 Some(oldest) => *oldest = oldest.zip(lag.age_ms()).map(|(oldest, age_ms)| oldest.max(age_ms)),
                 None => drop(ages.insert(place.topic.clone(), lag.age_ms())),
@@ -184,21 +188,9 @@ impl Ops {
         }
         (lags, ages.into_iter().filter_map(|(topic, age_ms)| Some((topic, age_ms?))).collect())
     }
-
-    fn next_record(&self, place: &mut Place, from: Offset, end: Offset, deadline: Instant) -> NextRecord {
-        let earlier = || place.earlier.get(&from).copied().unwrap_or(NextRecord::at(from));
-        let next = place.searches.entry(from).or_insert_with(earlier);
-        if let Some(log) = &place.log
-            && let Err(refusal) = self.broker.reader().search_next(log, next, end, deadline)
-        {
-            // The read has reported any damage, and the age stays unknown.
-            tracing::debug!(%refusal, part = log.part().0, "cannot find the next record of a group");
-        }
-        *next
-    }
 }
 
-impl Watched {
+impl WatchedGroup {
     /// Lets time pass, and returns the longest stall among the partitions that are due. A stall ends only when its offset
     /// moves, so a program that keeps restarting does not begin again at 0.
     fn pass(&mut self, group: &GroupProgress, due: &SortedSet<PartitionId>, passed_ms: i64) -> i64 {

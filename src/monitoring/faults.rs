@@ -1,25 +1,50 @@
-//! Puts what the probe has found into JSON and sentences, for `/v1/faults/probe` and `oncelog run --chaos`.
+//! Describes injected faults, and what the probe has found, for `/v1/faults` and `oncelog run`.
 
 use std::sync::Arc;
 
-use oncelog_admin_api::{Finding, FindingKind, FoundOffset, ProbeReport};
-use oncelog_engine::GroupId;
+use oncelog_admin_api::{FaultView, Finding, FindingKind, FoundOffset, ProbeReport};
 use oncelog_engine::group::GroupType;
 use oncelog_engine::probe::{Probe, SentOffset, Trial, Verdict};
+use oncelog_engine::{GroupId, Now, Refusal};
 use oncelog_runtime::broker::Broker;
+use oncelog_runtime::owners::faults::{ActiveFault, Fault, RequestPattern};
 use oncelog_runtime::waiting::futures::blocking;
+use oncelog_wire::{Api, codes};
 
-use super::transactions::unavailable;
-use crate::response::{OpsError, SHUTTING_DOWN};
-
-const NOT_ARMED: &str = "the probe is not armed: run `oncelog fault probe` before the tests";
 /// A sentence names at most this many partitions.
 const MAX_NAMED: usize = 4;
 
-pub async fn probe_report(broker: &Arc<Broker>) -> Result<ProbeReport, OpsError> {
-    let groups = broker.list_groups().await.map_err(unavailable)?;
+pub fn fault_view(active: ActiveFault, now: Now) -> FaultView {
+    let ActiveFault { number, fault, left, until_mono_ms, operator, .. } = active;
+    let name = fault.name();
+    let (requests, code) = match fault {
+        Fault::HoldMarkers { id, .. } => (Err(id), None),
+        Fault::LoseAnswer(requests) => (Ok(requests), None),
+        Fault::Error(requests, code) => (Ok(requests), Some(code)),
+        Fault::DiskFull | Fault::FailMarkers => (Err(None), None),
+    };
+    let (api, transactional_id, client_id) = match requests {
+        Ok(RequestPattern { api, transactional_id, client_id }) => (Api::from_key(api), transactional_id, client_id),
+        Err(id) => (None, id.map(|id| id.to_string()), None),
+    };
+    FaultView {
+        number,
+        fault: name.to_owned(),
+        api: api.map(|api| api.name().to_owned()),
+        error: code.map(|code| codes::name_of(code).unwrap_or_else(|| code.to_string())),
+        transactional_id,
+        client_id,
+        left,
+        ends_in_ms: until_mono_ms.saturating_sub(now.mono_ms).max(0),
+        operator,
+    }
+}
+
+/// Returns `None` if the probe is not armed.
+pub async fn probe_report(broker: &Arc<Broker>) -> Result<Option<ProbeReport>, Refusal> {
+    let groups = broker.list_groups().await?;
     let probe = broker.faults().and_then(|faults| faults.probe().as_deref().cloned());
-    let mut probe = probe.ok_or_else(|| OpsError::Conflict(NOT_ARMED.to_owned()))?;
+    let Some(mut probe) = probe else { return Ok(None) };
     let broker = Arc::clone(broker);
     let judge = move || {
         for (id, listing) in groups {
@@ -32,7 +57,7 @@ pub async fn probe_report(broker: &Arc<Broker>) -> Result<ProbeReport, OpsError>
         }
         judge(&broker, probe)
     };
-    blocking(judge).await.map_err(|_| OpsError::Unavailable(SHUTTING_DOWN.to_owned()))
+    blocking(judge).await.map(Some).map_err(|_stopping| Refusal::NotCoordinator)
 }
 
 /// This function blocks on disk reads.
