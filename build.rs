@@ -32,7 +32,9 @@ fn checked_out_commit() -> Option<String> {
     if !Path::new(".git").exists() {
         return None;
     }
-    for source in ["Cargo.lock", "Cargo.toml", "console", "src"] {
+    let sources = ["ls-files", "Cargo.lock", "Cargo.toml", "console", "src", ":!*tests.rs", ":!*/tests/*"];
+    // Cargo would run this script at each build if it watched a file that is deleted.
+    for source in output_of("git", &sources)?.lines().filter(|source| Path::new(source).exists()) {
         println!("cargo::rerun-if-changed={source}");
     }
     output_of("git", &["rev-parse", "--short=12", "HEAD"])

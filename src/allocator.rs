@@ -3,7 +3,6 @@
 #![expect(unsafe_code, reason = "the allocator's settings are functions in C")]
 
 use std::io;
-use std::time::Duration;
 
 use libmimalloc_sys::{mi_collect, mi_option_set_default, mi_option_t};
 
@@ -12,8 +11,6 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// `mi_option_purge_delay` in mimalloc.h, which the crate does not name: the milliseconds for which free memory is kept.
 const PURGE_DELAY: mi_option_t = 15;
-/// This is as long as the allocator keeps free memory while it is busy.
-const RETURN_INTERVAL: Duration = Duration::from_secs(1);
 /// Below this memory limit, returning memory at once is worth its CPU cost.
 const LITTLE_MEMORY_BYTES: i64 = 2 << 30;
 
@@ -28,13 +25,9 @@ pub(crate) fn fit_to(limit_bytes: i64) -> io::Result<()> {
     Ok(nix::sys::prctl::set_thp_disable(true)?)
 }
 
-/// The allocator has no thread of its own, so an idle broker would keep all that startup or the last request has freed.
-pub(crate) async fn return_free_memory() {
-    loop {
-        tokio::time::sleep(RETURN_INTERVAL).await;
-        // SAFETY: Any thread may call it at any time.
-        unsafe { mi_collect(true) };
-    }
+pub(crate) fn return_free_memory() {
+    // SAFETY: Any thread may call it at any time.
+    unsafe { mi_collect(true) };
 }
 
 #[cfg(test)]

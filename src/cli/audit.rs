@@ -7,10 +7,10 @@ use oncelog_engine::history::READER_CLIENT_ID;
 use oncelog_lineage::marks::Matching;
 use oncelog_lineage::verdicts::{Report, Row};
 use oncelog_lineage::{Asker, Failure, Question, Reader};
+use oncelog_tools::progress::ProgressLine;
 
 use super::broker::{BrokerArgs, block_on};
 use super::names::GroupName;
-use super::progress::Display;
 use super::table::{escape, json, table};
 use super::values;
 
@@ -66,7 +66,7 @@ pub(super) fn ask<T>(
     const QUIET_MS: i64 = 1_000;
     let clock = Clock::system();
     let began_ms = clock.mono_ms();
-    let display = Display::new(clock.clone());
+    let display = ProgressLine::new(clock.clone());
     let progress = |done, total| {
         if clock.mono_ms() - began_ms >= QUIET_MS {
             display.share(doing, done, total, &format!("{total} records"));

@@ -1,8 +1,8 @@
 //! Formats command output as tables or JSON.
 
-use std::io::Write;
-
 use serde::Serialize;
+
+pub(crate) use oncelog_tools::progress::warn;
 
 /// Escapes control characters. Clients choose ids, so an id could contain terminal escape sequences. Quotes and
 /// backslashes stay, so that a listed name can be given to another command.
@@ -93,11 +93,6 @@ pub(super) fn table(rows: &[Vec<String>]) -> String {
         text.push('\n');
     }
     text
-}
-
-/// Tells the user something on standard error. A closed one must not stop the command.
-pub(crate) fn warn(sentence: &str) {
-    drop(writeln!(std::io::stderr(), "oncelog: {}", sentence.replace(char::is_control, " ")));
 }
 
 #[cfg(test)]

@@ -9,8 +9,8 @@ use oncelog_config::HostPort;
 
 use super::completions::Completions;
 use super::group::{Group, GroupCommand};
-use super::repair::Repair;
 use super::reset::{ResetPosition, TopicArg};
+use super::storage::Repair;
 use super::txn::{Txn, TxnCommand};
 use super::*;
 

@@ -8,12 +8,13 @@ use oncelog_client::codes::{OFFSET_OUT_OF_RANGE, POLICY_VIOLATION, TOPIC_AUTHORI
 use oncelog_client::{
     ClientError, Cluster, Configured, Isolation, OffsetSpec, Partition, PartitionName, Setting, SettingOrigin,
 };
+use oncelog_tools::size;
 
 use super::broker::{BrokerArgs, explain, select_partitions};
 use super::configure::Changes;
 use super::question::confirm;
 use super::table::{done, escape, json, or_dash, with_header};
-use super::{retention, size, values};
+use super::{retention, values};
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Topic {

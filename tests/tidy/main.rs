@@ -14,7 +14,10 @@ const FILES: [&str; 1] = ["std::fs"];
 /// What a crate or a folder may not take from the language and its standard library. Manifests limit everything else.
 const FORBIDDEN: &[(&[&str], &[&str])] = &[
     (&["engine"], &["std::net", "std::thread"]),
-    (&["engine", "wire", "store", "cluster", "lineage/verdicts", "cli/cluster", "cli/verify", "cli/repair"], &ASYNC),
+    (
+        &["engine", "wire", "store", "cluster", "lineage/verdicts", "cli/cluster", "tools/verify", "tools/repair"],
+        &ASYNC,
+    ),
     (
         &[
             "engine",
@@ -28,12 +31,12 @@ const FORBIDDEN: &[(&[&str], &[&str])] = &[
             "broker",
             "monitoring",
             "http/admin",
-            "cli/import",
-            "cli/repair",
+            "tools/import",
+            "tools/repair",
         ],
         &FILES,
     ),
-    (&["store", "cluster", "runtime", "broker", "monitoring", "http", "server", "cli", "main"], &["put_in"]),
+    (&["store", "cluster", "runtime", "broker", "monitoring", "http", "server", "tools", "cli", "main"], &["put_in"]),
 ];
 
 /// A longer file usually has more than one job.

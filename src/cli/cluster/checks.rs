@@ -9,7 +9,7 @@ use oncelog_config::{Cluster, DatabaseReplication};
 use oncelog_server::{BackEnds, open_bucket, open_database};
 
 use super::agreement::{Disagreement, disagreements};
-use crate::cli::doctor::Report;
+use crate::doctor::Report;
 
 const EMPTY_DATABASE: &str = "check cluster.database and cluster.bucket, because the cluster in this bucket may be \
     running on another database. Only if its database is lost, stop its brokers and run `oncelog cluster restore`, \
@@ -19,7 +19,7 @@ const HIDES_TIMELINE: &str = "it hides its timeline, so a new leader cannot noti
     every failover that may lose commits";
 const KEEPS_VERSIONS: &str = "it keeps every deleted object as an old version: let a lifecycle rule expire noncurrent versions and delete markers";
 
-pub(in crate::cli) fn check(settings: &Cluster, report: &mut Report<'_>) {
+pub(crate) fn check(settings: &Cluster, report: &mut Report<'_>) {
     report.heading("the database".to_owned());
     let identity = check_database(settings, report).map_err(|why| report.fail("it cannot be used", why));
     if !settings.is_enabled {

@@ -6,7 +6,7 @@ use oncelog_cluster::{Reachable, ReachableKind, reachable_states, timestamp};
 use oncelog_config::Config;
 use oncelog_server::BackEnds;
 
-use crate::cli::table::{json, with_header};
+use crate::table::{json, with_header};
 
 #[derive(Serialize)]
 struct Listing {

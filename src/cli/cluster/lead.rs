@@ -10,7 +10,7 @@ use oncelog_admin_api::{ClusterView, Handover, Upgrade};
 use oncelog_clock::Clock;
 use oncelog_config::HostPort;
 
-use crate::cli::{Credentials, values};
+use crate::{Credentials, values};
 
 /// A follower holds a request for eight seconds while no broker leads.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);

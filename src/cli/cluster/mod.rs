@@ -24,10 +24,10 @@ use oncelog_server::BackEnds;
 use oncelog_store::dir_lock::DirLock;
 use oncelog_store::names::CACHE;
 use oncelog_store::os_disk::create_private_dir;
+use oncelog_tools::progress::ProgressLine;
 
 use super::doctor::{DoctorError, Report};
-use crate::cli::progress::Display;
-pub(in crate::cli) use checks::check;
+pub(crate) use checks::check;
 use moving::{Adopt, Export};
 use restore::{Restore, Risks, run_leave};
 
@@ -134,10 +134,12 @@ fn with_cache_of<T>(
     })?;
     remove_stale_caches(&config.data_dir);
     let clock = Clock::system();
-    let display = Display::new(Clock::system());
+    let display = ProgressLine::new(Clock::system());
     let show = |progress: Progress<'_>| match progress {
         Progress::Stage(text) => display.stage(text),
-        Progress::Bytes { doing, done, total } => display.share(doing, done, total, &super::size::decimal(total)),
+        Progress::Bytes { doing, done, total } => {
+            display.share(doing, done, total, &oncelog_tools::size::decimal(total))
+        }
     };
     let outcome = back_ends.setup(config, &dir, &clock).and_then(|setup| work(&retries::waiting(setup), &show));
     drop(display);

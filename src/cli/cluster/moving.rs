@@ -20,9 +20,11 @@ use oncelog_store::names::{META, META_WAL, partition_file};
 use oncelog_store::os_disk::OsDisk;
 use oncelog_store::restored::{self, Completeness};
 use oncelog_store::unfinished::refuse_unfinished_copy;
+use oncelog_tools::{backup, size, verify};
 
 use super::{timestamp, with_cache, with_cache_of};
-use crate::cli::{backup, size, values, verify};
+use crate::storage::GapFlags;
+use crate::values;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
@@ -38,7 +40,7 @@ pub(crate) struct Adopt {
     #[arg(long = "final", conflicts_with_all = ["draft", "gap", "changelog"])]
     pub is_final: bool,
     #[command(flatten)]
-    pub gaps: backup::GapFlags,
+    pub gaps: GapFlags,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
@@ -67,7 +69,7 @@ impl Adopt {
         })?;
         let disk = OsDisk::read_only(root).map_err(failed)?;
         let paths = partition_files(&disk, root).map_err(failed)?;
-        self.gaps.check_changelogs(root)?;
+        self.gaps.options().check_changelogs(root)?;
         let note = self.note(&disk).map_err(|error| format!("{label}: {error}"))?;
         let back_ends = BackEnds::for_new_cluster(&config.cluster)?;
         let (id, adopted, completeness) = with_cache_of(back_ends, config, |setup, progress| {
@@ -107,11 +109,9 @@ impl Adopt {
 
     /// A directory that was restored has notes already. The flags take the place of those that its restore was given.
     fn note(&self, disk: &OsDisk) -> Result<LossNote, StoreError> {
-        let mut note = self.gaps.note();
+        let mut note = self.gaps.options().note();
         match restored::notes(disk)?.as_slice() {
-            [earlier] if self.gaps == backup::GapFlags::default() => {
-                note = LossNote { parts_end: None, ..earlier.clone() }
-            }
+            [earlier] if self.gaps == GapFlags::default() => note = LossNote { parts_end: None, ..earlier.clone() },
             earlier => earlier.iter().for_each(|earlier| note.take_over(earlier)),
         }
         Ok(note)
@@ -175,7 +175,7 @@ fn partition_files(disk: &OsDisk, root: &Path) -> io::Result<Vec<String>> {
 impl Export {
     pub(super) fn run(&self, config: &Config) -> Result<String, String> {
         let (exported, bytes) = with_cache(config, |setup, progress| {
-            backup::create(&self.target, &verify::read_all, |to| {
+            backup::create(&self.target, |to| {
                 let exported = export(setup, self.at, to, progress).map_err(|error| error.to_string())?;
                 progress(Progress::Stage("verifying the files"));
                 Ok(exported)

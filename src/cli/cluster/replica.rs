@@ -11,9 +11,9 @@ use oncelog_cluster::{ReplicaState, inspect_replica, timestamp};
 use oncelog_config::{Cluster, Config};
 use oncelog_server::open_bucket;
 
-use crate::cli::doctor::DoctorError;
-use crate::cli::table::{json, table, time};
-use crate::cli::values;
+use crate::doctor::DoctorError;
+use crate::table::{json, table, time};
+use crate::values;
 
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 pub(crate) struct Replica {

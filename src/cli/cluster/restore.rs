@@ -13,13 +13,15 @@ use oncelog_config::{Cluster, Config, DeclaredAcl};
 use oncelog_engine::Offset;
 use oncelog_engine::access::Acl;
 use oncelog_server::open_bucket;
+use oncelog_tools::backup::effect_on_offsets;
+use oncelog_tools::{repair, size};
 
 use super::retries::waiting_target;
 use super::{timestamp, with_cache};
-use crate::cli::backup::{GapFlags, effect_on_offsets};
-use crate::cli::doctor::DoctorError;
-use crate::cli::table::escape;
-use crate::cli::{repair, size, values};
+use crate::doctor::DoctorError;
+use crate::storage::{self, GapFlags};
+use crate::table::escape;
+use crate::values;
 
 /// The partitions that are named when an earlier time is chosen.
 const NAMED_LOSSES: usize = 20;
@@ -48,14 +50,14 @@ pub(crate) struct Restore {
     #[command(flatten)]
     pub gaps: GapFlags,
     /// Treat this transaction as committed if its marker is lost and its outcome is unknown; may be repeated
-    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = repair::transaction, requires = "accept_loss")]
+    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = storage::transaction, requires = "accept_loss")]
     pub commit: Vec<(String, Offset)>,
     /// Treat this transaction as aborted if its marker is lost and its outcome is unknown; may be repeated
-    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = repair::transaction, requires = "accept_loss")]
+    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = storage::transaction, requires = "accept_loss")]
     pub abort: Vec<(String, Offset)>,
     /// Treat this transaction as open if its outcome is unknown, so that the coordinator's state decides how it ends;
     /// may be repeated
-    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = repair::transaction, requires = "accept_loss")]
+    #[arg(long, value_name = "PARTITION:OFFSET", value_parser = storage::transaction, requires = "accept_loss")]
     pub open: Vec<(String, Offset)>,
 }
 
@@ -98,7 +100,7 @@ impl Restore {
             at_wall_ms: self.at,
             is_final: self.is_final,
             chosen,
-            gap_size: self.gaps.size(),
+            gap_size: self.gaps.options().size(),
             changelogs: self.gaps.changelog.clone().leak(),
             ..request(config, self.risks)
         };
@@ -143,7 +145,7 @@ impl Restore {
             Fenced::Nobody => format!("{fenced} nobody, because this is a final move. Clients continue as after a restart."),
         });
         if restored.fenced == Fenced::Everybody {
-            lines.push(effect_on_offsets(self.gaps.size(), restored.lost_ends));
+            lines.push(effect_on_offsets(self.gaps.options().size(), restored.lost_ends));
         }
         if self.dry_run {
             lines.extend(

@@ -10,11 +10,11 @@ use oncelog_cluster::members::{Contact, Description};
 use oncelog_cluster::{Bucket, BucketUsage, PossibleLoss};
 use oncelog_config::Config;
 use oncelog_server::{BackEnds, open_database};
+use oncelog_tools::size;
 
 use super::agreement::{Disagreement, disagreements};
 use super::timestamp;
-use crate::cli::size;
-use crate::cli::table::{json, table};
+use crate::table::{json, table};
 
 #[derive(Serialize)]
 struct Status {

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use oncelog_client::{ClientError, Cluster, Membership, PartitionName, must_rejoin};
 
 use super::Offsets;
-use crate::cli::streaming::retrying;
+use crate::streaming::retrying;
 
 pub(super) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 

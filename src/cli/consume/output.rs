@@ -15,20 +15,20 @@ use oncelog_engine::batch::contents::Contents;
 use oncelog_engine::batch::{Header, RecordsError};
 use oncelog_payload::json_line::{self, Transaction};
 use oncelog_payload::{Decoder, Filter, Framed, Meaning, Obstacle, Registry, Search, Shown, Verdict};
+use oncelog_tools::progress::ProgressLine;
 
-use crate::cli::progress::Display;
-use crate::cli::table::{escape, warn};
+use crate::table::{escape, warn};
 
 /// Text is written when there is this much, and at the end of each piece.
 const WRITE_BYTES: usize = 64 << 10;
 /// The limit on the line of one whole transaction, and on its batches.
 pub(super) const MAX_LINE_BYTES: usize = 64 << 20;
-pub(in crate::cli) const SCHEMA_CACHE_BYTES: usize = 16 << 20;
+pub(crate) const SCHEMA_CACHE_BYTES: usize = 16 << 20;
 /// How long one piece waits for schemas. It outlasts a lookup.
 const REGISTRY_PATIENCE: Duration = Duration::from_secs(30);
 
 #[derive(Debug, thiserror::Error)]
-pub(in crate::cli) enum Stop {
+pub(crate) enum Stop {
     #[error("{0}")]
     Client(#[from] ClientError),
     #[error("cannot write to standard output: {0}")]
@@ -53,7 +53,7 @@ pub(crate) enum Registered {
 impl Registered {
     /// Finds the registry in the settings, unless it is `named`. Unless the command line asks for settings, a mistake in
     /// them is reported only if a value needs the registry.
-    pub(in crate::cli) fn find(named: Option<&str>, mut flags: Flags) -> Result<Self, ConfigError> {
+    pub(crate) fn find(named: Option<&str>, mut flags: Flags) -> Result<Self, ConfigError> {
         let setting =
             |url: &str| ("console.schema_registry".to_owned(), url.to_owned(), "--schema-registry".to_owned());
         flags.set.extend(named.map(setting));
@@ -64,7 +64,7 @@ impl Registered {
     }
 }
 
-pub(in crate::cli) enum Form {
+pub(crate) enum Form {
     /// A null key or value is printed like an empty one. Only JSON tells them apart.
     Text {
         key_separator: Option<String>,
@@ -74,30 +74,25 @@ pub(in crate::cli) enum Form {
 }
 
 /// Records of one partition that are printed together.
-pub(in crate::cli) struct Piece {
-    pub(in crate::cli) part: PartitionName,
-    pub(in crate::cli) batches: Vec<Bytes>,
+pub(crate) struct Piece {
+    pub(crate) part: PartitionName,
+    pub(crate) batches: Vec<Bytes>,
     /// Only these offsets of the batches are printed.
-    pub(in crate::cli) offsets: Range<i64>,
-    pub(in crate::cli) grouping: Grouping,
+    pub(crate) offsets: Range<i64>,
+    pub(crate) grouping: Grouping,
     /// Without grouping: the transactions of the batches that are not known to be committed, by their base offsets.
-    pub(in crate::cli) uncommitted: SortedMap<i64, Transaction>,
+    pub(crate) uncommitted: SortedMap<i64, Transaction>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::cli) enum Grouping {
+pub(crate) enum Grouping {
     None,
     WithoutTransaction,
     In(Transaction),
 }
 
 impl Piece {
-    pub(in crate::cli) fn new(
-        part: PartitionName,
-        batches: Vec<Bytes>,
-        offsets: Range<i64>,
-        grouping: Grouping,
-    ) -> Self {
+    pub(crate) fn new(part: PartitionName, batches: Vec<Bytes>, offsets: Range<i64>, grouping: Grouping) -> Self {
         Self { part, batches, offsets, grouping, uncommitted: SortedMap::new() }
     }
 }
@@ -111,10 +106,10 @@ pub(super) struct Line {
 }
 
 /// How far the printing of a piece has come.
-pub(in crate::cli) struct Printed {
+pub(crate) struct Printed {
     /// Everything below this offset is written, or was left out on purpose.
-    pub(in crate::cli) next: i64,
-    pub(in crate::cli) records: u64,
+    pub(crate) next: i64,
+    pub(crate) records: u64,
 }
 
 /// What is printed for a key or value that has a schema id and is not decoded.
@@ -128,7 +123,7 @@ enum Undecoded {
     Raw,
 }
 
-pub(in crate::cli) struct Output {
+pub(crate) struct Output {
     form: Form,
     registry: Option<Arc<Registry>>,
     search: Search,
@@ -139,14 +134,14 @@ pub(in crate::cli) struct Output {
     told: String,
     /// How many records the search could not judge.
     unsearched: SortedMap<Obstacle, u64>,
-    pub(super) progress: Display,
+    pub(super) progress: ProgressLine,
     /// What the last heading was for.
     heading: Option<(PartitionName, Grouping)>,
     text: Vec<u8>,
 }
 
 impl Output {
-    pub(in crate::cli) fn new(form: Form, registered: Registered, filter: &Filter) -> Result<Self, String> {
+    pub(crate) fn new(form: Form, registered: Registered, filter: &Filter) -> Result<Self, String> {
         let usual = if io::stdout().is_terminal() { Undecoded::Label } else { Undecoded::Bytes };
         let (registry, undecoded, advice) = match registered {
             Registered::At(settings) => (Some(Arc::new(Registry::new(&settings, SCHEMA_CACHE_BYTES)?)), usual, None),
@@ -164,14 +159,14 @@ impl Output {
             advice,
             told,
             unsearched: SortedMap::new(),
-            progress: Display::new(Clock::system()),
+            progress: ProgressLine::new(Clock::system()),
             heading: None,
             text: Vec::new(),
         })
     }
 
     /// Prints up to `max_records` on a thread that may block. The runtime must keep running, for the registry's sake.
-    pub(in crate::cli) fn print(
+    pub(crate) fn print(
         mut self,
         piece: Piece,
         max_records: u64,

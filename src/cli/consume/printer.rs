@@ -19,8 +19,8 @@ use super::group::{Group, HEARTBEAT_INTERVAL};
 use super::output::{Grouping, Output, Piece, Stop};
 use super::transactions::{MAX_KEPT_BYTES, Ready, Transactions};
 use super::{Bounds, Consume, NOWHERE, Offsets, Start, TopicIds};
-use crate::cli::streaming::{Interrupt, retrying};
-use crate::cli::table::warn;
+use crate::streaming::{Interrupt, retrying};
+use crate::table::warn;
 
 pub(super) const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// A search that takes longer shows its progress: in a terminal, and in a log.

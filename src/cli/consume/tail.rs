@@ -11,7 +11,7 @@ use oncelog_client::{ClientError, Cluster, Isolation, PartitionName, PartitionRe
 
 use super::Offsets;
 use super::printer::FETCH_WAIT;
-use crate::cli::streaming::retrying;
+use crate::streaming::retrying;
 
 /// A record, ordered by its time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -126,7 +126,7 @@ impl Ready {
 
 impl Piece {
     /// Takes one transaction's records below `end` from a `read_uncommitted` fetch.
-    pub(in crate::cli) fn of_transaction(mut read: PartitionRead, transaction: Transaction, end: i64) -> Self {
+    pub(crate) fn of_transaction(mut read: PartitionRead, transaction: Transaction, end: i64) -> Self {
         read.batches.retain(|batch| Header::read(batch).is_some_and(|it| it.producer_id == transaction.producer_id));
         Self::new(read.part, read.batches, read.from..read.next.min(end), Grouping::In(transaction))
     }

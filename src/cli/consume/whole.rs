@@ -16,8 +16,8 @@ use oncelog_engine::history::{self, Ended, Entry, Gap, Record, Span};
 use super::output::{Line, MAX_LINE_BYTES, Output, Stop};
 use super::printer::{FETCH_WAIT, is_output_closed};
 use super::{Consume, Start};
-use crate::cli::broker::explain;
-use crate::cli::table::warn;
+use crate::broker::explain;
+use crate::table::warn;
 
 /// The limit on the fetched records that are kept for later transactions.
 const KEPT_BYTES: usize = 64 << 20;

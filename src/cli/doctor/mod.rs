@@ -9,16 +9,16 @@ use std::io::{self, Write};
 use std::pin::pin;
 use std::time::Duration;
 
-use crate::cli::servers::Servers;
+use crate::servers::Servers;
 use clap::Args;
 use tokio::time::{Instant, timeout_at};
 
 use oncelog_client::Bootstrap;
 use oncelog_config::{Cluster, ConfigError};
 
-use crate::cli::broker::run_to_end;
-use crate::cli::{Credentials, cluster, values};
-pub(in crate::cli) use report::Report;
+use crate::broker::run_to_end;
+use crate::{Credentials, cluster, values};
+pub(crate) use report::Report;
 
 /// The part of the timeout that is reserved for deleting the trial's topic and group.
 const CLEANUP_TIME: Duration = Duration::from_secs(3);

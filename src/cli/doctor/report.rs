@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::DoctorError;
 
-pub(in crate::cli) struct Report<'a> {
+pub(crate) struct Report<'a> {
     out: &'a mut (dyn Write + Send),
     written: io::Result<()>,
     heading: String,
@@ -14,42 +14,42 @@ pub(in crate::cli) struct Report<'a> {
 }
 
 impl<'a> Report<'a> {
-    pub(in crate::cli) fn new(out: &'a mut (dyn Write + Send)) -> Self {
+    pub(crate) fn new(out: &'a mut (dyn Write + Send)) -> Self {
         Self { out, written: Ok(()), heading: String::new(), problems: Vec::new() }
     }
 
-    pub(in crate::cli) fn heading(&mut self, heading: String) {
+    pub(crate) fn heading(&mut self, heading: String) {
         self.line(&heading);
         self.heading = heading;
     }
 
-    pub(in crate::cli) fn ok(&mut self, what: impl Display) {
+    pub(crate) fn ok(&mut self, what: impl Display) {
         self.line(&format!("  ok    {what}"));
     }
 
     /// Prints a remark that is not a failure.
-    pub(in crate::cli) fn note(&mut self, what: impl Display) {
+    pub(crate) fn note(&mut self, what: impl Display) {
         self.line(&format!("  note  {what}"));
     }
 
     /// Prints a failed check. `sentence` is printed at the end, so it must stand alone and say what to do.
-    pub(in crate::cli) fn fail(&mut self, what: impl Display, sentence: String) {
+    pub(crate) fn fail(&mut self, what: impl Display, sentence: String) {
         self.line(&format!("  FAIL  {what}"));
         self.problems.push(sentence);
     }
 
-    pub(in crate::cli) fn timed_out(&mut self, limit: Duration) {
+    pub(crate) fn timed_out(&mut self, limit: Duration) {
         let limit = limit.as_secs();
         let sentence = format!("not done within {limit} s (--timeout-s); it was at: {}", self.heading);
         self.fail(format!("not done within {limit} s"), sentence);
     }
 
-    pub(in crate::cli) fn has_failed(&self) -> bool {
+    pub(crate) fn has_failed(&self) -> bool {
         !self.problems.is_empty()
     }
 
     /// Ends the report. Returns the first problem as the error, and prints the others.
-    pub(in crate::cli) fn finish(mut self) -> Result<(), DoctorError> {
+    pub(crate) fn finish(mut self) -> Result<(), DoctorError> {
         let mut problems = std::mem::take(&mut self.problems).into_iter();
         let first = problems.next();
         for sentence in problems {

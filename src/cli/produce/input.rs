@@ -15,8 +15,8 @@ use oncelog_payload::json_record::Parsed;
 
 use super::schemas::Schemas;
 use super::source::{Item, Kind, Source};
-use crate::cli::table::warn;
-use crate::cli::values;
+use crate::table::warn;
+use crate::values;
 
 /// Records are passed on when they take this much memory, or earlier if no further one has arrived.
 const CHUNK_BYTES: usize = 128 << 10;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use oncelog_client::{ClientError, Cluster, Isolation, OffsetSpec, PartitionName, PartitionRead};
 use oncelog_engine::{SortedMap, SortedSet};
 
-use crate::cli::broker::Offsets;
-use crate::cli::streaming::retrying;
+use crate::broker::Offsets;
+use crate::streaming::retrying;
 
 /// The keys of one topic. The topic is read once, however many tombstones the input has.
 #[derive(Default)]

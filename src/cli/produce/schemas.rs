@@ -8,9 +8,9 @@ use oncelog_engine::SortedMap;
 use oncelog_payload::json_record::Decoded;
 use oncelog_payload::{Encoder, Part, Registry, unframe};
 
-use crate::cli::broker::block_on;
-use crate::cli::consume::output::{Registered, SCHEMA_CACHE_BYTES};
-use crate::cli::table::warn;
+use crate::broker::block_on;
+use crate::consume::output::{Registered, SCHEMA_CACHE_BYTES};
+use crate::table::warn;
 
 /// How many schemas of stored values are kept.
 const KEPT_SCHEMAS: usize = 16;

@@ -9,7 +9,7 @@ use serde::de::IgnoredAny;
 use oncelog_config::DecodedText;
 use oncelog_payload::json_record::Fields;
 
-use crate::cli::table::warn;
+use crate::table::warn;
 
 /// The longest line or object. JSON needs up to six bytes for one, and brokers accept records of 1 MiB by default.
 const MAX_BYTES: usize = 16 << 20;

@@ -14,7 +14,7 @@ use nix::sys::signal::SigSet;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::cli::warn;
+use crate::warn;
 
 /// Dropping it removes the directory.
 pub(crate) struct Cleanup {

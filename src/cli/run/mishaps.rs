@@ -4,7 +4,7 @@ use oncelog_engine::coordinator::clients::TxnClient;
 use oncelog_monitoring::fault_view;
 use oncelog_server::Running;
 
-use crate::cli::table::{time, warn};
+use crate::table::{time, warn};
 
 pub(super) async fn report(running: &Running) {
     let broker = &running.broker;

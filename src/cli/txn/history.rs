@@ -17,14 +17,14 @@ use oncelog_clock::Clock;
 use oncelog_config::HostPort;
 use oncelog_engine::history::{Cause, Client, Ended, Entry, FenceCause, Fenced, Span, Spans};
 use oncelog_lineage::touched::{Selection, Touched};
+use oncelog_tools::progress::ProgressLine;
 
 use super::whole::RecordArg;
 use super::{Txn, response_body};
-use crate::cli::broker::BrokerArgs;
-use crate::cli::progress::Display;
-use crate::cli::servers::Servers;
-use crate::cli::table::{escape, instant, json, table, time, warn, with_header};
-use crate::cli::values;
+use crate::broker::BrokerArgs;
+use crate::servers::Servers;
+use crate::table::{escape, instant, json, table, time, warn, with_header};
+use crate::values;
 
 /// A request waits for the latest entries and for other scans before its own.
 pub(super) const SCAN_TIMEOUT: Duration = Duration::from_secs(15);
@@ -105,7 +105,7 @@ struct Search<'a> {
     /// That of the last page, with the entries of all pages so far.
     scanned: Option<HistoryScan>,
     is_newest_first: bool,
-    display: Display,
+    display: ProgressLine,
 }
 
 impl History {
@@ -249,7 +249,7 @@ fn encoded(text: &str) -> String {
 
 impl<'a> Search<'a> {
     fn new(admin: &'a AdminPort, path: String) -> Self {
-        Self { admin, path, scanned: None, is_newest_first: true, display: Display::new(Clock::system()) }
+        Self { admin, path, scanned: None, is_newest_first: true, display: ProgressLine::new(Clock::system()) }
     }
 
     fn is_finished(&self) -> bool {

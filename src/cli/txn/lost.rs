@@ -8,10 +8,10 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use oncelog_admin_api::client::{AdminError, AdminPort, AdminRequest, RESPONSE_TIMEOUT, call_admin, parse_body};
 use oncelog_admin_api::{LostCommit, LostPartition, LostState, Page};
 use oncelog_clock::Clock;
+use oncelog_tools::size;
 
 use super::{Id, more, partition_name, response_body};
-use crate::cli::size;
-use crate::cli::table::{escape, json, table, time};
+use crate::table::{escape, json, table, time};
 
 /// The broker reads all records before it answers, and sets no limit on the time that a replay takes.
 const REPLAY_TIMEOUT: Duration = Duration::from_secs(7 * 86_400);

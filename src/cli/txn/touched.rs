@@ -10,9 +10,9 @@ use oncelog_lineage::touched::{self, Selection, Taker, Touched};
 use oncelog_payload::Shown;
 use oncelog_payload::json_line::{self, State, Transaction};
 
-use crate::cli::audit::ask;
-use crate::cli::broker::BrokerArgs;
-use crate::cli::table::warn;
+use crate::audit::ask;
+use crate::broker::BrokerArgs;
+use crate::table::warn;
 
 const SHOWN_DOUBTS: u64 = 10;
 

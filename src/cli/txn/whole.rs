@@ -4,7 +4,7 @@ use std::fmt;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use crate::cli::servers::Servers;
+use crate::servers::Servers;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use oncelog_admin_api::{PastTransaction, SentOffset, WholeTransaction, WrittenPartition};
@@ -14,10 +14,10 @@ use oncelog_lineage::trace::Place;
 use oncelog_payload::json_line::{State, Transaction};
 
 use super::{Show, Txn, history, partition_name, producer};
-use crate::cli::broker::{BrokerArgs, Offsets, block_on};
-use crate::cli::consume::hidden_records;
-use crate::cli::consume::output::{Form, Output, Piece, Registered, Stop};
-use crate::cli::table::{escape, instant, or_dash, table, time, warn, with_header};
+use crate::broker::{BrokerArgs, Offsets, block_on};
+use crate::consume::hidden_records;
+use crate::consume::output::{Form, Output, Piece, Registered, Stop};
+use crate::table::{escape, instant, or_dash, table, time, warn, with_header};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const FETCH_WAIT: Duration = Duration::from_millis(500);
