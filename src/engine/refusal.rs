@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// The reason why a request was refused, with no change of state. Each variant is exactly one Kafka error code, and
+/// The reason why a request was refused, with no change of state. Each variant has one Kafka error code, and
 /// `wire/codes.rs` has the numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Refusal {
@@ -15,6 +15,8 @@ pub enum Refusal {
     MessageTooLarge,
     OffsetMetadataTooLarge,
     CoordinatorLoadInProgress,
+    /// The request may be late (T-261). It has the code of `CoordinatorLoadInProgress`, which clients retry on the same connection.
+    MayBeLate,
     CoordinatorNotAvailable,
     NotCoordinator,
     InvalidTopic,

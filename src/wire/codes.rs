@@ -25,7 +25,7 @@ pub const fn code(refusal: Refusal) -> i16 {
         Refusal::RequestTimedOut => 7,
         Refusal::MessageTooLarge => 10,
         Refusal::OffsetMetadataTooLarge => 12,
-        Refusal::CoordinatorLoadInProgress => 14,
+        Refusal::CoordinatorLoadInProgress | Refusal::MayBeLate => 14,
         Refusal::CoordinatorNotAvailable => 15,
         Refusal::NotCoordinator => 16,
         Refusal::InvalidTopic => 17,
@@ -159,6 +159,7 @@ pub const fn fenced(version_knows_90: bool) -> i16 {
 /// where Produce (T-373), TxnOffsetCommit (T-243) or WriteTxnMarkers (T-409, T-840) translate an error.
 pub fn code_for(api: Api, version: i16, refusal: Refusal) -> i16 {
     let translated = match (api, refusal) {
+        (_, Refusal::MayBeLate) => return code_for(api, version, Refusal::CoordinatorLoadInProgress),
         (_, Refusal::ProducerFenced) => return fenced(api.knows_producer_fenced(version)),
         (Api::Produce, Refusal::ConcurrentTransactions) if version >= 12 => refusal,
         (Api::TxnOffsetCommit, Refusal::InvalidTxnState) if version >= 4 => Refusal::TransactionAbortable,

@@ -3,7 +3,7 @@
 
 use oncelog_engine::Refusal;
 use oncelog_engine::quirks::batch_style;
-use oncelog_engine::txn::late::{Arrival, ClientStyle, Fingerprint, LATE, Origin};
+use oncelog_engine::txn::late::{Arrival, ClientStyle, Fingerprint, Origin};
 use oncelog_runtime::messages::TxnSender;
 use oncelog_wire::Api;
 
@@ -58,7 +58,7 @@ pub(super) fn note(
     refusal: Option<Refusal>,
     prints: Prints<'_>,
 ) -> Result<(), Close> {
-    if refusal == Some(LATE) { note_late(ctx, call, id, prints) } else { Ok(()) }
+    if refusal == Some(Refusal::MayBeLate) { note_late(ctx, call, id, prints) } else { Ok(()) }
 }
 
 #[cold]

@@ -5,7 +5,6 @@
 
 use oncelog_engine::Refusal;
 use oncelog_engine::quirks::FRANZ_GO;
-use oncelog_engine::txn::late::LATE;
 use oncelog_runtime::reading::FetchReader;
 use oncelog_wire::{Api, codes};
 
@@ -121,13 +120,13 @@ impl Subject<'_> {
     }
 }
 
-/// Logs a request that has got [`LATE`].
+/// Logs a request that has got [`Refusal::MayBeLate`].
 pub(super) fn log_late(reader: &FetchReader, call: &Call, transactional_id: &str) {
     let api = call.api.name();
     let client_id = cut(call.client_id.as_deref().unwrap_or_default());
     let transactional_id = cut(transactional_id);
     let line = [client_id.clone(), transactional_id.clone(), api.to_owned(), call.peer.address.to_string()];
-    let Some(silenced) = reader.refusals.admit(&LATE, line, reader.clock().now().mono_ms) else { return };
+    let Some(silenced) = reader.refusals.admit(&Refusal::MayBeLate, line, reader.clock().now().mono_ms) else { return };
     tracing::info!(
         api, transactional_id, client_id, address = %call.peer.address, silenced,
         "a request may be late, and is executed only if its client repeats it"

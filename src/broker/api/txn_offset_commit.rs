@@ -8,7 +8,7 @@ use kafka_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 
 use oncelog_engine::partition::TxnProtocol;
 use oncelog_engine::txn::ConsumerOffset;
-use oncelog_engine::txn::late::{Fingerprint, LATE};
+use oncelog_engine::txn::late::Fingerprint;
 use oncelog_engine::{GroupId, Outcome, PartitionId, Refusal};
 use oncelog_runtime::messages::{StageOffsets, TxnSender};
 use oncelog_wire::codes::is_retriable;
@@ -38,7 +38,11 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         Some(offsets) => ctx.broker.stage_offsets(stage(&request, offsets, call, sender)).await,
     };
     late::note(ctx, call, &request.transactional_id, verdict.err(), &prints)?;
-    if entries.verdicts(verdict).flatten().any(|refusal| refusal != LATE && is_retriable(call.code(refusal))) {
+    if entries
+        .verdicts(verdict)
+        .flatten()
+        .any(|refusal| refusal != Refusal::MayBeLate && is_retriable(call.code(refusal)))
+    {
         late::expect_repeat(ctx, call, &prints)?;
     }
     // Only the probe refuses version 0 like this. aiokafka then aborts without an EndTxn, and its next transaction would

@@ -4,7 +4,7 @@
 //! closing its connection, and never returns to that connection. The request can still arrive, long before the close.
 //!
 //! **Requests to the coordinator.** A request is executed if it comes over the connection that has last carried its kind
-//! for the producer, or over one that was alive after that. Any other gets [`LATE`] and does nothing. A connection is known
+//! for the producer, or over one that was alive after that. Any other gets [`Refusal::MayBeLate`] and does nothing. A connection is known
 //! to have been alive when it was opened, if its client has then waited for a response, and when a refusal was sent that
 //! its client has answered by repeating the request. [`Carriers`] has the kinds, and the coordinator keeps them with the id.
 //!
@@ -22,9 +22,6 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use super::Ongoing;
 use crate::known_bugs::{Bug, is_in};
 use crate::{Outcome, Refusal, SortedMap};
-
-/// Clients retry this on the same connection. The coordinator and the partitions use it for nothing else.
-pub const LATE: Refusal = Refusal::CoordinatorLoadInProgress;
 
 /// Orders events within one run of the coordinator. Each new connection and each refusal takes the next tick.
 pub type Tick = u64;
@@ -108,7 +105,7 @@ impl Carrier {
 }
 
 fn late_unless(passes: bool) -> Result<(), Refusal> {
-    if passes || is_in(Bug::LateRequestExecuted) { Ok(()) } else { Err(LATE) }
+    if passes || is_in(Bug::LateRequestExecuted) { Ok(()) } else { Err(Refusal::MayBeLate) }
 }
 
 /// A request to the coordinator, as far as the rule tells them apart.

@@ -31,6 +31,8 @@ fn old_versions_get_codes_that_they_know() {
     check(Api::TxnOffsetCommit, 3, R::ProducerFenced, 47, "T-243");
     check(Api::TxnOffsetCommit, 1, R::CoordinatorLoadInProgress, 15, "T-243");
     check(Api::TxnOffsetCommit, 2, R::CoordinatorLoadInProgress, 14, "T-243");
+    check(Api::EndTxn, 3, R::MayBeLate, 14, "T-261");
+    check(Api::Produce, 9, R::MayBeLate, 19, "T-261");
     check(Api::TxnOffsetCommit, 3, R::KafkaStorageError, 16, "T-243");
     check(Api::TxnOffsetCommit, 3, R::ConcurrentTransactions, 51, "T-243");
     check(Api::Produce, 9, R::ProducerFenced, 47, "T-361");

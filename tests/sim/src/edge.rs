@@ -16,7 +16,7 @@ use oncelog_engine::coordinator::offsets::OffsetLookup;
 use oncelog_engine::group::{GroupReply, JoinRequest, JoinVersion, SyncRequest};
 use oncelog_engine::known_bugs::{Bug, is_in};
 use oncelog_engine::partition::{AdminMarker, TxnProtocol};
-use oncelog_engine::txn::late::{LATE, Origin};
+use oncelog_engine::txn::late::Origin;
 use oncelog_engine::txn::{Addition, ConsumerOffset};
 use oncelog_engine::{
     GroupId, MemberClaim, MemberId, Offset, Outcome, PartitionId, Producer, Refusal, ReplyTo, TopicId, TopicName,
@@ -336,7 +336,7 @@ impl Edge {
             if let Some(reply) = self.reply(harness, &mut exchange, answer) {
                 let is_offsets = matches!(exchange.request, Request::Stage { .. });
                 if let (ClientReply::Refused(refusal), Some(connection)) = (&reply, exchange.connection)
-                    && (*refusal == LATE || is_offsets && is_retriable(*refusal))
+                    && (*refusal == Refusal::MayBeLate || is_offsets && is_retriable(*refusal))
                 {
                     self.connections.refuse(connection, &exchange.request);
                 }
@@ -477,7 +477,7 @@ fn original(harness: &Harness, part: PartitionId, from: Offset, records: i32) ->
 #[must_use]
 pub fn is_retriable(refusal: Refusal) -> bool {
     use Refusal::{ConcurrentTransactions, KafkaStorageError, NotCoordinator};
-    matches!(refusal, ConcurrentTransactions | NotCoordinator | KafkaStorageError | LATE)
+    matches!(refusal, ConcurrentTransactions | NotCoordinator | KafkaStorageError | Refusal::MayBeLate)
 }
 
 fn nobody() -> MemberClaim {

@@ -1,6 +1,7 @@
 //! A Produce that its client has given up (V-134), or may have (T-261).
 
-use oncelog_engine::txn::late::{Fingerprint, LATE};
+use oncelog_engine::Refusal;
+use oncelog_engine::txn::late::Fingerprint;
 use oncelog_runtime::messages::Produced;
 use oncelog_wire::last_requests::outlives_close;
 use oncelog_wire::produce::ProduceRequest;
@@ -36,7 +37,7 @@ pub(super) fn note_late(
 ) -> Result<(), Close> {
     let mut refusals = stored.iter().filter_map(|stored| Some(stored.as_ref().err()?.refusal));
     let id = request.transactional_id.unwrap_or_default();
-    late::note(ctx, call, id, refusals.find(|refusal| *refusal == LATE), &|| prints(request))
+    late::note(ctx, call, id, refusals.find(|refusal| *refusal == Refusal::MayBeLate), &|| prints(request))
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use super::*;
 use crate::{GroupId, Now};
 
-/// Plays a script for one producer, and returns the words that got [`LATE`], by position.
+/// Plays a script for one producer, and returns the words that got [`Refusal::MayBeLate`], by position.
 ///
 /// A word is a connection's letter and what happens on it. `+` opens it with ApiVersions, `~` with another request that is
 /// answered, and `?` with the next word. A connection that is not opened is older than the run.
