@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
 use oncelog_engine::{PartitionId, SortedMap, SortedSet};
 use oncelog_runtime::broker::log_ends::LogEnds;
-use oncelog_runtime::waiting::futures::join_all;
 
 use super::Monitor;
 
@@ -34,7 +34,7 @@ impl Monitor {
         };
         while let Ok(batch) = queued.wait_for(|queued| !queued.is_empty()).await.map(first) {
             // A partition that is damaged or lacks disk space reports that itself. The next sample queues it again.
-            drop(join_all(batch.iter().map(|part| self.broker.reader().readable(*part)).collect()).await);
+            drop(join_all(batch.iter().map(|part| self.broker.reader().readable(*part))).await);
             self.ends_cache.queued.send_modify(|queued| queued.retain(|part| !batch.contains(part)));
         }
     }

@@ -6,6 +6,7 @@ use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::time::{Instant, timeout};
 
 use oncelog_engine::access::Permissions;
@@ -19,7 +20,7 @@ use oncelog_runtime::broker::group_lags::{READ_BUDGET, lag_with_age};
 use oncelog_runtime::broker::log_ends::LogEnds;
 use oncelog_runtime::owners::partition::readable::Readable;
 use oncelog_runtime::reading::next_record::NextRecord;
-use oncelog_runtime::waiting::futures::{blocking, join_all};
+use oncelog_runtime::waiting::futures::blocking;
 
 use super::Monitor;
 

@@ -1,5 +1,6 @@
 //! DeleteRecords (21) advances a partition's log start offset (T-540 to T-542, M-246).
 
+use futures_util::future::join_all;
 use kafka_protocol::messages::delete_records_request::DeleteRecordsTopic;
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, TopicName};
@@ -7,7 +8,6 @@ use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, Topi
 use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::{Catalog, is_internal};
 use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap};
-use oncelog_runtime::waiting::futures::join_all;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 
@@ -32,7 +32,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         let by = topic.is_ok_and(|topic| !topic.ends_with(STREAMS_SUFFIX)).then_some(&author);
         async move { ctx.broker.delete_records(by, part?, offset).await }
     };
-    let mut deleted = join_all(partitions.map(delete).collect()).await.into_iter();
+    let mut deleted = join_all(partitions.map(delete)).await.into_iter();
     let mut codes = Codes::new(ctx, call);
     let mut partition_result = |index: &i32| {
         let deleted = deleted.next().unwrap_or(Err(Refusal::NotLeaderOrFollower));

@@ -1,5 +1,6 @@
 //! ListOffsets (key 2, versions 1 to 10).
 
+use futures_util::future::join_all;
 use kafka_protocol::messages::list_offsets_request::ListOffsetsPartition;
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use kafka_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
@@ -10,7 +11,6 @@ use oncelog_engine::log::restore_gaps::UnusedOffsets;
 use oncelog_engine::{Offset, PartitionId, Refusal, SortedMap, SortedSet, history};
 use oncelog_runtime::owners::partition::readable::{Readable, bounds, whole_bounds};
 use oncelog_runtime::reading::log_reads::TimestampMatch;
-use oncelog_runtime::waiting::futures::join_all;
 use oncelog_wire::HISTORY_BEHIND_TAG;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
@@ -43,7 +43,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         }
         Ok(found)
     });
-    let found = join_all(found.collect()).await;
+    let found = join_all(found).await;
     let mut response = response(ctx, call, request, found);
     let behind = response.topics.iter_mut().filter(|topic| tells_behind && topic.name.as_str() == history::TOPIC);
     for partition in behind.flat_map(|topic| &mut topic.partitions) {

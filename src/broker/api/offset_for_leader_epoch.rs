@@ -1,5 +1,6 @@
 //! OffsetForLeaderEpoch (key 23, versions 2 to 4).
 
+use futures_util::future::join_all;
 use kafka_protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
 use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
@@ -8,7 +9,6 @@ use oncelog_engine::access::Operation;
 use oncelog_engine::fetch::check_leader_epoch;
 use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_runtime::owners::partition::readable::whole_bounds;
-use oncelog_runtime::waiting::futures::join_all;
 
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
 use super::rights::{Rights, Verdict};
@@ -20,7 +20,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         let known = authorize(call.rights(ctx), &topic.topic).map(|()| catalog.topic(&topic.topic));
         topic.partitions.iter().map(move |requested| (known.map(|topic| topic?.part(requested.partition)), requested))
     });
-    let ends = join_all(requested.map(|(part, requested)| end(ctx, part, requested)).collect()).await;
+    let ends = join_all(requested.map(|(part, requested)| end(ctx, part, requested))).await;
     let mut codes = Codes::new(ctx, call);
     let mut ends = ends.into_iter();
     let topics = request.topics.into_iter().map(|topic| {

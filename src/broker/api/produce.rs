@@ -27,6 +27,7 @@ use std::sync::Arc;
 use std::task::Poll;
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use smallvec::SmallVec;
 
 use oncelog_engine::access::Operation;
@@ -39,7 +40,6 @@ use oncelog_engine::txn::late::Origin;
 use oncelog_engine::{Offset, PartitionId, Producer, Refusal, SortedSet, TransactionalId};
 use oncelog_runtime::broker::{AppendRefusal, Batch};
 use oncelog_runtime::messages::Produced;
-use oncelog_runtime::waiting::futures::join_unpinned;
 use oncelog_wire::codes;
 use oncelog_wire::produce::{PartitionData, PartitionResponse, ProduceRequest, TopicData};
 
@@ -96,7 +96,7 @@ async fn store_all(
         Box::pin(presence.look_after(implicit_add::add(ctx, call, origin, &mut validated))).await;
         given_up::check_connection(call)?;
     }
-    let stored = join_unpinned(validated.into_iter().map(|validated| store(ctx, call, origin, validated)));
+    let stored = join_all(validated.into_iter().map(|validated| store(ctx, call, origin, validated)));
     // Every batch is in its mailbox now, so the connection's next request may proceed.
     drop(turn);
     Ok(stored.await)

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use kafka_protocol::messages::alter_share_group_offsets_response::{
     AlterShareGroupOffsetsResponsePartition, AlterShareGroupOffsetsResponseTopic,
 };
@@ -23,7 +24,6 @@ use oncelog_engine::catalog::{Catalog, Topic};
 use oncelog_engine::coordinator::share_groups::ShareProgress;
 use oncelog_engine::{PartitionId, Refusal, SortedMap, SortedSet};
 use oncelog_runtime::owners::partition::readable::whole_bounds;
-use oncelog_runtime::waiting::futures::join_all;
 
 use super::convert;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
@@ -78,7 +78,7 @@ async fn describe_group(
     // A lag needs an open partition, and thousands of them would take long to open one after the other.
     let started = progress.iter().filter(|(part, _)| read.contains(*part));
     let lags = started.map(async |(part, progress)| (*part, (progress.start, lag(ctx, *part, progress).await)));
-    let lags = SortedMap::from_iter(join_all(lags.collect()).await);
+    let lags = SortedMap::from_iter(join_all(lags).await);
     let mut topics = Vec::new();
     for (name, indexes) in wanted {
         let denial = rights.topic(Operation::Describe, name).err();

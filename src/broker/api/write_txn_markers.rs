@@ -1,5 +1,6 @@
 //! WriteTxnMarkers (27) lets an operator abort a hanging transaction (T-409, T-840).
 
+use futures_util::future::join_all;
 use kafka_protocol::messages::write_txn_markers_request::WritableTxnMarker;
 use kafka_protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
@@ -10,7 +11,6 @@ use oncelog_engine::catalog::Catalog;
 use oncelog_engine::partition::{AdminMarker, TxnProtocol};
 use oncelog_engine::{Outcome, PartitionId, Producer, Refusal, SortedMap, SortedSet};
 use oncelog_runtime::audit::Author;
-use oncelog_runtime::waiting::futures::join_all;
 
 use super::convert::producer;
 use super::ctx::{Call, Codes, Ctx, HandlerResult};
@@ -41,7 +41,7 @@ pub(super) async fn handle(ctx: &Ctx, call: &Call) -> HandlerResult {
         while left.peek().is_some() {
             let next = left.by_ref().take(KINDS_AT_ONCE);
             let writes = next.map(|(kind, parts)| write(ctx, &author, kind, parts.into_iter().collect()));
-            written.extend(join_all(writes.collect()).await.into_iter().flatten());
+            written.extend(join_all(writes).await.into_iter().flatten());
         }
     }
     let mut codes = Codes::new(ctx, call);

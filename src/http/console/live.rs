@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use serde::Serialize;
 use serde_json::json;
 use tokio::sync::mpsc::{self, Sender};
@@ -12,7 +13,6 @@ use oncelog_engine::Refusal;
 use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::Topic;
 use oncelog_runtime::owners::partition::readable::Readable;
-use oncelog_runtime::waiting::futures::first;
 
 use super::records::Bounds;
 use super::scan::{Cursor, Direction};
@@ -123,10 +123,11 @@ impl LiveStream {
             allowed -= self.catch_up(logs, allowed).await?;
             sleep(PAUSE).await;
             // A watch that fails belongs to a deleted partition, which the next round finds out.
-            let changes = changes
+            let mut changes: FuturesUnordered<_> = changes
                 .into_iter()
-                .map(|(seen, mut watch)| async move { watch.wait_for(|now| *now != seen).await.is_ok() });
-            timeout(KEEP_ALIVE, first(changes.collect())).await.unwrap_or_default();
+                .map(|(seen, mut watch)| async move { watch.wait_for(|now| *now != seen).await.is_ok() })
+                .collect();
+            drop(timeout(KEEP_ALIVE, changes.next()).await);
         }
     }
 

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use hyper::StatusCode;
 use serde::Serialize;
 use tokio::sync::{Mutex, MutexGuard, Semaphore, SemaphorePermit};
@@ -17,7 +18,6 @@ use oncelog_engine::{Offset, PartitionId, Refusal};
 use oncelog_payload::Decoder;
 use oncelog_runtime::owners::partition::published::{Availability, Published};
 use oncelog_runtime::owners::partition::readable::Readable;
-use oncelog_runtime::waiting::futures::join_all;
 
 use super::items::Item;
 use super::outcomes::{self, Txn};
@@ -270,7 +270,7 @@ impl Console {
         let mut failure = None;
         let opening =
             parts.iter().take(MAX_PARTITIONS).map(|(_, part)| self.broker.reader().readable_within(*part, SCAN_TIME));
-        let opened = join_all(opening.collect()).await;
+        let opened = join_all(opening).await;
         for ((index, _), opened) in parts.iter().zip(opened) {
             if !opened.as_ref().is_ok_and(|log| log.published.availability == Availability::Open) {
                 unreadable.push(*index);
@@ -313,7 +313,7 @@ impl Console {
         rows: Rows,
         caller: &Caller,
     ) -> Result<(RecordPage, Duration), ApiError> {
-        let open = join_all(cursors.iter().map(|cursor| outcomes::open_in(&self.broker, &cursor.log)).collect()).await;
+        let open = join_all(cursors.iter().map(|cursor| outcomes::open_in(&self.broker, &cursor.log))).await;
         let open = open.into_iter().collect::<Result<Vec<_>, _>>()?;
         let _permit = self.scans.permit().await?;
         let mut decoder = Decoder::new(self.registry.as_ref(), REGISTRY_PATIENCE);

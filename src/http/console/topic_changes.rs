@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::json;
@@ -15,7 +16,6 @@ use oncelog_engine::log::epochs::topic_id_text;
 use oncelog_engine::{Refusal, SortedMap};
 use oncelog_runtime::audit::Author;
 use oncelog_runtime::messages::TopicKey;
-use oncelog_runtime::waiting::futures::join_all;
 
 use super::{ApiError, ApiResult, Console};
 use crate::routes::{Audit, CONSOLE, Route, change};
@@ -207,8 +207,7 @@ impl Console {
             |_| ApiError::conflict("A compacted topic cannot be purged: add delete to its cleanup.policy first.");
         self.broker.may_delete_records(&topic).map_err(compacted)?;
         for parts in topic.parts.chunks(PURGED_AT_ONCE) {
-            let purged =
-                join_all(parts.iter().map(|part| self.broker.delete_records(Some(by), *part, -1)).collect()).await;
+            let purged = join_all(parts.iter().map(|part| self.broker.delete_records(Some(by), *part, -1))).await;
             purged.into_iter().try_for_each(|purged| purged.map(drop))?;
         }
         self.done()

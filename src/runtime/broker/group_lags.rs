@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::time::Instant;
 
 use oncelog_config::Config;
@@ -19,7 +20,7 @@ use super::Broker;
 use super::log_ends::LogEnds;
 use crate::owners::partition::readable::Readable;
 use crate::reading::next_record::NextRecord;
-use crate::waiting::futures::{blocking, join_all};
+use crate::waiting::futures::blocking;
 
 /// Within this many offsets of the last stable offset, lag is counted in records.
 const COUNTED_LAG: u16 = 1_000;
@@ -54,7 +55,7 @@ impl Broker {
             closed.iter().filter(|(part, ends)| lag_in(ends, group.offsets.get(*part), false).lag_stable > Some(0));
         let opening = unread.take(MAX_OPENED).map(|(part, _)| self.reader().readable_within(*part, READ_BUDGET));
         // The age of the lag stays unknown in a partition that does not open.
-        drop(join_all(opening.collect()).await);
+        drop(join_all(opening).await);
         ends.extend(closed);
         let is_dropping = self.is_dropping(&group, &permissions, config).await.ok()?;
         let diagnose = move || {

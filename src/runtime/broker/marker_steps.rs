@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 
 use oncelog_engine::coordinator::OffsetKey;
@@ -10,7 +11,7 @@ use oncelog_engine::{GroupId, Offset, PartitionId, Refusal, SortedMap};
 
 use super::Broker;
 use crate::owners::partition::readable::Readable;
-use crate::waiting::futures::{blocking, join_all};
+use crate::waiting::futures::blocking;
 
 /// A remembered step, and a group without its name. Each is less than a quarter of what the offset or the group counts in
 /// `memory.state_bytes`.
@@ -73,7 +74,7 @@ impl Broker {
                 positions.push((OffsetKey { group: group.clone(), part: *part }, position));
             }
         }
-        let logs = join_all(positions.iter().map(|(key, _)| self.reader().readable(key.part)).collect()).await;
+        let logs = join_all(positions.iter().map(|(key, _)| self.reader().readable(key.part))).await;
         for ((key, position), log) in positions.into_iter().zip(logs) {
             let mut step = self.marker_steps.get(&key, position.offset);
             if let Ok(log) = log

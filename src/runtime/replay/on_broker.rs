@@ -3,6 +3,8 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use futures_util::future::join_all;
+
 use oncelog_engine::{Offset, PartitionId, Refusal};
 
 use super::ReplayCalls;
@@ -10,7 +12,6 @@ use crate::broker::{Batch, Broker};
 use crate::messages::{Command, Reply};
 use crate::owners::partition::readable::whole_bounds;
 use crate::reading::log_reads::{Batches, Portion, ReadRange};
-use crate::waiting::futures::join_all;
 
 /// How much is read, and then written with one flush.
 const STEP_BYTES: usize = 1 << 20;
@@ -42,7 +43,7 @@ impl ReplayCalls for Broker {
     }
 
     async fn append(&self, part: PartitionId, batches: Vec<Batch>) -> Result<(), Refusal> {
-        let stored = batches.into_iter().map(|batch| self.produce(part, batch, None)).collect();
+        let stored = batches.into_iter().map(|batch| self.produce(part, batch, None));
         join_all(stored).await.into_iter().try_for_each(|result| result.map(drop).map_err(|refused| refused.refusal))
     }
 

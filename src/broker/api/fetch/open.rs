@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
+
 use oncelog_engine::access::Operation;
 use oncelog_engine::catalog::{Catalog, Topic};
 use oncelog_engine::fetch::session::PartitionFetch;
@@ -10,7 +12,6 @@ use oncelog_engine::fetch::{FetchPosition, Isolation, PositionCheck, ReadBounds,
 use oncelog_engine::{Offset, PartitionId, Refusal, TopicKey};
 use oncelog_runtime::owners::partition::published::Published;
 use oncelog_runtime::owners::partition::readable::{Readable, bounds_at};
-use oncelog_runtime::waiting::futures::join_all;
 
 use crate::api::ctx::{Call, FetchCtx};
 use crate::api::rights::Rights;
@@ -113,7 +114,7 @@ pub(super) async fn open(
         );
     }
     let load = |part: PartitionId| ctx.reader.readable_within(part, max_wait);
-    let loaded = join_all(unloaded.iter().map(|(_, part, _)| load(*part)).collect()).await;
+    let loaded = join_all(unloaded.iter().map(|(_, part, _)| load(*part))).await;
     for ((at, _, requested), opened) in unloaded.into_iter().zip(loaded) {
         if let Some(slot) = targets.get_mut(at) {
             *slot = new_target(opened, requested);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::{join_all, select_all};
 use tokio::sync::watch;
 
 use oncelog_engine::access::Operation;
@@ -18,7 +19,6 @@ use oncelog_runtime::owners::partition::published::Published;
 use oncelog_runtime::owners::partition::readable::{Readable, bounds_at, whole_bounds};
 use oncelog_runtime::reading::aborted_reads::SentOffsets;
 use oncelog_runtime::reading::log_reads::{Batches, Portion, ReadRange, Reserved};
-use oncelog_runtime::waiting::futures::{first, join_all};
 use oncelog_wire::share::ShareLimits;
 
 use crate::api::fetch::DOWNLOAD_PAUSE;
@@ -126,12 +126,13 @@ impl<'a> Taker<'a> {
             let awaits_download = std::mem::take(&mut self.awaits_download);
             let has_room = |part: &PartitionId| matches!(view.position(*part), Some(Position::At(_)));
             let watched = self.logs.iter_mut().filter(|(part, _)| has_room(part));
-            let grown = watched.map(|(_, log)| log.watch.changed()).collect();
+            let grown: Vec<_> = watched.map(|(_, log)| Box::pin(log.watch.changed())).collect();
+            let is_watching = !grown.is_empty();
             tokio::select! {
                 biased;
                 () = timeout.as_mut() => return Ok(()),
                 () = broker.reader().stopping() => return Ok(()),
-                _ = first(grown) => {}
+                _ = async { select_all(grown).await }, if is_watching => {}
                 () = tokio::time::sleep(DOWNLOAD_PAUSE), if awaits_download => {}
                 changed = broker.share_view_changed(self.ticket.clone(), Arc::new(view)), if !is_idle => changed?,
             }
@@ -160,8 +161,7 @@ impl<'a> Taker<'a> {
                 None => unloaded.push(*part),
             }
         }
-        let loaded =
-            join_all(unloaded.iter().map(|part| broker.reader().readable_within(*part, self.max_wait)).collect()).await;
+        let loaded = join_all(unloaded.iter().map(|part| broker.reader().readable_within(*part, self.max_wait))).await;
         for (part, readable) in opened.into_iter().chain(unloaded.into_iter().zip(loaded)) {
             match readable {
                 Ok(readable) => drop(self.logs.insert(part, Log { watch: readable.watch(), readable })),

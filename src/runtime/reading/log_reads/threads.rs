@@ -67,8 +67,10 @@ impl ReadThreads {
 mod tests {
     use std::pin::pin;
 
+    use futures_util::future::join_all;
+
     use super::*;
-    use crate::waiting::futures::{join_all, unless};
+    use crate::waiting::futures::unless;
 
     #[tokio::test]
     async fn each_job_runs_once_unless_it_is_canceled_while_it_waits() {
@@ -83,7 +85,7 @@ mod tests {
         }
         assert!(threads.waiting.lock().len() < 100 && Arc::strong_count(&ran) == 1);
         threads.add(2);
-        assert_eq!(join_all((0..500).map(run).collect()).await, [Some(()); 500]);
+        assert_eq!(join_all((0..500).map(run)).await, [Some(()); 500]);
         for number in 500..1_000 {
             assert_eq!(run(number).await, Some(()));
         }
