@@ -2,7 +2,8 @@
 
 use clap::Args;
 
-use oncelog_lineage::trace::{self, Hop, Place, Stop, Way};
+use oncelog_engine::RecordLocation;
+use oncelog_lineage::trace::{self, Hop, Stop, Way};
 
 use super::audit::ask;
 use super::broker::BrokerArgs;
@@ -30,7 +31,7 @@ pub(crate) struct Trace {
 impl Trace {
     pub(crate) fn run(&self) -> Result<String, String> {
         let named = match (&self.key, self.record.contains(':')) {
-            (None, true) => Some(self.record.parse::<Place>()?),
+            (None, true) => Some(self.record.parse::<RecordLocation>()?),
             (Some(_), false) => None,
             (None, false) | (Some(_), true) => {
                 return Err("name the record either as TOPIC:PARTITION:OFFSET, or as TOPIC --key KEY".to_owned());

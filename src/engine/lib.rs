@@ -49,6 +49,7 @@ pub mod pauses;
 pub mod probe;
 pub mod quirks;
 pub mod quota;
+mod record_location;
 pub mod refusal;
 mod shared_map;
 pub mod sorted;
@@ -58,5 +59,6 @@ pub use ids::{
     Epoch, GroupId, InstanceId, MemberClaim, MemberId, Now, Offset, Outcome, PartitionId, Producer, ReplyTo, TopicId,
     TopicKey, TopicName, TransactionalId,
 };
+pub use record_location::RecordLocation;
 pub use refusal::Refusal;
 pub use sorted::{SortedMap, SortedSet};

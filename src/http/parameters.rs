@@ -7,12 +7,13 @@ use std::sync::Weak;
 use hyper::http::request::Parts;
 
 use oncelog_admin_api::{DEFAULT_LIMIT, MAX_LIMIT};
+use oncelog_engine::RecordLocation;
 use oncelog_engine::coordinator::describe::TxnFilter;
 use oncelog_engine::{Offset, SortedMap};
 use oncelog_payload::Filter as RecordFilter;
 
 use super::ApiError;
-use crate::admin::history::query::{HistoryQuery, Place};
+use crate::admin::history::query::HistoryQuery;
 use crate::origin::header;
 use crate::query::{Query, parse, txn_filter};
 
@@ -210,8 +211,13 @@ impl<'a> Parameters<'a> {
         Ok((start, Window { first, origin: (!is_cursor).then(|| origin.to_owned()) }))
     }
 
-    pub(crate) fn record(&mut self) -> Result<Place, ApiError> {
-        Place::of(&mut self.query)
+    pub(crate) fn record(&mut self) -> Result<RecordLocation, ApiError> {
+        let wrong = || ApiError::invalid("Name a record with topic, partition and offset.");
+        let mut take = |name| self.query.take(name).map_err(ApiError::invalid)?.ok_or_else(wrong);
+        let topic = take("topic")?;
+        let partition = take("partition")?.parse();
+        let offset = take("offset")?.parse();
+        Ok(RecordLocation { topic, partition: partition.map_err(|_| wrong())?, offset: offset.map_err(|_| wrong())? })
     }
 
     pub(crate) fn history(&mut self) -> Result<HistoryQuery, ApiError> {

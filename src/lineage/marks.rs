@@ -5,10 +5,11 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 use std::str::FromStr;
 
-use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 
 use oncelog_engine::Offset;
 use oncelog_engine::batch::contents::StoredRecord;
+use oncelog_payload::FieldPath;
 
 /// A hash, so that the memory does not depend on the size of keys, and no verdict can reveal one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -27,8 +28,7 @@ impl Mark {
 pub enum Matching {
     Trace,
     Key,
-    /// A dotted path in a JSON value.
-    Field(String),
+    Field(FieldPath),
 }
 
 impl FromStr for Matching {
@@ -39,7 +39,7 @@ impl FromStr for Matching {
             ("trace", _) => Ok(Self::Trace),
             ("key", _) => Ok(Self::Key),
             (_, "") => Err("write trace, key, or a field of the JSON values, such as order.id"),
-            (_, path) => Ok(Self::Field(path.to_owned())),
+            (_, path) => path.parse().map(Self::Field),
         }
     }
 }
@@ -85,24 +85,20 @@ fn trace_id<'a>(record: &StoredRecord<'a>) -> Option<&'a [u8]> {
 }
 
 /// The number 7 and the string "7" are the same mark, because services differ in how they write an id.
-fn field(value: &[u8], path: &str) -> Option<Mark> {
-    let json = oncelog_payload::unframe(value).map_or(value, |(_, body)| body);
-    let mut parser = serde_json::Deserializer::from_slice(json);
-    let mark = Field(Some(path)).deserialize(&mut parser).ok()?;
-    mark.filter(|_| parser.end().is_ok())
+fn field(value: &[u8], path: &FieldPath) -> Option<Mark> {
+    let mut all = None;
+    path.visit(oncelog_payload::unframe(value).map_or(value, |(_, body)| body), &mut |json| {
+        if let Ok(Some(mark)) = ValueMark.deserialize(&mut serde_json::Deserializer::from_slice(json)) {
+            all = Some(Mark::of((all, mark)));
+        }
+    });
+    all
 }
 
-/// What is left of a path. It builds no tree, which can take 80 times the bytes of its JSON.
-#[derive(Clone, Copy)]
-struct Field<'a>(Option<&'a str>);
+/// Hashes one JSON value. `null` has no mark.
+struct ValueMark;
 
-impl Field<'_> {
-    fn mark(self, value: impl Hash) -> Option<Mark> {
-        self.0.is_none().then(|| Mark::of(value))
-    }
-}
-
-impl<'de> DeserializeSeed<'de> for Field<'_> {
+impl<'de> DeserializeSeed<'de> for ValueMark {
     type Value = Option<Mark>;
 
     fn deserialize<D: Deserializer<'de>>(self, parser: D) -> Result<Self::Value, D::Error> {
@@ -110,7 +106,7 @@ impl<'de> DeserializeSeed<'de> for Field<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for Field<'_> {
+impl<'de> Visitor<'de> for ValueMark {
     type Value = Option<Mark>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -122,52 +118,40 @@ impl<'de> Visitor<'de> for Field<'_> {
     }
 
     fn visit_bool<E: Error>(self, value: bool) -> Result<Self::Value, E> {
-        Ok(self.mark(value.to_string()))
+        Ok(Some(Mark::of(value.to_string())))
     }
 
     fn visit_i64<E: Error>(self, value: i64) -> Result<Self::Value, E> {
-        Ok(self.mark(value.to_string()))
+        Ok(Some(Mark::of(value.to_string())))
     }
 
     fn visit_u64<E: Error>(self, value: u64) -> Result<Self::Value, E> {
-        Ok(self.mark(value.to_string()))
+        Ok(Some(Mark::of(value.to_string())))
     }
 
     fn visit_f64<E: Error>(self, value: f64) -> Result<Self::Value, E> {
-        Ok(self.mark(serde_json::Value::from(value).to_string()))
+        Ok(Some(Mark::of(serde_json::Value::from(value).to_string())))
     }
 
     fn visit_str<E: Error>(self, value: &str) -> Result<Self::Value, E> {
-        Ok(self.mark(value))
+        Ok(Some(Mark::of(value)))
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Self::Value, A::Error> {
         let mut all = Mark(0);
-        while let Some(item) = items.next_element_seed(Field(None))? {
+        while let Some(item) = items.next_element_seed(Self)? {
             all = Mark::of((all, item));
         }
-        Ok(self.mark(all))
+        Ok(Some(Mark::of(all)))
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Self::Value, A::Error> {
-        let Some(path) = self.0 else {
-            // A sum does not depend on the order of the members.
-            let mut sum = 0_u64;
-            while let Some(member) = members.next_entry_seed(Field(None), Field(None))? {
-                sum = sum.wrapping_add(Mark::of(member).0);
-            }
-            return Ok(Some(Mark::of(sum)));
-        };
-        let (wanted, rest) = path.split_once('.').map_or((path, None), |(name, rest)| (name, Some(rest)));
-        let mut found = None;
-        while let Some(name) = members.next_key::<String>()? {
-            if name == wanted {
-                found = members.next_value_seed(Field(rest))?;
-            } else {
-                members.next_value::<IgnoredAny>()?;
-            }
+        // A sum does not depend on the order of the members.
+        let mut sum = 0_u64;
+        while let Some(member) = members.next_entry_seed(Self, Self)? {
+            sum = sum.wrapping_add(Mark::of(member).0);
         }
-        Ok(found)
+        Ok(Some(Mark::of(sum)))
     }
 }
 

@@ -7,6 +7,7 @@ mod avro;
 mod common_types;
 pub mod csv;
 mod encode;
+mod field_path;
 mod json;
 pub mod json_line;
 pub mod json_record;
@@ -25,6 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use encode::Encoder;
+pub use field_path::FieldPath;
 pub use registry::Registry;
 use registry::{Failure, Found};
 use schema::{Parts, Purpose, Schema, Source};

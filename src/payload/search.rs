@@ -7,8 +7,8 @@ mod tests;
 use std::str::FromStr;
 
 use memchr::memmem::Finder;
-use serde::de::IgnoredAny;
 
+use super::field_path::{FieldPath, is_json};
 use super::node::{Tokens, content, is_too_deep};
 use super::text::{Text, escapes};
 use super::{Framed, Meaning, Part, Shown};
@@ -32,7 +32,7 @@ impl Filter {
 /// `FIELD=VALUE`, where the field is a dotted path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Condition {
-    path: String,
+    path: FieldPath,
     value: String,
 }
 
@@ -42,9 +42,6 @@ impl FromStr for Condition {
     fn from_str(text: &str) -> Result<Self, String> {
         let refused = |why: &str| Err(format!("{why}write FIELD=VALUE, such as customer.id=42 or items.0.sku=A1"));
         let Some((path, value)) = text.split_once('=').filter(|(path, _)| !path.is_empty()) else { return refused("") };
-        let quoted = serde_json::from_str::<String>(path);
-        let is_foreign =
-            path.starts_with(['.', '/']) || path.starts_with("$.") || path.contains(['[', '*']) || path.contains("->");
         // Another tool's notation would find nothing, which reads as "there is no such record".
         if path.trim() != path || value.starts_with(' ') {
             refused("leave out the blanks around the =, and ")
@@ -52,10 +49,9 @@ impl FromStr for Condition {
             refused("only = compares, and a value that begins with = or ~ needs double quotes: ")
         } else if value.len() > 1 && value.starts_with('\'') && value.ends_with('\'') {
             refused("leave out the single quotes, or put double quotes around them: ")
-        } else if quoted.is_err() && is_foreign {
-            refused("a path has only names, numbers and dots, unless it is in double quotes: ")
         } else {
-            Ok(Self { path: quoted.unwrap_or_else(|_| path.to_owned()), value: value.to_owned() })
+            path.parse()
+                .map_or_else(|why| refused(&format!("{why}: ")), |path| Ok(Self { path, value: value.to_owned() }))
         }
     }
 }
@@ -117,27 +113,6 @@ struct Wanted {
     is_verbatim: bool,
 }
 
-/// What is left of a path. `None` is its end.
-type Rest<'a> = Option<&'a [u8]>;
-
-/// Returns what is left of the path after a name, if it begins with that name.
-fn after<'a>(path: Rest<'a>, name: &[u8]) -> Option<Rest<'a>> {
-    match path?.strip_prefix(name)? {
-        [] => Some(None),
-        rest => rest.strip_prefix(b".").map(Some),
-    }
-}
-
-/// The other name that a field has in Protobuf's JSON.
-fn camel_case(name: &[u8]) -> Vec<u8> {
-    let pairs = name.iter().zip([&0].into_iter().chain(name)).filter(|(byte, _)| **byte != b'_');
-    pairs.map(|(byte, before)| if *before == b'_' { byte.to_ascii_uppercase() } else { *byte }).collect()
-}
-
-fn is_json(bytes: &[u8]) -> bool {
-    str::from_utf8(bytes).is_ok_and(|text| serde_json::from_str::<IgnoredAny>(text).is_ok())
-}
-
 /// The verdict on a key or value in which nothing was found.
 fn miss(Shown { record, key, value }: &Shown<'_>, part: Part) -> Verdict {
     let (bytes, framed) = if part == Part::Key { (record.key, key) } else { (record.value, value) };
@@ -179,41 +154,6 @@ impl Wanted {
         Ok(self.is_json)
     }
 
-    /// Reads one value of valid JSON, and returns whether it is at the end of one of the paths. A list stands for each of its
-    /// elements, and a number in a path for one. All paths are followed together, so nothing is read twice.
-    fn is_at(&self, paths: &[Rest<'_>], is_protobuf: bool, tokens: &mut Tokens<'_>) -> serde_json::Result<bool> {
-        if paths.contains(&None) && self.is(tokens)? {
-            return Ok(true);
-        }
-        let Some(opening @ (b"[" | b"{")) = tokens.next() else { return Ok(false) };
-        let mut inner = Vec::new();
-        for index in 0_usize.. {
-            if matches!(tokens.0.trim_ascii_start().first(), Some(b']' | b'}') | None) {
-                break;
-            }
-            inner.clear();
-            if opening == b"[" {
-                inner.extend(paths);
-                if paths.iter().flatten().any(|path| path.first().is_some_and(u8::is_ascii_digit)) {
-                    let index = index.to_string();
-                    inner.extend(paths.iter().filter_map(|path| after(*path, index.as_bytes())));
-                }
-            } else if let Some(name) = tokens.next().filter(|_| !paths.is_empty()).map(content).transpose()?.flatten() {
-                let other = is_protobuf.then(|| camel_case(&name));
-                for name in other.as_deref().into_iter().chain([&*name]) {
-                    inner.extend(paths.iter().filter_map(|path| after(*path, name)));
-                }
-            }
-            inner.sort_unstable_by_key(|path| path.map(<[u8]>::len));
-            inner.dedup_by_key(|path| path.map(<[u8]>::len));
-            if self.is_at(&inner, is_protobuf, tokens)? {
-                return Ok(true);
-            }
-        }
-        tokens.next();
-        Ok(false)
-    }
-
     /// Whether the text is there, and is not just a part of a longer word or number.
     fn stands_in(&self, json: &[u8]) -> bool {
         let text = self.text.needle();
@@ -229,7 +169,7 @@ impl Wanted {
         escapes(json).any(|escape| escape.is_none_or(is_wanted))
     }
 
-    fn judge_field(&self, path: &str, shown @ Shown { record, value, .. }: &Shown<'_>) -> Verdict {
+    fn judge_field(&self, path: &FieldPath, shown @ Shown { record, value, .. }: &Shown<'_>) -> Verdict {
         let bytes = match value.as_ref().map(Framed::json) {
             Some(None) => return Verdict::Unsearched(Obstacle::Undecoded),
             Some(Some(json)) => json.as_bytes(),
@@ -244,10 +184,10 @@ impl Wanted {
             return miss(shown, Part::Value);
         }
         let is_protobuf = matches!(value, Some(Framed { meaning: Meaning::Decoded { format: "Protobuf", .. }, .. }));
-        match is_json(bytes).then(|| self.is_at(&[Some(path.as_bytes())], is_protobuf, &mut Tokens(bytes))) {
-            Some(Ok(true)) => Verdict::Match,
-            Some(Ok(false)) => miss(shown, Part::Value),
-            Some(Err(_)) | None => Verdict::Unsearched(Obstacle::Unparsed),
+        match path.has(bytes, is_protobuf, &mut |tokens| self.is(tokens)) {
+            Some(true) => Verdict::Match,
+            Some(false) => miss(shown, Part::Value),
+            None => Verdict::Unsearched(Obstacle::Unparsed),
         }
     }
 
@@ -275,7 +215,7 @@ impl Wanted {
 pub struct Search {
     text: Text,
     key: Option<Wanted>,
-    fields: Vec<(String, Wanted)>,
+    fields: Vec<(FieldPath, Wanted)>,
     until_unix_ms: Option<i64>,
 }
 

@@ -10,7 +10,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use oncelog_admin_api::{PastTransaction, SentOffset, WholeTransaction, WrittenPartition};
 use oncelog_client::{Cluster, Isolation, OffsetSpec, PartitionName};
 use oncelog_config::Flags;
-use oncelog_lineage::trace::Place;
+use oncelog_engine::RecordLocation;
 use oncelog_payload::json_line::{State, Transaction};
 
 use super::{Show, Txn, history, partition_name, producer};
@@ -30,7 +30,7 @@ pub(crate) struct RecordArg {
 }
 
 pub(super) fn record(text: &str) -> Result<RecordArg, String> {
-    let Place { topic, partition, offset } = text.parse::<Place>()?;
+    let RecordLocation { topic, partition, offset } = text.parse::<RecordLocation>()?;
     Ok(RecordArg { topic, partition: partition.unsigned_abs(), offset: offset.unsigned_abs() })
 }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use oncelog_admin_api::{PastTransaction, SentOffset, TopicPartition, WholeTransaction, WrittenPartition};
+use oncelog_engine::RecordLocation;
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::batch::Header;
 use oncelog_engine::coordinator::describe::KafkaTxnState;
@@ -21,8 +22,8 @@ use oncelog_runtime::reading::walk::Direction;
 use oncelog_runtime::waiting::futures::blocking;
 
 use super::Ops;
-use super::history::query::{HistoryQuery, Place};
-use crate::query::{Query, parse};
+use super::history::query::HistoryQuery;
+use crate::query::parse;
 use crate::routes::{BOTH, FILTERED, Route, read};
 use crate::{ApiError, Caller};
 
@@ -38,26 +39,15 @@ pub(super) const ROUTES: &[Route] = &[BOTH.get("/v1/transaction-of-record", |sit
     read(FILTERED, async move { site.reply(site.ops()?.whole_transaction(record, caller).await?) })
 })];
 
-impl Place {
-    pub(crate) fn of(query: &mut Query<'_>) -> Result<Self, ApiError> {
-        let wrong = || ApiError::invalid("Name a record with topic, partition and offset.");
-        let mut take = |name| query.take(name).map_err(ApiError::invalid)?.ok_or_else(wrong);
-        let topic = take("topic")?;
-        let partition = take("partition")?.parse();
-        let offset = take("offset")?.parse();
-        Ok(Self { topic, partition: partition.map_err(|_| wrong())?, offset: offset.map_err(|_| wrong())? })
-    }
-}
-
 impl Ops {
     /// It needs Read on the record's topic, as Fetch does, and Describe on the transactional id (T-917). The entry needs the
     /// rights of the history too.
     pub(crate) async fn whole_transaction(
         self: &Arc<Self>,
-        record: Place,
+        record: RecordLocation,
         caller: &Caller,
     ) -> Result<WholeTransaction, ApiError> {
-        let Place { topic, partition, offset } = record.clone();
+        let RecordLocation { topic, partition, offset } = record.clone();
         caller.needs_on_topic(Operation::Read, &topic)?;
         let part = self.broker.catalog().part_id(&topic, partition);
         let part = part.ok_or_else(|| ApiError::unknown(format!("There is no partition {topic}-{partition}.")))?;
@@ -124,7 +114,7 @@ impl Ops {
     }
 
     /// Whether the offset has a marker or an aborted record.
-    pub(super) async fn is_hidden(&self, place: &Place) -> Result<bool, ApiError> {
+    pub(super) async fn is_hidden(&self, place: &RecordLocation) -> Result<bool, ApiError> {
         let Some(part) = self.broker.catalog().part_id(&place.topic, place.partition) else { return Ok(false) };
         let offset = place.offset;
         let Some(header) = self.header_at(part, offset).await?.filter(Header::is_transactional) else {
@@ -170,7 +160,7 @@ impl Ops {
 
     async fn entry_of(
         self: &Arc<Self>,
-        record: Place,
+        record: RecordLocation,
         part: PartitionId,
         producer: Producer,
         pages: usize,

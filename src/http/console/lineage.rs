@@ -13,9 +13,10 @@ use tokio::sync::mpsc::{self, Sender};
 use tokio::time::Instant;
 
 use oncelog_client::Cluster;
+use oncelog_engine::RecordLocation;
 use oncelog_engine::access::{Operation, ResourceType};
 use oncelog_engine::history::READER_CLIENT_ID;
-use oncelog_lineage::trace::{self, Place};
+use oncelog_lineage::trace::{self};
 use oncelog_lineage::{Asker, Failure, Question, Reader};
 
 use super::{ApiError, ApiReply, ApiResult, Console};
@@ -47,7 +48,7 @@ pub(super) const ROUTES: &[Route] = &[
 
 enum Job {
     Audit(Question),
-    Trace(Place),
+    Trace(RecordLocation),
 }
 
 impl Job {

@@ -3,11 +3,12 @@
 use std::ops::Range;
 
 use oncelog_client::history::{HistoryError, HistoryReader};
+use oncelog_engine::RecordLocation;
 use oncelog_engine::access::ResourceType;
 use oncelog_engine::history::{Entry, Record};
 
 use super::narrow::{Basis, narrow};
-use super::{Hop, Item, LEAD_MS, Outcome, Place, Side, Tree, Way, item_at};
+use super::{Hop, Item, LEAD_MS, Outcome, Side, Tree, Way, item_at};
 use crate::reader::Reader;
 use crate::{Asker, Failure};
 
@@ -17,7 +18,7 @@ struct Search<'a> {
     tree: Tree,
 }
 
-pub async fn back(reader: &mut Reader, place: &Place, asker: &Asker<'_>) -> Result<Way, Failure> {
+pub async fn back(reader: &mut Reader, place: &RecordLocation, asker: &Asker<'_>) -> Result<Way, Failure> {
     let tree = Tree::new(item_at(reader, place).await?);
     let mut history = match HistoryReader::open(&mut reader.cluster).await {
         Err(HistoryError::Absent) => None,

@@ -5,12 +5,13 @@ use std::collections::VecDeque;
 use oncelog_client::codes::GROUP_AUTHORIZATION_FAILED;
 use oncelog_client::history::{HistoryError, HistoryReader};
 use oncelog_client::{ClientError, PartitionName};
+use oncelog_engine::RecordLocation;
 use oncelog_engine::access::ResourceType;
 use oncelog_engine::history::{Ended, Entry, MoveCause, Moved, Record, Span, Spans};
 use oncelog_engine::{Offset, SortedMap};
 
 use super::narrow::{Basis, narrow};
-use super::{Hop, Item, LEAD_MS, Outcome, Place, Side, Tree, Way, item_at};
+use super::{Hop, Item, LEAD_MS, Outcome, Side, Tree, Way, item_at};
 use crate::reader::Reader;
 use crate::verdicts::Mover;
 use crate::{Asker, Failure};
@@ -27,7 +28,7 @@ struct Search<'a> {
     aborts: VecDeque<(i64, Box<Entry>)>,
 }
 
-pub async fn forward(reader: &mut Reader, place: &Place, asker: &Asker<'_>) -> Result<Way, Failure> {
+pub async fn forward(reader: &mut Reader, place: &RecordLocation, asker: &Asker<'_>) -> Result<Way, Failure> {
     let item = item_at(reader, place).await?;
     // The history that is opened afterwards has every move that led to these offsets.
     let mut offsets = Offsets::new();

@@ -6,15 +6,14 @@ mod back;
 mod forward;
 mod narrow;
 
-use std::fmt;
 use std::ops::{ControlFlow, Range};
-use std::str::FromStr;
 use std::sync::Arc;
 
 use serde::Serialize;
 
 use oncelog_client::history::Wanted;
 use oncelog_client::{ClientError, Isolation, OffsetSpec, PartitionName};
+use oncelog_engine::RecordLocation;
 use oncelog_engine::access::ResourceType;
 use oncelog_engine::batch::Header;
 use oncelog_engine::batch::contents::StoredRecord;
@@ -38,36 +37,6 @@ const MAX_NOTES: usize = 10;
 const KEY_BYTES: usize = 100;
 /// A search begins this long before a record's timestamp. It starts over at the oldest entry if that was not enough.
 const LEAD_MS: i64 = 60_000;
-
-/// `TOPIC:PARTITION:OFFSET`
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Place {
-    pub topic: String,
-    pub partition: i32,
-    pub offset: Offset,
-}
-
-impl FromStr for Place {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let parsed = || {
-            let (place, offset) = text.rsplit_once(':')?;
-            // Tables print a partition as `orders-0`.
-            let (topic, partition) = place.split_once(':').or_else(|| place.rsplit_once('-'))?;
-            let place =
-                Self { topic: topic.to_owned(), partition: partition.parse().ok()?, offset: offset.parse().ok()? };
-            (place.partition >= 0 && place.offset >= 0).then_some(place)
-        };
-        parsed().ok_or("write TOPIC:PARTITION:OFFSET, such as orders:0:17")
-    }
-}
-
-impl fmt::Display for Place {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}:{}", self.topic, self.partition, self.offset)
-    }
-}
 
 #[derive(Debug, Clone, Serialize)]
 pub struct Way {
@@ -310,7 +279,10 @@ async fn partitions(reader: &mut Reader, topic: &str) -> Result<(String, Vec<Par
     Ok((id, reader.cluster.topic(topic).await?.parts().collect()))
 }
 
-async fn item_at(reader: &mut Reader, place @ Place { topic, partition, offset }: &Place) -> Result<Item, Failure> {
+async fn item_at(
+    reader: &mut Reader,
+    place @ RecordLocation { topic, partition, offset }: &RecordLocation,
+) -> Result<Item, Failure> {
     let unknown = |why: &str| Failure::Unknown(format!("{place} {why}"));
     let (topic_id, parts) = partitions(reader, topic).await?;
     let is_known = parts.iter().any(|part| part.index == *partition);
@@ -341,7 +313,7 @@ pub async fn find(
     topic: &str,
     key: &str,
     asker: &Asker<'_>,
-) -> Result<(Vec<Place>, u64), Failure> {
+) -> Result<(Vec<RecordLocation>, u64), Failure> {
     let (topic_id, parts) = partitions(reader, topic).await?;
     let starts = reader.cluster.offsets(&parts, Isolation::ReadCommitted, OffsetSpec::Start).await?;
     let ends = reader.cluster.offsets(&parts, Isolation::ReadCommitted, OffsetSpec::End).await?;
@@ -370,6 +342,6 @@ pub async fn find(
         }
         done += offsets.end - offsets.start;
     }
-    let place = |(_, partition, offset)| Place { topic: topic.to_owned(), partition, offset };
+    let place = |(_, partition, offset)| RecordLocation { topic: topic.to_owned(), partition, offset };
     Ok((latest.into_iter().map(place).collect(), count))
 }

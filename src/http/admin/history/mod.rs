@@ -19,7 +19,7 @@ use oncelog_runtime::broker::Broker;
 use super::Ops;
 use crate::routes::{BOTH, FILTERED, Route, read, search};
 use crate::{ApiError, Caller};
-use query::{HistoryQuery, Kinds, Subject};
+use query::{HistoryQuery, Kinds, Subject, doubt_in};
 use scan::Found;
 pub(super) use scan::MAX_SCANS;
 
@@ -90,7 +90,7 @@ impl Ops {
             *bytes += ITEM_BYTES;
             match found {
                 Found::Transaction { number, entry, is_whole } => {
-                    let doubt = place.as_ref().and_then(|place| place.doubt_in(&entry));
+                    let doubt = place.as_ref().and_then(|place| doubt_in(place, &entry));
                     let gone = gone(&entry, &broker);
                     *bytes += bytes_of_entry(&entry);
                     *bytes += gone.iter().map(|it| it.topic.len() + PARTITION_BYTES).sum::<usize>();

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::str::FromStr;
 
 use oncelog_admin_api::{Doubt, PastMove};
+use oncelog_engine::RecordLocation;
 use oncelog_engine::history::{Ended, Entry, Fenced, Span, Spans};
 use oncelog_engine::{Offset, Producer, SortedMap};
 use oncelog_lineage::touched::Selection;
@@ -39,23 +40,16 @@ pub(super) enum Kinds {
 pub(crate) enum Subject {
     #[default]
     Any,
-    Input(Place),
+    Input(RecordLocation),
     /// Its transaction was decided shortly before its marker's time. If the clock was set back, its entry can also come after
     /// the first one with a later time.
     Output {
-        place: Place,
+        place: RecordLocation,
         producer: Producer,
         marker_ms: i64,
         /// In which direction the search goes from that first entry.
         direction: Direction,
     },
-}
-
-#[derive(Debug, Clone)]
-pub(crate) struct Place {
-    pub(crate) topic: String,
-    pub(crate) partition: i32,
-    pub(crate) offset: Offset,
 }
 
 /// The numbers that are left to scan, written as `40-90,0-40`.
@@ -99,7 +93,12 @@ impl HistoryQuery {
         })
     }
 
-    pub(in crate::admin) fn for_output(place: Place, producer: Producer, marker_ms: i64, direction: Direction) -> Self {
+    pub(in crate::admin) fn for_output(
+        place: RecordLocation,
+        producer: Producer,
+        marker_ms: i64,
+        direction: Direction,
+    ) -> Self {
         Self { subject: Subject::Output { place, producer, marker_ms, direction }, limit: 1, ..Self::default() }
     }
 
@@ -131,7 +130,7 @@ impl HistoryQuery {
 
     /// A move belongs to no transactional id. With an input, it must have passed that record in either direction.
     pub(super) fn matches_move(&self, moved: &PastMove, topic_ids: &SortedMap<String, String>, topic_id: &str) -> bool {
-        let passes = |Place { topic, partition, offset }: &Place| {
+        let passes = |RecordLocation { topic, partition, offset }: &RecordLocation| {
             let is_beyond = |bound: Option<Offset>| bound.is_some_and(|bound| bound > *offset);
             let crosses = |span: &Span| span.partition == *partition && is_beyond(span.first) != is_beyond(span.end);
             topic_ids.get(topic).is_some_and(|id| id == topic_id)
@@ -147,7 +146,7 @@ impl HistoryQuery {
 }
 
 impl Subject {
-    pub(super) fn place(&self) -> Option<&Place> {
+    pub(super) fn place(&self) -> Option<&RecordLocation> {
         match self {
             Self::Any => None,
             Self::Input(place) | Self::Output { place, .. } => Some(place),
@@ -164,7 +163,8 @@ impl Subject {
 
     /// An entry that is cut may have read or written any record.
     fn matches(&self, entry: &Entry, topic_id: &str) -> bool {
-        let is_in = |spans, place: &Place| place.span_in(spans).filter(|_| entry.means(&place.topic, topic_id));
+        let is_in =
+            |spans, place: &RecordLocation| span_in(place, spans).filter(|_| entry.means(&place.topic, topic_id));
         match self {
             Self::Any => true,
             Self::Input(place) => entry.cut || entry.read.values().any(|spans| is_in(spans, place).is_some()),
@@ -179,35 +179,19 @@ impl Subject {
     }
 }
 
-impl Place {
-    fn span_in<'a>(&self, spans: &'a Spans) -> Option<&'a Span> {
-        spans.get(&self.topic)?.iter().find(|span| span.may_hold(self.partition, self.offset))
-    }
-
-    /// Takes an entry that may have this record in its input.
-    pub(super) fn doubt_in(&self, entry: &Entry) -> Option<Doubt> {
-        let of_group = |(group, spans): (&String, &Spans)| {
-            let has_start = self.span_in(spans)?.first.is_some();
-            let is_expired = entry.expired.get(group).is_some_and(|spans| self.span_in(spans).is_some());
-            Some(if is_expired { Some(Doubt::Expired) } else { (!has_start).then_some(Doubt::UnknownStart) })
-        };
-        // One group that has surely read it settles the question.
-        entry.read.iter().filter_map(of_group).min_by_key(Option::is_some).unwrap_or(Some(Doubt::Cut))
-    }
+fn span_in<'a>(place: &RecordLocation, spans: &'a Spans) -> Option<&'a Span> {
+    spans.get(&place.topic)?.iter().find(|span| span.may_hold(place.partition, place.offset))
 }
 
-impl FromStr for Place {
-    type Err = ();
-
-    fn from_str(text: &str) -> Result<Self, ()> {
-        let (topic, rest) = text.split_once(':').ok_or(())?;
-        let (partition, offset) = rest.split_once(':').ok_or(())?;
-        Ok(Self {
-            topic: topic.to_owned(),
-            partition: partition.parse().map_err(drop)?,
-            offset: offset.parse().map_err(drop)?,
-        })
-    }
+/// Takes an entry that may have this record in its input.
+pub(super) fn doubt_in(place: &RecordLocation, entry: &Entry) -> Option<Doubt> {
+    let of_group = |(group, spans): (&String, &Spans)| {
+        let has_start = span_in(place, spans)?.first.is_some();
+        let is_expired = entry.expired.get(group).is_some_and(|spans| span_in(place, spans).is_some());
+        Some(if is_expired { Some(Doubt::Expired) } else { (!has_start).then_some(Doubt::UnknownStart) })
+    };
+    // One group that has surely read it settles the question.
+    entry.read.iter().filter_map(of_group).min_by_key(Option::is_some).unwrap_or(Some(Doubt::Cut))
 }
 
 impl FromStr for Cursor {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use oncelog_admin_api::{HistoryGap, HistoryScan, HistoryState, NumberedFencing, PastMove};
+use oncelog_engine::RecordLocation;
 use oncelog_engine::access::Operation;
 use oncelog_engine::batch::contents::StoredRecord;
 use oncelog_engine::history::{Client, Entry, Gap, MoveCause, Moved, Record};
@@ -17,7 +18,7 @@ use oncelog_runtime::owners::partition::readable::{Readable, bounds};
 use oncelog_runtime::reading::walk::Direction;
 use oncelog_runtime::waiting::futures::blocking;
 
-use super::query::{Cursor, HistoryQuery, Place, Subject};
+use super::query::{Cursor, HistoryQuery, Subject};
 use crate::admin::Ops;
 use crate::{ApiError, Caller};
 
@@ -111,7 +112,11 @@ impl Ops {
         Ok(blocking(work).await.map_err(ApiError::internal)??)
     }
 
-    fn id_of(&self, Place { topic, partition, .. }: &Place, caller: &Caller) -> Result<String, ApiError> {
+    fn id_of(
+        &self,
+        RecordLocation { topic, partition, .. }: &RecordLocation,
+        caller: &Caller,
+    ) -> Result<String, ApiError> {
         caller.needs_on_topic(Operation::Read, topic)?;
         let catalog = self.broker.catalog();
         let found = catalog.topic(topic).filter(|found| found.part(*partition).is_some());
@@ -169,7 +174,7 @@ impl Ops {
     }
 
     /// Returns the time of the record's batch, or 0 if the record is gone.
-    async fn time_of(&self, place: &Place) -> Result<i64, ApiError> {
+    async fn time_of(&self, place: &RecordLocation) -> Result<i64, ApiError> {
         let Some(part) = self.broker.catalog().part_id(&place.topic, place.partition) else { return Ok(0) };
         Ok(self.header_at(part, place.offset).await?.map_or(0, |header| header.first_timestamp()))
     }
