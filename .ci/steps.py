@@ -121,8 +121,8 @@ SHORT_TESTS = f"{THREADS} cargo test {ALL} --no-fail-fast --lib --bins --test it
 # Only the brokers within a test's own process can be put into cluster mode.
 TESTS_IN_CLUSTER = f"{THREADS} ONCELOG_TEST_CLUSTER=1 cargo test {ALL} --test it -- {NOT_LONG} --skip cluster::"
 # These take long, and what they check hardly depends on where the data is stored.
-MOSTLY_STATELESS = "--skip security:: --skip cases:: --skip limits:: --skip console:: --skip import::"
-OF_COMMANDS = "--skip security:: commands:: demo doctor:: produce_consume:: operators:: import:: dead_letters::"
+MOSTLY_STATELESS = "--skip security:: --skip reported_failures:: --skip limits:: --skip console:: --skip import::"
+OF_COMMANDS = "--skip security:: topic_and_group:: demo doctor:: produce_consume:: operators:: import:: dead_letters::"
 OFFLOADED = "ONCELOG_NET__OFFLOAD=always"
 SHORT_CLUSTER = f"{SUITE} cluster --debug --short --jobs 2"
 IN_CLUSTER = f"{SUITE} replay --debug --cluster && {SUITE} in-cluster --debug clients"

@@ -10,7 +10,7 @@ from frameworks.kafka import ADDRESS
 from frameworks.scenarios import CACHE
 
 COUNT = 200
-RECORDING = Path(__file__).parents[2] / "tests/it/streams_groups/topologies.txt"
+RECORDING = Path(__file__).parents[2] / "tests/it/groups/streams_groups/topologies.txt"
 
 
 def record(place: str) -> str:

@@ -19,8 +19,8 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
+use crate::cluster::members;
 use crate::cluster::{self, MemBackEnds};
-use crate::members;
 use crate::raw::Client;
 
 /// Dropping the broker simulates a crash.

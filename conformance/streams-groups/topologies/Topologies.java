@@ -38,7 +38,7 @@ import org.apache.kafka.streams.processor.internals.TopologyMetadata;
 
 /**
  * Joins a streams group with each of some random topologies, and prints what the broker makes of them.
- * tests/it/streams_groups/topologies.rs explains the format. Arguments: HOST:PORT COUNT.
+ * tests/it/groups/streams_groups/topologies.rs explains the format. Arguments: HOST:PORT COUNT.
  */
 public final class Topologies {
     private static final int AT_ONCE = 20;

@@ -1,4 +1,4 @@
-//! The copy of a log through power cuts and I/O errors, and the pure rules. `tests/it/import.rs` runs the command.
+//! The copy of a log through power cuts and I/O errors, and the pure rules. `tests/it/storage/import.rs` runs the command.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -7,11 +7,11 @@ use serde_json::json;
 
 use super::{OWN, fields, open, with_topic};
 use crate::broker::TestBroker;
-use crate::commands::told;
+use crate::commands::produce_consume::{json_lines, play, start};
+use crate::commands::topic_and_group::told;
 use crate::process::child::{connect, eventually, output_of};
-use crate::produce_consume::{json_lines, play, start};
 use crate::raw::batch::{Batch, Codec};
-use crate::scrub::flip_last_byte;
+use crate::storage::scrub::flip_last_byte;
 
 pub(crate) fn export(broker: &TestBroker, query: &str) -> String {
     let answer = broker.ask(&format!("GET /v1/topics/t/export?{query}"), &OWN, "");

@@ -6,6 +6,7 @@ mod groups;
 mod limits;
 mod port;
 mod records;
+mod route_memory;
 mod schemas;
 mod transactions;
 

@@ -185,7 +185,7 @@ fn partitions_are_merged_by_time_and_a_page_starts_where_it_is_told() {
 fn records_are_shown_up_to_a_damaged_batch() {
     let (broker, mut client) = with_topic(1);
     (0..9).for_each(|_| assert_eq!(client.produce("t", 0, None, &Batch::plain(1)).code, 0));
-    crate::scrub::flip_last_byte(&broker.config().data_dir.join(format!("t-0/{:020}.log", 0)));
+    crate::storage::scrub::flip_last_byte(&broker.config().data_dir.join(format!("t-0/{:020}.log", 0)));
     let page = broker.get("topics/t/records?from=oldest");
     assert_eq!(column(&page["items"], "offset"), json!([0, 1, 2, 3, 4, 5, 6, 7]));
     assert_eq!(page["scan"]["unreadable"], json!([0]));

@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 
 use super::{column, fields, list};
 use crate::broker::TestBroker;
+use crate::commands::produce_consume::json_lines;
 use crate::process::child::{eventually, free_port, run};
 use crate::process::oncelog;
-use crate::produce_consume::json_lines;
 use crate::raw::batch::Batch;
 
 const ORDER: &str = r#"{"type": "record", "name": "Order", "fields": [{"name": "state", "type": "State"}]}"#;
@@ -215,10 +215,10 @@ fn a_search_does_not_pass_over_values_while_the_registry_is_away() {
     let broker = with_values(Some(&url), "secret");
     assert_eq!(broker.get("topics/t/records?search=shipped")["scan"]["undecoded"], 5);
     let line = format!("consume t --search shipped --schema-registry {url}");
-    crate::commands::refused(&broker, &line, &["offset 0 cannot be searched", "cannot be reached"]);
+    crate::commands::topic_and_group::refused(&broker, &line, &["offset 0 cannot be searched", "cannot be reached"]);
     // A label this long fails in the resolver, which asks no server.
     let line = format!("consume t --search shipped --schema-registry http://{}.invalid", "x".repeat(70));
-    crate::commands::refused(&broker, &line, &["offset 0 cannot be searched", "cannot be reached"]);
+    crate::commands::topic_and_group::refused(&broker, &line, &["offset 0 cannot be searched", "cannot be reached"]);
 }
 
 #[test]
@@ -265,7 +265,8 @@ fn an_id_and_its_references_are_those_of_the_topics_context() {
 fn a_registrys_url_is_refused_with_advice_and_without_its_password() {
     let broker = TestBroker::start();
     for (url, advice) in [("http://me:secret@127.0.0.1:1", "schema_registry_user"), ("http://a,http://b", "only one")] {
-        let said = crate::commands::ask(broker.address(), &format!("consume t --schema-registry {url}"));
+        let said =
+            crate::commands::topic_and_group::ask(broker.address(), &format!("consume t --schema-registry {url}"));
         assert!(said.stderr.contains(advice) && !said.stderr.contains("secret"), "{said:?}");
     }
 }

@@ -4,10 +4,10 @@ use serde_json::json;
 
 use super::{fields, list, with_topic};
 use crate::broker::TestBroker;
-use crate::commands::told;
+use crate::commands::produce_consume::json_lines;
+use crate::commands::topic_and_group::told;
 use crate::process::child::{eventually, run};
 use crate::process::oncelog;
-use crate::produce_consume::json_lines;
 use crate::raw::Client;
 use crate::raw::batch::{Batch, Codec, Pid};
 use crate::raw::txn::Member;

@@ -11,7 +11,7 @@ use super::copies::copy_dir;
 use super::serve;
 use crate::raw::batch::Batch;
 use crate::raw::data::Isolation;
-use crate::recovery::page_at;
+use crate::storage::recovery::page_at;
 
 const COMMITTED: Isolation = Isolation::ReadCommitted;
 

@@ -10,9 +10,9 @@ use tempfile::TempDir;
 
 use super::oauth;
 use crate::broker::TestBroker;
+use crate::commands::produce_consume::play;
 use crate::process::child::{Said, Server, eventually, free_port, run};
 use crate::process::{oncelog, serve};
-use crate::produce_consume::play;
 
 const CA: &str = "--ca-file data/certs/ca.crt";
 const CERT: &str = "--cert-file data/certs/client.crt --key-file data/certs/client.key";

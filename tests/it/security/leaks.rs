@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use oncelog_config::Config;
 use tempfile::TempDir;
 
+use crate::monitoring::tracing::collector::{Collector, Manners};
 use crate::process::child::{Said, eventually, free_port, quiet, run};
 use crate::process::{PROGRAM, oncelog, serve, serve_among};
 use crate::raw::Client;
 use crate::raw::batch::Batch;
 use crate::raw::http::request;
-use crate::tracing::collector::{Collector, Manners};
 
 /// Every secret here contains it.
 const MARK: &str = "hunter2";

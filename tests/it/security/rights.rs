@@ -10,7 +10,6 @@ use oncelog_test_support::error_codes::{
     TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
 };
 
-use crate::history::HISTORY;
 use crate::process::child::{Server, eventually, now};
 use crate::process::serve_among;
 use crate::raw::batch::{Batch, Pid};
@@ -18,6 +17,7 @@ use crate::raw::data::Isolation::{ReadCommitted, ReadUncommitted};
 use crate::raw::data::fetch_request;
 use crate::raw::{Client, http, text};
 use crate::sign_in::SignIn;
+use crate::transactions::history::HISTORY;
 
 /// Starts a broker with the topics `own` and `hidden.topic`, and connects as the super user and as alice.
 fn start(more: &[(&str, &str)]) -> (Server, Client, Client) {

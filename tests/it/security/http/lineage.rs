@@ -2,7 +2,7 @@
 
 use super::{REMOTE, console, secure, set_rules, sign_in, text};
 use crate::broker::TestBroker;
-use crate::lineage::fill;
+use crate::transactions::lineage::fill;
 
 #[test]
 fn a_topic_that_may_not_be_read_is_unverified_and_keeps_its_keys() {

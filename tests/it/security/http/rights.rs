@@ -5,11 +5,11 @@ use serde_json::{Value, json};
 
 use super::{REMOTE, TOKEN, admin, basic, console, ok, secure, set_rules, sign_in, text};
 use crate::broker::TestBroker;
-use crate::lost_commits;
 use crate::process::child::eventually;
 use crate::raw::batch::Batch;
 use crate::raw::groups::reads;
 use crate::raw::txn::Member;
+use crate::transactions::lost_commits;
 
 const RESET: &str = r#"{"dry_run": false, "items": [{"topic": "mine", "partition": 0, "offset": 0}]}"#;
 const RULE: &str = r#"{"principal": "User:x", "allow": true, "operations": ["Read"], "resource": "topic", "pattern": "literal",
