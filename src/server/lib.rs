@@ -45,6 +45,7 @@ use tokio::task::JoinSet;
 
 use oncelog_broker::telemetry::Traces;
 use oncelog_clock::Clock;
+use oncelog_cluster::Timing;
 use oncelog_config::{Config, ListenerName, OnSyncFailure};
 use oncelog_runtime::broker::Broker;
 use oncelog_runtime::scheduler::partitions::Pool;
@@ -92,6 +93,7 @@ pub struct Dependencies {
     pub clock: Clock,
     pub wrap_disk: Wrap<Arc<dyn Disk>>,
     pub wrap_store: Wrap<Box<dyn CoordinatorStore>>,
+    pub wrap_timing: Wrap<Arc<dyn Timing>>,
     /// Called after a storage failure that leaves the contents of the disk unknown.
     pub on_broken: OnBroken,
     pub traces: Option<Arc<Traces>>,
@@ -109,6 +111,7 @@ impl Dependencies {
             clock,
             wrap_disk: Box::new(|disk| disk),
             wrap_store: Box::new(|store| store),
+            wrap_timing: Box::new(|timing| timing),
             on_broken: Box::new(move |error| restart::start_over(error, policy, since.now())),
             traces: None,
             back_ends: None,

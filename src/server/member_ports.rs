@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use oncelog_broker::api::FollowerFetch;
+use oncelog_cluster::Timing;
 use oncelog_runtime::reading::{FetchReader, Logs};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -24,6 +25,7 @@ use oncelog_runtime::broker::Broker;
 use oncelog_runtime::cluster::{Address, Contact, Lead, Leadership, Membership, RealTiming};
 use oncelog_runtime::events::fencing::ConnectedClients;
 
+use super::Wrap;
 use super::following::Member;
 use super::http_ports::HttpTls;
 use super::listener_security::Keys;
@@ -93,7 +95,7 @@ async fn keep(
 impl ClusterPorts {
     pub(super) fn new(
         config: &Arc<Config>,
-        clock: &Clock,
+        (clock, wrap_timing): (&Clock, Wrap<Arc<dyn Timing>>),
         shared: &Shared,
         sockets: BoundSockets,
         keys: Keys,
@@ -109,7 +111,7 @@ impl ClusterPorts {
         let tunnel_at = tunnels.local_addr().map_err(|error| StartError(format!("cluster.bind: {error}")))?;
         let contact = contact(config, &serving.listening, tunnel_at.port(), &key);
         let membership = Arc::new(Membership::new(
-            Arc::new(RealTiming::new(clock.clone())),
+            wrap_timing(Arc::new(RealTiming::new(clock.clone()))),
             contact.settings.clone().unwrap_or_default(),
         ));
         let dialer = Arc::new(Dialer { key, membership: Arc::clone(&membership) });

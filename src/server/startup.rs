@@ -96,7 +96,7 @@ pub(super) async fn open(
     dependencies: Dependencies,
     progress: &Progress,
 ) -> Result<Option<Running>, StartError> {
-    let Dependencies { clock, wrap_disk, wrap_store, on_broken, traces, back_ends } = dependencies;
+    let Dependencies { clock, wrap_disk, wrap_store, wrap_timing, on_broken, traces, back_ends } = dependencies;
     check::refuse_ignored_settings(&config)?;
 
     // 1. Bind.
@@ -133,7 +133,8 @@ pub(super) async fn open(
     declared::check(&config)?;
     let (waiting, recovered, mut leader) = if config.cluster.is_enabled {
         let is_leaving = Arc::clone(&progress.is_leaving);
-        let mut ports = Box::new(ClusterPorts::new(&config, &clock, &shared, sockets, keys, http_tls, is_leaving)?);
+        let mut ports =
+            Box::new(ClusterPorts::new(&config, (&clock, wrap_timing), &shared, sockets, keys, http_tls, is_leaving)?);
         let lead = take_over(ports.member.clone(), inputs, back_ends, wrap_disk, &on_broken);
         let Some((recovered, leader)) = Box::pin(ports.follow_until(lead)).await?? else {
             ports.close().await;

@@ -108,6 +108,7 @@ impl TestBroker {
         let mut parts = Dependencies::real(&self.config);
         parts.on_broken = Box::new(move |_| broken.store(true, Ordering::Release));
         parts.back_ends = Some(self.back_ends.connect());
+        parts.wrap_timing = Box::new(cluster::QuickLease::wrap);
         rebuild(&mut parts);
         if self.config.cluster.is_enabled {
             self.cluster_disk = Arc::default();

@@ -9,6 +9,7 @@ pub(crate) mod objects;
 pub(crate) mod restore;
 
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use kafka_protocol::messages::{FetchRequest, ListOffsetsRequest, MetadataRequest, ProduceRequest};
@@ -19,6 +20,7 @@ use oncelog_cluster::{Bucket, Checkpoint, Claimed, Follower, RestoreRequest, Set
 use oncelog_config::Config;
 use oncelog_engine::Now;
 use oncelog_server::{BackEnds, Dependencies, start};
+use oncelog_test_support::child::side_by_side;
 use oncelog_test_support::child::{eventually, free_port, page, series};
 use oncelog_test_support::error_codes::{INVALID_PRODUCER_ID_MAPPING, KAFKA_STORAGE_ERROR, NOT_LEADER_OR_FOLLOWER};
 use tempfile::TempDir;
@@ -126,6 +128,31 @@ impl Timing for Hurried {
     }
 
     fn pause(&self, _ms: u64) {}
+}
+
+/// Lets the lease of the last leader pass many times faster, while the broker only follows.
+pub(crate) struct QuickLease {
+    real: Arc<dyn Timing>,
+    skipped_ms: AtomicI64,
+}
+
+impl QuickLease {
+    pub(crate) fn wrap(real: Arc<dyn Timing>) -> Arc<dyn Timing> {
+        Arc::new(Self { real, skipped_ms: AtomicI64::new(0) })
+    }
+}
+
+impl Timing for QuickLease {
+    fn now(&self) -> Now {
+        let now = self.real.now();
+        Now { mono_ms: now.mono_ms + self.skipped_ms.load(Ordering::SeqCst), ..now }
+    }
+
+    fn pause(&self, ms: u64) {
+        let real_ms = if std::thread::current().name() == Some("follow") { ms.div_ceil(16) } else { ms };
+        self.real.pause(real_ms);
+        self.skipped_ms.fetch_add(i64::try_from(ms - real_ms).unwrap(), Ordering::SeqCst);
+    }
 }
 
 pub(crate) fn spreads_reads() -> bool {
@@ -382,7 +409,7 @@ fn watch_uploads(objects: &MemObjects) -> Arc<Mutex<String>> {
 
 #[test]
 fn a_bucket_without_the_last_checkpoint_is_reported_and_not_used() {
-    for kind in ["empty", "stale", "without manifests"] {
+    side_by_side(["empty", "stale", "without manifests"], |kind| {
         let (mut broker, mut client) = leader(|config| {
             long_lease_until_crash(config);
             config.cluster.database_bytes_per_second = 0;
@@ -426,7 +453,7 @@ fn a_bucket_without_the_last_checkpoint_is_reported_and_not_used() {
         crash(&mut broker);
         broker.start_again(|_| {});
         assert_eq!(counts(&mut broker.connect()), [2, 2], "{kind}");
-    }
+    });
 }
 
 #[test]

@@ -6,6 +6,8 @@ use std::process::{Child, Command, Stdio};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
+use oncelog_test_support::child::side_by_side;
+
 use crate::broker::TestBroker;
 use crate::commands::topic_and_group::told;
 use crate::process::child::now;
@@ -309,34 +311,37 @@ fn members_of_one_group_follow_their_own_topics_until_they_are_stopped() {
 #[test]
 fn a_consumer_follows_added_partitions_and_a_topic_that_is_created_again() {
     let broker = TestBroker::start();
-    for (topic, flags) in [("plain", "--from -1"), ("grouped", "--group g"), ("whole", "--by-transaction --json")] {
-        let produce = |partition: i32, input: &str| {
-            assert_eq!(finish(start(&broker, &format!("produce {topic} --partition {partition}"), input)).0, 0);
-        };
-        produce(0, "old");
-        let mut consumer = start(&broker, &format!("consume {topic} --follow {flags}"), "");
-        let (sender, lines) = std::sync::mpsc::channel();
-        let printed = BufReader::new(consumer.stdout.take().unwrap()).lines();
-        std::thread::spawn(move || printed.map_while(Result::ok).try_for_each(|line| sender.send(line)));
-        let expect = |value: &str| {
-            let line = eventually(value, || lines.try_recv().ok());
-            assert!(line.contains(value), "{topic}: {line} instead of {value}");
-        };
-        expect("old");
-        assert_eq!(broker.connect().create_partitions(3, &[(topic, 2)], false)[0].1, 0);
-        produce(1, "added");
-        expect("added");
-        // The new topic is longer than the old one, and then shorter. It lacks the second partition.
-        for values in [&["first", "second", "third"][..], &["only"]] {
-            signal(&consumer, Signal::STOP);
-            assert_eq!(broker.connect().delete_topic(topic), 0);
-            produce(0, &values.join("\n"));
-            signal(&consumer, Signal::CONT);
-            values.iter().for_each(|value| expect(value));
-        }
-        consumer.kill().unwrap();
-        consumer.wait().unwrap();
-    }
+    side_by_side(
+        [("plain", "--from -1"), ("grouped", "--group g"), ("whole", "--by-transaction --json")],
+        |(topic, flags)| {
+            let produce = |partition: i32, input: &str| {
+                assert_eq!(finish(start(&broker, &format!("produce {topic} --partition {partition}"), input)).0, 0);
+            };
+            produce(0, "old");
+            let mut consumer = start(&broker, &format!("consume {topic} --follow {flags}"), "");
+            let (sender, lines) = std::sync::mpsc::channel();
+            let printed = BufReader::new(consumer.stdout.take().unwrap()).lines();
+            std::thread::spawn(move || printed.map_while(Result::ok).try_for_each(|line| sender.send(line)));
+            let expect = |value: &str| {
+                let line = eventually(value, || lines.try_recv().ok());
+                assert!(line.contains(value), "{topic}: {line} instead of {value}");
+            };
+            expect("old");
+            assert_eq!(broker.connect().create_partitions(3, &[(topic, 2)], false)[0].1, 0);
+            produce(1, "added");
+            expect("added");
+            // The new topic is longer than the old one, and then shorter. It lacks the second partition.
+            for values in [&["first", "second", "third"][..], &["only"]] {
+                signal(&consumer, Signal::STOP);
+                assert_eq!(broker.connect().delete_topic(topic), 0);
+                produce(0, &values.join("\n"));
+                signal(&consumer, Signal::CONT);
+                values.iter().for_each(|value| expect(value));
+            }
+            consumer.kill().unwrap();
+            consumer.wait().unwrap();
+        },
+    );
 }
 
 #[test]

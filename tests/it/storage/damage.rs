@@ -6,6 +6,7 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt, chown};
 use std::path::PathBuf;
 
+use oncelog_test_support::child::side_by_side;
 use oncelog_test_support::error_codes::KAFKA_STORAGE_ERROR;
 
 use crate::broker::TestBroker;
@@ -129,13 +130,13 @@ fn whatever_has_found_it_the_next_start_reports_it_until_the_file_is_put_back() 
 fn consume_prints_what_is_readable_before_it_names_the_damage() {
     let broker = filled();
     flip_last_byte(&segment(&broker, 0));
-    for (flags, records) in [("", 7), (" --partition 0", 2), (" --from 1 --json", 5)] {
+    side_by_side([("", 7), (" --partition 0", 2), (" --from 1 --json", 5)], |(flags, records)| {
         let said = output_of(start(&broker, &format!("consume t{flags}"), ""));
         assert_eq!((said.status.code(), String::from_utf8_lossy(&said.stdout).lines().count()), (Some(1), records));
         let error = String::from_utf8_lossy(&said.stderr);
         // A client cannot tell whether the broker is part of a cluster, where `oncelog repair` does not work.
         assert!(error.contains("t-0 from offset 2 on (its /readyz") && !error.contains("oncelog repair"), "{error}");
-    }
+    });
 }
 
 #[test]

@@ -22,7 +22,7 @@ use crate::raw::Client;
 pub const PATIENCE: Duration = Duration::from_secs(20);
 /// When a helper gives up. It only ends a test that hangs, so it allows for a very busy machine.
 pub const DEADLINE: Duration = Duration::from_secs(60);
-const WAIT: Wait = Wait::new(DEADLINE, Duration::from_millis(2));
+const WAIT: Wait = Wait { longest_pause: Duration::from_millis(50), ..Wait::new(DEADLINE, Duration::from_millis(2)) };
 
 /// How many ports one lock covers.
 const BLOCK_PORTS: u16 = 100;
@@ -81,6 +81,16 @@ pub fn eventually<T>(what: &str, look: impl FnMut() -> Option<T>) -> T {
 #[track_caller]
 pub fn until(what: &str, holds: impl FnMut() -> bool) {
     WAIT.until(what, holds);
+}
+
+/// Runs cases that mostly wait at the same time. Their threads have the test's name, on which its mode can depend.
+pub fn side_by_side<T: Send>(cases: impl IntoIterator<Item = T>, run: impl Fn(T) + Sync) {
+    let (name, run) = (std::thread::current().name().unwrap_or_default().to_owned(), &run);
+    std::thread::scope(|scope| {
+        for case in cases {
+            std::thread::Builder::new().name(name.clone()).spawn_scoped(scope, move || run(case)).unwrap();
+        }
+    });
 }
 
 /// Returns a free port below the ephemeral range. Otherwise, while the broker is down, a reconnecting client could take

@@ -16,6 +16,7 @@ use oncelog_cluster::memory::MemObjects;
 use oncelog_cluster::{Checkpoint, export};
 use oncelog_config::{Config, DeclaredAcl, DeclaredUser, Secret};
 use oncelog_server::BackEnds;
+use oncelog_test_support::child::side_by_side;
 use oncelog_test_support::child::{eventually, page};
 use oncelog_test_support::error_codes::{
     COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR, NOT_LEADER_OR_FOLLOWER, POLICY_VIOLATION,
@@ -294,7 +295,7 @@ impl Objects for Link {
 
 #[test]
 fn a_leader_that_alone_has_lost_the_bucket_hands_over_to_a_follower_that_has_it() {
-    for fault in [Fault::Away, Fault::ReadOnly, Fault::Unmounted] {
+    side_by_side([Fault::Away, Fault::ReadOnly, Fault::Unmounted], |fault| {
         let mut leader = leader(|_| {});
         let (own, back_ends) = Link::new(&leader, fault);
         leader.stop();
@@ -313,7 +314,7 @@ fn a_leader_that_alone_has_lost_the_bucket_hands_over_to_a_follower_that_has_it(
         leader.stop();
         eventually("a leader", || followers[1].started.is_finished().then_some(()));
         assert_eq!(metric(followers[0].admin, "oncelog_cluster_claims_total"), 0.0);
-    }
+    });
 }
 
 #[test]

@@ -15,6 +15,7 @@ use oncelog_cluster::{
 use oncelog_config::Config;
 use oncelog_engine::SortedMap;
 use oncelog_server::BackEnds;
+use oncelog_test_support::child::side_by_side;
 use oncelog_test_support::child::{eventually, page};
 use parking_lot::RwLock;
 use tempfile::TempDir;
@@ -158,7 +159,7 @@ fn a_broker_that_starts_waits_for_a_restore() {
 
 #[test]
 fn a_follower_does_not_claim_even_if_the_bucket_then_falls_silent() {
-    for (trace, words, _) in TRACES {
+    side_by_side(TRACES, |(trace, words, _)| {
         let mut broker = with_one_commit();
         let (follower, way) = follower_by_way(&broker);
         lose_a_commit(&mut broker, trace);
@@ -170,12 +171,12 @@ fn a_follower_does_not_claim_even_if_the_bucket_then_falls_silent() {
         eventually("two more looks", || (way.listings.load(Ordering::Relaxed) > asked + 3).then_some(()));
         assert_waits(&follower, words);
         drop(silence);
-    }
+    });
 }
 
 #[test]
 fn a_follower_claims_without_a_slow_bucket_and_halts_when_it_answers() {
-    for (trace, words, _) in TRACES {
+    side_by_side(TRACES, |(trace, words, _)| {
         let mut broker = with_one_commit();
         let (follower, way) = follower_by_way(&broker);
         lose_a_commit(&mut broker, trace);
@@ -190,7 +191,7 @@ fn a_follower_claims_without_a_slow_bucket_and_halts_when_it_answers() {
             objects.keys().filter(|name| name.contains("/signs/") || name.contains("/checkpoints/")).cloned().collect()
         };
         assert_eq!(broker.back_ends.objects.with(|objects| evidence(objects)), evidence(&before), "{words}");
-    }
+    });
 }
 
 #[test]
