@@ -48,7 +48,7 @@ pub(crate) fn check(program: &Path) {
 
 fn measure(program: &Path, producers: i32) -> Counts {
     heading(&format!("counts for each transaction, {producers} producers"));
-    let counts: Counts = profiled(program, producers).into_iter().chain(median_native(program, producers)).collect();
+    let counts: Counts = [profiled, native].into_iter().flat_map(|run| median(run, program, producers)).collect();
     for (what, count) in &counts {
         assert!(*count > 0.0, "no {what} were found");
         figure(what, &format!("{count:.1}"));
@@ -74,8 +74,8 @@ fn transact<T>(server: &Server, count: i32, begin: impl FnOnce() -> T) -> T {
 }
 
 /// A stall of the machine hands work to other threads, which changes these counts for one run.
-fn median_native(program: &Path, producers: i32) -> Counts {
-    let runs = [(); 5].map(|()| native(program, producers));
+fn median(run: fn(&Path, i32) -> Counts, program: &Path, producers: i32) -> Counts {
+    let runs = [(); 5].map(|()| run(program, producers));
     let median = |what: &str| {
         let mut counts = runs.each_ref().map(|run| run[what]);
         counts.sort_by(f64::total_cmp);
@@ -115,7 +115,9 @@ fn profiled(program: &Path, producers: i32) -> Counts {
         let done = control.arg(action).arg(server.pid().to_string()).stdout(Stdio::null()).stderr(Stdio::null());
         assert!(done.status().unwrap().success(), "callgrind_control {action}");
     };
-    transact(&server, producers, || ["--instr=on", "--zero"].map(control));
+    // Valgrind translates all code again from here on, which stalls the broker. The warm-up must cover that.
+    control("--instr=on");
+    transact(&server, producers, || control("--zero"));
     control("--dump");
     let counts = totals_of(&std::fs::read_to_string(server.dir().join("profile.1")).unwrap());
     counts.into_iter().map(|(what, total)| (what, total / f64::from(COUNTED))).collect()
