@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-CONFORMANCE = Path(__file__).resolve().parent.parent
+CONFORMANCE = Path(__file__).resolve().parents[2]
 CACHE = Path(os.environ.get("ONCELOG_CONFORMANCE_CACHE") or Path.home() / ".cache/oncelog-conformance").resolve()
 # A test may remove the suites' own variables from its environment.
 _CALLERS_ENVIRONMENT = dict(os.environ)
